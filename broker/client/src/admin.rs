@@ -1,4 +1,4 @@
-//! A client of a whole cluster: where its brokers are, which one to ask, and asking again while that may still help.
+//! The admin client: finds the node that a request must go to, sends the request, and retries until a deadline.
 
 use std::{
     collections::{BTreeMap, HashMap, hash_map::Entry},
@@ -25,7 +25,7 @@ use crate::servers::{self, address};
 
 /// `default.api.timeout.ms` of Kafka's clients.
 const CALL_DEADLINE: Duration = Duration::from_secs(60);
-/// Pause before another try.
+/// The pause before a retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Key types of FindCoordinator.
 const GROUP: i8 = 0;
@@ -37,12 +37,12 @@ pub const CONTROLLERS: i8 = 2;
 /// No limit on the version of a request.
 pub const ANY_VERSION: i16 = i16::MAX;
 
-/// Whom a request is for.
+/// The node that a request must be sent to.
 #[derive(Clone, Copy, Debug)]
 pub enum Target<'a> {
     /// Any broker.
     Any,
-    /// The active controller, or the broker that knows the way to it.
+    /// The active controller, or a broker that forwards requests to it.
     Controller,
     /// One broker, by its id.
     Broker(i32),
@@ -54,33 +54,33 @@ pub enum Target<'a> {
     LeaderOf(&'a str, i32),
 }
 
-/// The way to a cluster.
+/// A client of one cluster. It caches connections, broker addresses, coordinators and partition leaders.
 #[derive(Debug)]
 pub struct AdminClient {
-    /// The way to brokers.
+    /// Opens the connections to the nodes.
     pub connector: SharedConnector,
     client_id: String,
-    /// How long one call may be tried again.
+    /// How long one call may take, including its retries.
     pub timeout: Duration,
     bootstrap: Vec<String>,
-    /// It speaks to controllers, which stand in the place of the brokers.
+    /// The client connects to controllers instead of brokers. `brokers` then holds the controllers.
     is_of_controllers: bool,
-    /// Addresses by broker id, as the cluster last told.
+    /// Addresses by broker ID, from the latest metadata.
     brokers: BTreeMap<i32, String>,
     controller: Option<i32>,
-    /// By key type and key.
+    /// Coordinator IDs by key type and key.
     coordinators: HashMap<(i8, String), i32>,
-    /// By topic and partition.
+    /// Leader IDs by topic and partition.
     leaders: HashMap<String, HashMap<i32, i32>>,
     peers: HashMap<String, Peer>,
-    /// Addresses whose failure was told.
+    /// Addresses whose connection failure was already logged.
     told: Vec<String>,
-    /// It was told that no broker answers, and how long they are tried.
+    /// The warning that no broker can be reached was already logged.
     is_wait_told: bool,
 }
 
 impl AdminClient {
-    /// A client that starts at `servers`, HOST:PORT separated by commas.
+    /// Creates a client with the bootstrap servers `servers`: HOST:PORT pairs, separated by commas.
     pub fn new(servers: &str, client_id: &str) -> Result<AdminClient, Error> {
         Ok(AdminClient {
             connector: connector::plain(),
@@ -103,27 +103,27 @@ impl AdminClient {
         Ok(AdminClient { is_of_controllers: true, ..AdminClient::new(servers, client_id)? })
     }
 
-    /// The same client by another way to the nodes.
+    /// Sets the connector that opens the client's connections.
     pub fn by(self, connector: SharedConnector) -> AdminClient {
         AdminClient { connector, ..self }
     }
 
-    /// The same client with another limit for each call.
+    /// Sets the timeout of each call.
     pub fn with_timeout(self, timeout: Duration) -> AdminClient {
         AdminClient { timeout, ..self }
     }
 
-    /// The live brokers, `host:port` by id, as the cluster last told.
+    /// The live brokers' `host:port` by ID, from the latest metadata.
     pub fn brokers(&self) -> &BTreeMap<i32, String> {
         &self.brokers
     }
 
-    /// What the cluster says about `topics`, or about all of them; nothing is created by asking.
+    /// Fetches the metadata of `topics`, or of all topics. It never auto-creates a topic.
     pub async fn metadata(&mut self, topics: Option<&[String]>) -> Result<MetadataResponse, Error> {
         self.metadata_that_may_create(topics, false).await
     }
 
-    /// As [`Self::metadata`]; with `may_create` a broker that auto-creates topics makes those that are missing.
+    /// Like [`Self::metadata`], but with `may_create` a broker that auto-creates topics creates the missing ones.
     pub async fn metadata_that_may_create(
         &mut self,
         topics: Option<&[String]>,
@@ -144,7 +144,7 @@ impl AdminClient {
         self.controller = Some(metadata.controller_id).filter(|id| self.brokers.contains_key(id));
     }
 
-    /// Asks where everybody is.
+    /// Refreshes the node addresses and the controller ID.
     async fn look_around(&mut self) -> Result<(), Error> {
         if !self.is_of_controllers {
             return self.metadata(Some(&[])).await.map(drop);
@@ -160,8 +160,8 @@ impl AdminClient {
         Ok(())
     }
 
-    /// Sends the request that `make` forms for the version in use, no higher than `highest`. A lost connection, and an answer
-    /// that `is_stale` finds to come from the wrong broker, are tried again until the deadline.
+    /// Sends the request that `make` builds for the negotiated version, which is at most `highest`. Retries until the timeout if the
+    /// connection fails, or if `is_stale` returns true for the response, for example because it came from the wrong broker.
     pub async fn call<R: Request>(
         &mut self,
         target: Target<'_>,
@@ -179,7 +179,7 @@ impl AdminClient {
             match self.call_address(&address, highest, &make, deadline).await {
                 Ok(answer) if !is_stale(&answer) || last_chance => return Ok(answer),
                 Err(error @ PeerError::NotServed { .. }) => return Err(error.into()),
-                // A listener with SASL turns a client without it away only at the first request.
+                // A SASL listener rejects a client without SASL only at its first request.
                 Err(PeerError::Connection(error)) if error.is_refusal() && matches!(target, Target::Any) => {
                     return Err(Error::Authentication { address, source: error });
                 }
@@ -191,7 +191,7 @@ impl AdminClient {
         }
     }
 
-    /// Sends a request once, and waits `deadline` for the answer. After a failure the caller asks where to go next.
+    /// Sends a request without retries, and waits up to `deadline` for the response. After a failure, the target is looked up again.
     pub async fn once<R: Request>(
         &mut self,
         target: Target<'_>,
@@ -209,28 +209,28 @@ impl AdminClient {
         answer.map_err(|error| Error::Request { api: R::KEY, source: error })
     }
 
-    /// `host:port  (id)` of a group's coordinator, as far as it is known.
+    /// The cached coordinator of a group, as `host:port  (id)`.
     pub fn coordinator_text(&self, group: &str) -> String {
         let id = self.coordinators.get(&(GROUP, group.to_owned())).copied().unwrap_or(-1);
         format!("{}  ({id})", self.brokers.get(&id).map_or("", String::as_str))
     }
 
-    /// The coordinator of a transactional id, as far as it is known.
+    /// The cached coordinator of a transactional ID, or -1 if it is not known.
     pub fn coordinator_of_transaction(&self, transactional_id: &str) -> i32 {
         self.coordinators.get(&(TRANSACTION, transactional_id.to_owned())).copied().unwrap_or(-1)
     }
 
-    /// Drops every connection: one may stand in the middle of an answer.
+    /// Closes all connections. Call it after cancelling a call, which may have left a response partly read.
     pub fn drop_connections(&mut self) {
         self.peers.clear();
     }
 
-    /// Forgets who coordinates a group, after an answer that says so.
+    /// Removes a group's coordinator from the cache, for example after NOT_COORDINATOR.
     pub fn forget_coordinator_of(&mut self, group: &str) {
         self.forget(Target::CoordinatorOf(group));
     }
 
-    /// Whether the broker that such a request would go to serves it.
+    /// Whether the target node supports the API of `R`.
     pub async fn is_served<R: Request>(&mut self, target: Target<'_>) -> Result<bool, Error> {
         let give_up_at = Instant::now() + self.timeout;
         loop {
@@ -252,7 +252,7 @@ impl AdminClient {
         }
     }
 
-    /// One try. A connection that failed is dropped and told.
+    /// Makes one attempt. A connection that fails is closed, and the failure is logged.
     async fn call_address<R: Request>(
         &mut self,
         address: &str,
@@ -270,7 +270,7 @@ impl AdminClient {
         answer
     }
 
-    /// Where to send it; nothing when no such broker was found in time.
+    /// The address of the target, or None if it was not found in time.
     async fn address(&mut self, target: Target<'_>, give_up_at: Instant) -> Result<Option<String>, Error> {
         if matches!(target, Target::Any) {
             return self.any_address(give_up_at).await;
@@ -282,7 +282,7 @@ impl AdminClient {
                 Target::CoordinatorOf(group) => self.coordinator_of(GROUP, group, give_up_at).await?,
                 Target::CoordinatorOfTransaction(id) => self.coordinator_of(TRANSACTION, id, give_up_at).await?,
                 Target::LeaderOf(topic, partition) => Some(Box::pin(self.leader_of(topic, partition)).await?),
-                // A broker that names no controller forwards what is for it.
+                // If the metadata names no controller, use any broker: it forwards the request.
                 Target::Controller => self.controller.or_else(|| self.brokers.keys().next().copied()),
             };
             if let Some(address) = wanted.and_then(|id| self.brokers.get(&id)) {
@@ -298,7 +298,7 @@ impl AdminClient {
         }
     }
 
-    /// An address with a connection, or one that takes a connection now. Who is turned away and let in nowhere does not try again.
+    /// An address that is connected or accepts a connection. If one node rejects the login and none accepts it, there is no retry.
     async fn any_address(&mut self, give_up_at: Instant) -> Result<Option<String>, Error> {
         loop {
             if let Some(address) = self.peers.keys().next() {
@@ -334,7 +334,7 @@ impl AdminClient {
         }
     }
 
-    /// −1 while there is none.
+    /// The ID of the partition's leader, or -1 if it has none.
     async fn leader_of(&mut self, topic: &str, partition: i32) -> Result<i32, Error> {
         let known = self.leaders.get(topic).and_then(|leaders| leaders.get(&partition));
         if let Some(id) = known.filter(|id| self.brokers.contains_key(id)) {
@@ -366,12 +366,12 @@ impl AdminClient {
                 sleep(RETRY_PAUSE).await;
                 Ok(None)
             }
-            // Brokers word it as they like; the code is what callers look for.
+            // Drop the message: its wording differs between brokers, and callers check the code.
             _ => Err(Error::refused(found.error_code, None)),
         }
     }
 
-    /// Drops a connection, and says once per address why.
+    /// Closes a failed connection, and logs the reason once per address.
     fn lost(&mut self, address: &str, error: &PeerError) {
         self.peers.remove(address);
         if !self.told.iter().any(|told| told == address) {
@@ -396,7 +396,7 @@ impl AdminClient {
     }
 }
 
-/// Whether a broker is not, or no longer, the controller.
+/// Whether the error code is NOT_CONTROLLER.
 pub fn is_not_controller(error_code: i16) -> bool {
     ErrorCode(error_code) == ErrorCode::NOT_CONTROLLER
 }

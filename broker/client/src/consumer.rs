@@ -1,4 +1,4 @@
-//! The consumer's loop: one Fetch at a time to each leader, and the group's duties beside it.
+//! The consumer's main loop. It keeps one Fetch in flight to each leader, and also sends the group's heartbeats and offset commits.
 
 mod assignor;
 pub mod fetched;
@@ -41,14 +41,14 @@ use crate::{
     topic_filter::is_internal,
 };
 
-/// The last version of Fetch that only leaders serve: a former one may lag, and call a good position out of range.
+/// The last version of Fetch that only leaders serve. A former leader may lag, and report a valid position as out of range.
 pub const FETCH_FROM_LEADER: i16 = 10;
-/// Timestamps that ListOffsets takes for the ends of a log.
+/// The special timestamps with which ListOffsets asks for the end and the start of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
-/// How soon a lost leader or a missing topic is looked for again.
+/// How often the metadata is refreshed while a leader or a topic is missing.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
-/// How often the cluster is looked at anyway.
+/// How often the metadata is refreshed otherwise.
 const LOOK_ANYWAY: Duration = Duration::from_secs(30);
 
 /// Why a consumer ended.
@@ -56,24 +56,24 @@ const LOOK_ANYWAY: Duration = Duration::from_secs(30);
 pub enum Ended {
     /// As many records as were asked for have been consumed.
     Enough,
-    /// Nothing came for `--timeout-ms`.
+    /// No record arrived within `--timeout-ms`.
     TimedOut,
-    /// Nobody reads the output any more.
+    /// The output was closed.
     OutputClosed,
-    /// A signal; the exit code it asks for.
+    /// A signal arrived. The value is the exit code for it.
     Signal(u8),
 }
 
 /// Where the consumed records go.
 pub trait Sink {
     fn record(&mut self, partition: i32, record: &RecordView<'_>, timestamp_type: TimestampType);
-    /// Called after the records that one Fetch brought for a partition. False if the output is closed.
+    /// Called after a partition's records from one Fetch response. Returns false if the output is closed.
     fn flush(&mut self) -> bool;
-    /// The consumer has its partitions, after a rebalance that began at `began`.
+    /// Called when the consumer has its assignment, after a rebalance that began at `began`.
     fn joined(&mut self, _began: Instant) {}
 }
 
-/// A Fetch that has ended.
+/// A Fetch request and its result.
 struct Fetched {
     broker: i32,
     request: FetchRequest,
@@ -88,7 +88,7 @@ pub struct Consumer<'a> {
     consumed_count: u64,
     membership: Option<Membership>,
     positions: Positions,
-    /// Partitions of every topic that is subscribed to.
+    /// The number of partitions of each subscribed topic.
     partitions_count: BTreeMap<String, usize>,
     needs_join: bool,
     looked_at: Option<Instant>,
@@ -116,7 +116,7 @@ impl<'a> Consumer<'a> {
         })
     }
 
-    /// Consumes until there is a reason to end.
+    /// Consumes until one of the reasons in [`Ended`] applies.
     pub async fn run(&mut self) -> Result<Ended, Error> {
         let mut interrupt = signal(SignalKind::interrupt()).map_err(Error::consume)?;
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::consume)?;
@@ -128,12 +128,12 @@ impl<'a> Consumer<'a> {
             _ = interrupt.recv() => Ended::Signal(130),
             _ = terminate.recv() => Ended::Signal(143),
         };
-        // A call was cut short: its connection holds half an answer.
+        // The signal may have cancelled a call, and left its response partly read.
         self.client.drop_connections();
         Ok(ended)
     }
 
-    /// Keeps the group's offsets and leaves it.
+    /// Commits the offsets if auto-commit is enabled, and leaves the group.
     pub async fn close(&mut self) {
         if let Some(membership) = &mut self.membership {
             if membership.settings().commit_interval.is_some() {
@@ -179,12 +179,12 @@ impl<'a> Consumer<'a> {
         }
     }
 
-    /// When it has waited long enough for a record.
+    /// When the consumer times out unless another record arrives.
     fn idle_at(&self) -> Option<Instant> {
         self.options.timeout.and_then(|timeout| self.last_record_at.get().checked_add(timeout))
     }
 
-    /// False if no broker answered before it had waited long enough for a record.
+    /// Runs `look`. Returns false if the consumer times out before that completes.
     async fn look_in_time(&mut self) -> Result<bool, Error> {
         let idle_at = self.idle_at();
         tokio::select! {
@@ -195,7 +195,7 @@ impl<'a> Consumer<'a> {
         Ok(false)
     }
 
-    /// Looks at the cluster where something is missing, or from time to time.
+    /// Refreshes the metadata if a topic or a leader is missing, or if `LOOK_ANYWAY` has passed.
     async fn look(&mut self) -> Result<(), Error> {
         let is_missing = self.partitions_count.is_empty() || self.positions.lacks_leader();
         if !is_missing && self.looked_at.is_some_and(|at| at.elapsed() < LOOK_ANYWAY) {
@@ -229,7 +229,7 @@ impl<'a> Consumer<'a> {
         Ok(())
     }
 
-    /// Takes its one partition, or asks for a place in the group.
+    /// Assigns the single requested partition, or else marks that the consumer must join its group.
     fn subscribe(&mut self, metadata: &MetadataResponse) {
         let Subscription::Partition(topic, partition) = &self.options.subscription else {
             self.needs_join = true;
@@ -255,7 +255,7 @@ impl<'a> Consumer<'a> {
         }
     }
 
-    /// Joins the group while the time for it lasts.
+    /// Joins the group and loads the committed offsets. Returns `TimedOut` if the consumer times out first.
     async fn join(&mut self) -> Result<Option<Ended>, Error> {
         let began = Instant::now();
         self.commit().await;
@@ -281,7 +281,7 @@ impl<'a> Consumer<'a> {
         };
         self.needs_join = false;
         self.sink.joined(began);
-        // Leaders of the new partitions are asked for at the next look.
+        // Force a metadata refresh, to find the leaders of the new partitions.
         self.looked_at = None;
         Ok(None)
     }
@@ -303,11 +303,11 @@ impl<'a> Consumer<'a> {
         }
     }
 
-    /// Asks leaders for the end of the log where a partition has no offset.
+    /// Resets each partition that has no position to the earliest or latest offset, as `begin` says.
     async fn look_up_offsets(&mut self) -> Result<(), Error> {
         let timestamp = match self.options.begin {
             Begin::Earliest => EARLIEST,
-            // An offset that was asked for and is out of range now, as Java has it.
+            // If the requested offset is out of range, reset to the latest, as the Java consumer does.
             Begin::Latest | Begin::At(_) => LATEST,
             Begin::Nowhere => match self.positions.unset_by_leader().into_values().flatten().next() {
                 None => return Ok(()),
@@ -365,7 +365,7 @@ impl<'a> Consumer<'a> {
         }
     }
 
-    /// Passes on what a Fetch brought and moves on.
+    /// Passes the records of a Fetch response to the sink, and advances the positions.
     fn take(&mut self, fetched: Fetched) -> Result<Option<Ended>, Error> {
         let Fetched { broker, request, answer } = fetched;
         let (peer, answer) = match answer {
@@ -391,7 +391,7 @@ impl<'a> Consumer<'a> {
         for topic in answer.responses {
             for partition in topic.partitions {
                 let at = (topic.topic.clone(), partition.partition_index);
-                // An answer to what was asked before the group gave out its partitions anew is of no use.
+                // Ignore the response if a rebalance has removed the partition or changed its position since the request.
                 let is_current =
                     self.positions.get(&at).is_some_and(|next| asked.get(&(at.0.as_str(), at.1)) == Some(&next));
                 if is_current && let Some(ended) = self.take_partition(&at, &partition)? {
@@ -444,7 +444,7 @@ impl<'a> Consumer<'a> {
     }
 }
 
-/// The request of a consumer.
+/// Builds a consumer's ListOffsets request for `partitions`.
 pub fn list_offsets<'a>(
     partitions: impl IntoIterator<Item = &'a TopicPartition>,
     timestamp: i64,

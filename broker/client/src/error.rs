@@ -1,4 +1,4 @@
-//! Why a client gives up. The messages are those of Kafka's Java client where it has one, because scripts look for them.
+//! The client's errors. The messages are those of Kafka's Java client where it has one, because scripts look for them.
 
 use kedge_net::client::ClientError;
 use kedge_protocol::{ApiKey, ErrorCode};
@@ -8,7 +8,7 @@ use crate::peer::PeerError;
 /// An error that further retries would not help.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A property has a value that it cannot have.
+    /// A property has an invalid value.
     #[error("Invalid value {value} for configuration {key}: {reason}")]
     InvalidValue { key: String, value: String, reason: &'static str },
     /// Properties contradict each other, or a server list or a topic pattern cannot be used.
@@ -20,7 +20,7 @@ pub enum Error {
     /// A node has rejected the client's credentials.
     #[error("Connection to node ({address}) failed authentication due to: {source}")]
     Authentication { address: String, source: ClientError },
-    /// The last try of a request has failed.
+    /// The last attempt to send a request has failed.
     #[error("{api}: {source}")]
     Request { api: ApiKey, source: PeerError },
     /// A connection has failed, or the node does not support the API.
@@ -46,7 +46,7 @@ impl Error {
         Error::Refused { code: ErrorCode(error_code), message }
     }
 
-    /// The error for a value that a property cannot have.
+    /// The error for an invalid property value.
     pub fn invalid_value(key: &str, value: &str, reason: &'static str) -> Error {
         Error::InvalidValue { key: key.to_owned(), value: value.to_owned(), reason }
     }

@@ -1,10 +1,10 @@
-//! `key=value` pairs, as flags and properties files have them. Pure.
+//! Client properties: `key=value` pairs from command-line options and properties files. Pure.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::Error;
 
-/// Keys and values; the last word on a key wins.
+/// Keys and values. If a key is given more than once, the last value wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyValues(BTreeMap<String, String>);
 
@@ -14,7 +14,7 @@ impl KeyValues {
         self.0.into_iter().collect()
     }
 
-    /// The same, borrowed.
+    /// The pairs, borrowed, in the order of their keys.
     pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()))
     }
@@ -24,18 +24,18 @@ impl KeyValues {
         self.0.get(key).map(String::as_str)
     }
 
-    /// Whether a key says `true`, in any case; another word is no.
+    /// The value of a key as a boolean. `true` in any letter case is true, and every other value is false.
     pub fn flag(&self, key: &str) -> Option<bool> {
         self.get(key).map(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
-    /// A number.
+    /// The value of a key as a number.
     pub fn number<N: std::str::FromStr>(&self, key: &str) -> Result<Option<N>, Error> {
         let parse = |value: &str| value.trim().parse().map_err(|_| Error::invalid_value(key, value, "not a number"));
         self.get(key).map(parse).transpose()
     }
 
-    /// A number of milliseconds.
+    /// The value of a key as a duration in milliseconds, or `default_ms` if it is not set.
     pub fn millis(&self, key: &str, default_ms: u64) -> Result<Duration, Error> {
         Ok(Duration::from_millis(self.number(key)?.unwrap_or(default_ms)))
     }

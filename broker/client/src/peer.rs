@@ -1,4 +1,4 @@
-//! One broker that a tool speaks to, in versions that both know.
+//! A connection to one broker or controller, which negotiates the version of each API.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -24,10 +24,10 @@ pub const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 /// Why a call to one broker failed.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
-    /// The connection is of no use any more.
+    /// The connection has failed, and cannot be reused.
     #[error(transparent)]
     Connection(#[from] ClientError),
-    /// The broker serves no version of the API that we know.
+    /// The broker and this client have no version of the API in common.
     #[error("the node at {address} does not support the {api} API")]
     NotServed {
         /// Kafka's name of the API.
@@ -47,7 +47,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Connects to `host:port` and asks what it serves.
+    /// Connects to `host:port`, and asks for the supported API versions.
     pub async fn connect(connector: &SharedConnector, address: &str, client_id: &str) -> Result<Peer, PeerError> {
         let mut connection = NodeConnection::connect(connector, address, client_id, CONNECT_DEADLINE).await?;
         let served = connection.call(0, &ApiVersionsRequest::default(), CONNECT_DEADLINE).await?;
@@ -63,14 +63,14 @@ impl Peer {
         self.served.iter().map(|(key, versions)| (*key, *versions))
     }
 
-    /// The highest version of `R` that both know, no higher than `highest`.
+    /// The highest version of `R` that both sides support, up to `highest`.
     pub fn version<R: Request>(&self, highest: i16) -> Option<i16> {
         let (low, high) = *self.served.get(&R::KEY.0)?;
         let version = high.min(R::MAX_VERSION).min(highest);
         (version >= low.max(R::MIN_VERSION)).then_some(version)
     }
 
-    /// Sends the request that `make` forms for the version in use.
+    /// Sends the request that `make` builds for the negotiated version.
     pub async fn call<R: Request>(
         &mut self,
         highest: i16,
@@ -81,7 +81,7 @@ impl Peer {
         Ok(self.connection.call(version, &make(version), deadline).await?)
     }
 
-    /// The same connection for Produce requests, of which several may be in flight.
+    /// Converts the connection into one that can have several Produce requests in flight.
     pub fn into_pipelined(self, highest: i16) -> Result<PipelinedConnection, PeerError> {
         let version = self.version_or_error::<ProduceRequest>(highest)?;
         Ok(PipelinedConnection::new(self.connection, version))
@@ -92,7 +92,7 @@ impl Peer {
         self.version::<R>(highest).ok_or_else(not_served)
     }
 
-    /// The metadata quorum, as this node, or the leader that it asks, describes it.
+    /// Sends DescribeQuorum for the metadata log. A broker forwards it to the quorum's leader.
     pub async fn describe_quorum(&mut self) -> Result<DescribeQuorumResponse, PeerError> {
         let metadata_log = request::TopicData {
             topic_name: "__cluster_metadata".to_owned(),

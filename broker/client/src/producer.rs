@@ -1,6 +1,6 @@
 //! The producer of `kedge produce` and of the load tools. It keeps several requests in flight to each leader of one topic.
 //!
-//! After a failure that may pass, it sends nothing until all requests in flight have ended. It then refreshes the
+//! After a retriable failure, it sends nothing until all requests in flight have ended. It then refreshes the
 //! metadata and sends the failed batches again, in their original order.
 
 pub mod accumulator;
@@ -45,10 +45,10 @@ use crate::{
 /// A response may come this long after the broker's own timeout.
 const RESPONSE_GRACE: Duration = Duration::from_secs(1);
 
-/// Is told of each acknowledged batch, with its base offset (−1 with `acks=0`) and the time.
+/// Called for each acknowledged batch, with its base offset (−1 with `acks=0`) and the time since the producer started.
 pub type OnAcknowledged<'a> = &'a mut dyn FnMut(&Batch, i64, Duration);
 
-/// For `--print-metrics`.
+/// The counters that `--print-metrics` shows.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub requests: u64,
@@ -58,7 +58,7 @@ pub struct Counts {
     pub retried_records: u64,
 }
 
-/// A response, or without one the end of the write of an `acks=0` request.
+/// The result of a Produce request. An `acks=0` request has no response, and yields None once it is written.
 type Outcome = Result<Option<ProduceResponse>, ClientError>;
 
 pub struct Producer {
@@ -73,7 +73,7 @@ pub struct Producer {
     /// Batches to send again, and why the last one failed.
     failed: Vec<Batch>,
     failure: String,
-    /// Batches that were given up, each with the reason.
+    /// Batches that have failed permanently, each with the reason.
     given_up: Vec<(Batch, String)>,
     /// The leaders have to be looked up again.
     is_stale: bool,
@@ -144,7 +144,7 @@ impl Producer {
         self.accumulator.stick_to(partition);
     }
 
-    /// The batches that have failed for good since the last call, each with the reason. See
+    /// The batches that have failed permanently since the last call, each with the reason. See
     /// [`ProducerSettings::skips_failed_batches`].
     pub fn take_failures(&mut self) -> Vec<(Batch, String)> {
         std::mem::take(&mut self.given_up)
@@ -169,7 +169,7 @@ impl Producer {
         }
     }
 
-    /// Sends what is due, and takes the responses. Returns after some have come, and at `until` at the latest.
+    /// Sends the batches that are due, and handles responses. Returns once some have arrived, or at `until` at the latest.
     pub async fn step(&mut self, until: Option<Duration>, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
         self.is_stale |= self.leaders.connected.iter().any(|leader| leader.connection.is_session_over());
         if self.is_stale && self.leaders.connected.iter().all(|leader| leader.in_flight.is_empty()) {
@@ -181,7 +181,7 @@ impl Producer {
                 transaction.add_partitions(&mut self.client, &self.topic).await?;
             }
             wake_at = wake_at.into_iter().chain(self.send_due()?).min();
-            // Only after the sending, so that a partition without a leader does not hold up the others.
+            // Check this only after sending, so that a partition without a leader does not hold up the others.
             self.is_stale = self.accumulator.ready_at(&self.leaders.offline).is_some();
         }
         let deadlines = self.leaders.connected.iter().filter_map(|leader| leader.in_flight.front()).map(|(at, _)| *at);
@@ -191,7 +191,7 @@ impl Producer {
             // After a timeout there are no outcomes.
             let _ = timeout_at(wake_at, poll_fn(|context| self.poll_outcomes(context, &mut outcomes))).await;
         } else {
-            // Lets the runtime look at the sockets. A timer would wait for its next millisecond.
+            // Yield, so that the runtime polls the sockets. A timer would wait until its next millisecond tick.
             tokio::task::yield_now().await;
             poll_fn(|context| Poll::Ready(self.poll_outcomes(context, &mut outcomes).is_ready())).await;
         }
@@ -201,7 +201,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Queues the requests that are due. Returns when the next one will be.
+    /// Queues the requests that are due. Returns when the next one is due.
     fn send_due(&mut self) -> Result<Option<Duration>, Error> {
         let now = self.now();
         let mut next_at: Option<Duration> = None;
@@ -291,7 +291,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Keeps a batch for another try, if it has one left.
+    /// Queues a batch for a retry, or gives it up if it has no retries left or its delivery timeout has expired.
     fn fail(&mut self, mut batch: Batch, failure: String) -> Result<(), Error> {
         batch.failures += 1;
         if batch.failures > self.settings.retries || self.now() >= batch.records[0].at + self.settings.delivery_timeout
@@ -307,7 +307,7 @@ impl Producer {
         Ok(())
     }
 
-    /// The batches belong to one partition.
+    /// Fails batches of one partition permanently. That is an error unless `skips_failed_batches` is set.
     fn give_up(&mut self, batches: Vec<Batch>, failure: &str) -> Result<(), Error> {
         let Some(partition) = batches.first().map(|batch| batch.partition) else { return Ok(()) };
         if !self.settings.skips_failed_batches {

@@ -1,4 +1,4 @@
-//! `bootstrap.servers` as Java's clients take it, for every flag that names brokers or controllers.
+//! Parses server lists as Java clients parse `bootstrap.servers`. Every option that names brokers or controllers uses it.
 
 use std::net::ToSocketAddrs;
 
@@ -7,19 +7,19 @@ use kedge_config::host_and_port;
 
 use crate::Error;
 
-/// Reads a comma-separated list, and leaves out, with a warning, what has no address. What is left is `HOST:PORT`, with brackets around
+/// Parses a comma-separated list, and skips hosts that do not resolve, with a warning. Returns `HOST:PORT` entries, with brackets around
 /// an IPv6 address.
 pub fn resolve(servers: &str) -> Result<Vec<String>, Error> {
     let mut found = Vec::new();
     for word in servers.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         let invalid = || Error::InvalidConfig(format!("Invalid url in bootstrap.servers: {word}"));
         let (host, port) = host_and_port(word).filter(|(_, port)| *port != 0).ok_or_else(invalid)?;
-        // As Java's clients have it.
+        // Java clients also treat an empty host as localhost.
         let host = if host.is_empty() { "localhost" } else { &host };
         match (host, port).to_socket_addrs().ok().and_then(|mut addresses| addresses.next()) {
-            // The system's own text, since only it knows the number of a scope.
+            // Use the resolved IPv6 address, because only the system knows the numeric ID of a scope.
             Some(address) if host.contains(':') => found.push(address.to_string()),
-            // A name stays one: its host may move while the tool runs.
+            // Keep the host name, because its address may change while the tool runs.
             Some(_) => found.push(format!("{host}:{port}")),
             None => eprintln!(
                 "WARN Couldn't resolve server {word} from bootstrap.servers as DNS resolution failed for {host}"
@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn a_server_without_an_address_is_left_out_and_one_must_be_left() {
-        // No name ends in a dot after an empty label: nobody is asked for it.
+        // `nobody..` has an empty label, so it fails to resolve without a DNS query.
         let servers = resolve(" PLAINTEXT://127.0.0.1:9092 , nobody..:9092,[::1]:9093,").unwrap();
         assert_eq!(servers, ["127.0.0.1:9092", "[::1]:9093"]);
         let problem = |servers: &str| resolve(servers).unwrap_err().to_string();

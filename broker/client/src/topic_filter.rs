@@ -1,11 +1,11 @@
-//! Which topics a pattern names (Kafka's `TopicFilter`): Java's regular expressions, each for a whole name, separated by commas.
+//! Topic patterns (Kafka's `TopicFilter`): Java regular expressions, separated by commas, which must match the whole topic name.
 
 use fancy_regex::Regex;
 use kedge_security::java_regex;
 
 use crate::Error;
 
-/// Topics that Kafka itself makes.
+/// Kafka's internal topics.
 const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 pub fn is_internal(topic: &str) -> bool {
@@ -17,7 +17,7 @@ pub fn is_internal(topic: &str) -> bool {
 pub struct TopicFilter(Regex);
 
 impl TopicFilter {
-    /// Reads a pattern: commas separate alternatives, blanks and surrounding quotes do not count.
+    /// Parses a pattern. Commas separate alternatives. Spaces and surrounding quotes are ignored.
     pub fn parse(pattern: &str) -> Result<TopicFilter, Error> {
         let alternatives = commas_as_bars(pattern).replace(' ', "");
         let alternatives = alternatives.trim().trim_matches(['"', '\'']);
@@ -27,13 +27,13 @@ impl TopicFilter {
             .map_err(|error| Error::InvalidConfig(format!("{alternatives} is an invalid regex.\n{error}")))
     }
 
-    /// Whether it names this topic; fails on a pattern that has too many ways to match.
+    /// Whether the pattern matches `topic`. Fails if matching needs too much backtracking.
     pub fn names(&self, topic: &str) -> Result<bool, Error> {
         self.0.is_match(topic).map_err(|error| Error::InvalidConfig(format!("{topic} cannot be matched: {error}")))
     }
 }
 
-/// A comma inside `{1,3}` is none of ours.
+/// Replaces commas with `|`, except inside a quantifier such as `{1,3}`.
 fn commas_as_bars(pattern: &str) -> String {
     let mut in_braces = false;
     let bar = |c: char| {
@@ -61,7 +61,7 @@ mod tests {
         assert!(is_internal("__consumer_offsets") && !is_internal("orders"));
     }
 
-    /// Each with a topic that Java's `Pattern` matches, and one that it does not.
+    /// Each pattern comes with a topic that Java's `Pattern` matches, and one that it does not.
     #[test]
     fn patterns_are_javas() {
         for (pattern, matched, other) in [

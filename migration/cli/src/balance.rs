@@ -1,7 +1,7 @@
-//! `kedge balance …`: how the cluster spreads its partitions by itself, as its operator sees and steers it.
+//! `kedge balance …`: the commands that show and control automatic partition rebalancing.
 //!
-//! Any node may be named: a broker on ZooKeeper points at the one that rules, a broker on a quorum knows the voters. Exit codes: 0, 3 if an
-//! order was refused, 4 if no active controller answered.
+//! Any node can be the bootstrap server: a ZooKeeper-mode broker redirects to the active controller, and a broker that follows a quorum
+//! lists the voters. Exit codes: 0 on success, 3 if the command was refused, 4 if no active controller answered.
 
 use std::{cell::RefCell, collections::BTreeSet, io::Write, process::ExitCode, time::Duration};
 
@@ -21,11 +21,11 @@ use crate::{
     migrate::controllers::{Heard, search, voters},
 };
 
-/// How long one node may take: a plan may need the brokers' load first.
+/// How long a node may take to answer. For a plan, it may first have to collect the brokers' load.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the active controller is looked for: an election takes a few seconds.
+/// How long to search for the active controller. An election takes a few seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
-/// Moves on a screen.
+/// The maximum number of reassignments in each list of the text output.
 const SHOWN_MAX: usize = 20;
 
 /// Commands of `kedge balance`.
@@ -100,7 +100,7 @@ pub struct StopArgs {
     cancel: bool,
 }
 
-/// Runs a command; its exit code is that of the process.
+/// Runs a command, and returns the exit code of the process.
 pub fn main(command: &BalanceCommand) -> ExitCode {
     let mut out = std::io::stdout().lock();
     let done = kedge_tools::block_on(run(command, &mut out));
@@ -145,10 +145,10 @@ fn json(out: &mut impl Write, document: &impl Serialize) -> Result<(), ToolError
     Ok(writeln!(out, "{}", serde_json::to_string_pretty(document).map_err(ToolError::new)?)?)
 }
 
-/// Asks the active controller, found from any node.
+/// Finds the active controller, starting from the `named` nodes, and sends it the request.
 async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask: &Ask) -> Result<Told, ToolError> {
     let request = NodeRequest::Balance(ask.clone());
-    // A node points at another one of its own kind, except that a broker lists the voters.
+    // Tracks which addresses need the controller login. A broker redirects to a broker or lists the voters; a controller names another.
     let controllers = RefCell::new(BTreeSet::new());
     let look = async |address: String| {
         let is_controller = !are_brokers || controllers.borrow().contains(&address);
@@ -159,7 +159,7 @@ async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask:
                 controllers.borrow_mut().extend(is_controller.then(|| leader.clone()));
                 Heard::Ask(vec![leader])
             }
-            // A broker that follows a quorum.
+            // The node is a broker that follows a quorum, so ask it for the voters.
             Ok(_) => match voters(connector, &address).await {
                 Ok(voters) => {
                     controllers.borrow_mut().extend(voters.values().cloned());
@@ -244,7 +244,7 @@ fn plan_screen(plan: &PlanView) -> String {
     text
 }
 
-/// `1.5 GB`, with powers of 1024 as `du -h` has them.
+/// Formats a size such as `1.5 GB`, in powers of 1024 like `du -h`.
 fn bytes(count: u64) -> String {
     let units = ["B", "KB", "MB", "GB", "TB", "PB"];
     let (mut size, mut unit) = (count as f64, 0);
@@ -267,7 +267,7 @@ mod tests {
         Named { topic: "orders".to_owned(), partition }
     }
 
-    /// Everything that a screen may show.
+    /// Covers everything that the text output can show.
     #[test]
     fn screens() {
         let step =

@@ -19,7 +19,7 @@ pub(crate) struct ExecuteArgs {
 }
 
 impl ExecuteArgs {
-    /// Whether the command may go on with the cluster that has answered. If not, the refusal is printed.
+    /// Whether the command may proceed, which it may not if `--cluster` differs from `cluster_id`. In that case, prints the refusal.
     pub(crate) fn allows(&self, cluster_id: &str, out: &mut Output<'_>) -> io::Result<bool> {
         out.record_cluster(cluster_id);
         let Some(meant) = self.cluster.as_ref().filter(|meant| *meant != cluster_id) else { return Ok(true) };

@@ -55,7 +55,7 @@ impl LoginArgs {
         self.command_config.clone().or_else(|| variables::get(variables::COMMAND_CONFIG).map(PathBuf::from))
     }
 
-    /// The same for `--controller-config`.
+    /// The file of `--controller-config`, or else of its environment variable.
     fn controller_config(&self) -> Option<PathBuf> {
         let variable = variables::get(variables::CONTROLLER_CONFIG).filter(|_| !self.is_for_brokers);
         self.controller_config.clone().or(variable.map(PathBuf::from))
@@ -70,7 +70,7 @@ impl LoginArgs {
         given.into_iter().filter_map(option).collect()
     }
 
-    /// Reads the files.
+    /// Reads the files, and builds the connectors.
     pub(crate) fn resolve(&self) -> Result<Logins, ToolError> {
         let command_config = self.command_config();
         let client_keys = read_client_keys(command_config.as_deref())?;
@@ -150,13 +150,13 @@ impl Logins {
         fail_if_any(self.outcomes.lock().values().filter_map(|outcome| outcome.rejection.clone()))
     }
 
-    /// The same for controller listeners only.
+    /// Like [`Self::check`], but only for controller listeners.
     pub(crate) fn check_controllers(&self) -> Result<(), ToolError> {
         let outcomes = self.outcomes.lock();
         fail_if_any(outcomes.values().filter(|it| it.role == CONTROLLER).filter_map(|it| it.rejection.clone()))
     }
 
-    /// The same for the listeners at `addresses` only.
+    /// Like [`Self::check`], but only for the listeners at `addresses`.
     pub(crate) fn check_at<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Result<(), ToolError> {
         fail_if_any(self.rejections(addresses))
     }
@@ -168,7 +168,7 @@ impl Logins {
         fail_if_any(locked_out.flat_map(|addresses| self.rejections(&addresses)))
     }
 
-    /// Fails with KM710 for these brokers, given with the protocols of their listeners, none of which the command can use.
+    /// Fails with KM710 for brokers that have no listener the command can use. Each item is a broker ID and its listeners' protocols.
     pub(crate) fn check_protocols(&self, unusable: impl Iterator<Item = (i32, String)>) -> Result<(), ToolError> {
         let option = &self.brokers_option;
         fail_if_any(unusable.map(|(id, protocols)| format!("broker {id}, {option} (its listeners use {protocols})")))

@@ -33,7 +33,7 @@ pub(crate) struct CommandResult {
     error: Option<String>,
 }
 
-/// Takes the text of a command, and collects its result on the way.
+/// Receives the text that a command prints, and collects its result for `--json`.
 pub(crate) struct Output<'a> {
     text: &'a mut dyn Write,
     result: CommandResult,

@@ -1,4 +1,4 @@
-//! The environment variables that stand in for connection options.
+//! The environment variables that provide defaults for the connection options.
 //!
 //! A variable must never send a command to another cluster than the one on its command line. So the two addresses count only without
 //! `--from`, and not for a command that takes `--bootstrap-server`. There is no variable for `--cluster`, which is a safety check, or for

@@ -14,10 +14,10 @@ use kedge_tools::ToolError;
 
 /// How long a voter may take to answer.
 pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The version of Vote that has the pre-vote.
+/// The first version of Vote that supports pre-vote. It identifies Apache Kafka 4.
 const PRE_VOTE_VERSION: i16 = 2;
 
-/// What answers at a controller's address.
+/// The program that answers at a controller's address.
 pub(crate) enum Answer {
     Kedge(VoterFacts),
     ApacheKafka {

@@ -12,7 +12,7 @@ pub struct Cluster {
     pub zookeeper: String,
     /// The running brokers. There is at least one.
     pub brokers: BTreeMap<BrokerId, Broker>,
-    /// Those that have replicas, and are not registered.
+    /// The brokers that have replicas, but are not registered.
     pub down_brokers: Vec<BrokerId>,
     pub topics: usize,
     pub partitions: usize,
@@ -35,9 +35,9 @@ pub struct Refusal {
 
 #[derive(Clone, Debug)]
 pub struct Broker {
-    /// None for Kedge.
+    /// The broker's Apache Kafka release. None if it runs Kedge.
     pub apache_release: Option<Release>,
-    /// Where this command has reached it.
+    /// The address at which `kedge migrate plan` reached the broker.
     pub address: String,
     pub endpoints: Vec<Endpoint>,
     pub settings: ApacheSettings,
@@ -53,7 +53,7 @@ pub struct Endpoint {
 }
 
 impl Broker {
-    /// None if the broker has not registered it with one of Kafka's security protocols.
+    /// The inter-broker listener. None if the broker has not registered it with one of Kafka's security protocols.
     pub fn inter_broker_endpoint(&self) -> Option<&Endpoint> {
         let named = self.settings.get("inter.broker.listener.name");
         let name = named.or(self.settings.get("security.inter.broker.protocol")).unwrap_or("PLAINTEXT");

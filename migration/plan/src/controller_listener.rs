@@ -35,7 +35,7 @@ pub fn choose(cluster: &Cluster, route: Route) -> (ControllerListener, Credentia
     (listener, Credentials::InterBroker)
 }
 
-/// Whether a broker needs lines that its file lacks.
+/// Whether settings must be added to a broker's properties file on this route.
 pub fn needs_additions(listener: &ControllerListener, credentials: Credentials, broker: &Broker, route: Route) -> bool {
     match route {
         Route::ApacheBrokers if broker.apache_release.is_some() => true,
@@ -69,7 +69,7 @@ fn configured(broker: &Broker) -> Option<ControllerListener> {
     ControllerListener::derive(Some(&name), "", protocol_of, setting).ok().filter(|listener| !listener.uses_scram())
 }
 
-/// Kafka's own example of a control plane listener has the default name.
+/// A listener name that no broker uses. The default may be taken: Kafka's own example uses it for the control plane listener.
 fn free_name(cluster: &Cluster) -> String {
     let has_listener = |broker: &Broker, name: &str| {
         let listeners = broker.settings.get("listeners").unwrap_or_default().split(',');

@@ -28,9 +28,9 @@ const AUTHORIZER: &str = "authorizer.class.name";
 
 /// What the files are derived from, besides the cluster.
 pub struct Inputs<'a> {
-    /// That of `--from`.
+    /// The file of `--from`.
     pub broker_file: Option<&'a Properties>,
-    /// That of `--command-config`.
+    /// The file of `--command-config`.
     pub client_file: Option<&'a Properties>,
     /// Used if the controller listener needs [its own credentials](Credentials::Generated).
     pub login: Login,
@@ -43,7 +43,7 @@ pub struct Login {
 
 #[derive(Debug, Default)]
 pub struct Files {
-    /// By file name.
+    /// Each file's content, by file name.
     pub texts: BTreeMap<String, String>,
     /// The text of [`SECRET_FILE_NAME`], which only its owner may read.
     pub secret: Option<Secret>,

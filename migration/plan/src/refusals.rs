@@ -13,7 +13,7 @@ use kedge_security::{
 
 use super::cluster::{Broker, Refusal};
 
-/// Judges the file of `--from`.
+/// The reasons why Kedge would not start with the file of `--from`.
 pub fn of_file(name: &str, properties: &Properties) -> Vec<Refusal> {
     let refusal = |problem: String, concerns_controllers| Refusal {
         text: format!("Kedge does not start with {name}: {problem}"),
@@ -44,7 +44,7 @@ fn check_mechanisms(keys: &ListenerKeys) -> Result<(), SaslError> {
     Ok(())
 }
 
-/// Judges the classes that a broker shows. Its other settings may be hidden, so their absence proves nothing.
+/// Checks only the classes that a broker's settings name. Other settings may be hidden, so their absence proves nothing.
 pub fn of_broker(broker_id: BrokerId, broker: &Broker) -> Vec<Refusal> {
     let shown = broker.settings.values.iter().filter(|(_, value)| !value.is_empty());
     let values: Arc<BTreeMap<String, Secret>> =

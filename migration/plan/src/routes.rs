@@ -59,7 +59,7 @@ impl Route {
 pub struct Comparison {
     pub route: Route,
     pub summary: &'static str,
-    /// Of all brokers together, until the cluster runs in KRaft mode.
+    /// The total number of broker restarts until the cluster runs in KRaft mode.
     pub restarts: usize,
     /// The further restarts that replace the remaining Kedge nodes with Apache Kafka 4.
     pub handover_broker_restarts: usize,
@@ -100,7 +100,7 @@ pub struct Plan {
     pub partitions: usize,
     pub recommended: Route,
     pub reason: String,
-    /// The one that the problems and the files are for.
+    /// The route that `problems` and the written files are for.
     pub route: Route,
     pub routes: Vec<Comparison>,
     pub problems: Vec<ProblemView>,
@@ -163,7 +163,7 @@ fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
     problems
 }
 
-/// Only a warning here, because each broker's file is on its own host.
+/// Reports dynamic TLS and SASL settings. It is only a warning, because each broker's file is on its own host and cannot be compared.
 fn dynamic_security(cluster: &Cluster) -> Option<ProblemView> {
     let places = cluster.brokers.iter().filter_map(|(id, broker)| {
         let is_security = |key: &&str| key.starts_with("ssl.") || key.contains(".ssl.") || key.contains("sasl.");

@@ -34,7 +34,7 @@ enum Program {
 }
 
 impl Program {
-    /// Its mark, and the variable with its installation.
+    /// The program's mark in a code block, and the shell variable with its installation directory.
     fn mark_and_home(self) -> (&'static str, &'static str) {
         match self {
             Program::Apache => ("apache", "KAFKA_HOME"),
@@ -131,7 +131,7 @@ impl Runbook<'_> {
         self.export_jvm_options();
     }
 
-    /// Without the places, which are names that users have chosen and could be read as Markdown.
+    /// Repeats the plan's warnings without their places, which contain user-chosen names that could be read as Markdown.
     fn repeat_warnings(&mut self, plan: &Plan) {
         let warnings = plan.problems.iter().map(|it| format!("\n- **{}**, {}. {}", it.code, it.title, it.fix));
         let warnings: String = warnings.collect();
@@ -272,12 +272,12 @@ impl Runbook<'_> {
             );
         }
         let original = quoted(&layout.broker_file(broker_id));
-        // The empty lines end a last line without a line break, and one that ends with a backslash.
+        // The two line breaks end the original's last line, even if it has no line break or ends with a backslash.
         let parts = format!("cat {original} && printf '\\n\\n' && cat \"$PLAN/{}\"", additions_file_name(broker_id));
         self.run("", &format!("(umask 077 && {{ {parts}; }} \\\n    > {})", quoted(&layout.migration_file(broker_id))));
     }
 
-    /// Stops a node when that is safe, and starts it again. `file` is a word for the shell.
+    /// Stops a node when that is safe, and starts it again. `file` must already be quoted for the shell.
     fn restart(&mut self, node_id: BrokerId, from: Program, to: Program, file: &str) {
         let layout = self.layout;
         let is_broker = layout.cluster.brokers.contains_key(&node_id);
@@ -319,7 +319,7 @@ impl Runbook<'_> {
         self.run(&format!("stop={node_id}"), &command);
     }
 
-    /// `file` is a word for the shell.
+    /// Starts a node. `file` must already be quoted for the shell.
     fn start(&mut self, node_id: BrokerId, program: Program, file: &str) {
         let (mark, home) = program.mark_and_home();
         self.run(

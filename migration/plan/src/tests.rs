@@ -1,4 +1,4 @@
-//! Plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
+//! Tests the plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
 use kedge_config::{
     KafkaConfig, Properties,

@@ -1,11 +1,11 @@
-//! The range assignor (Kafka's `RangeAssignor`): who of a group reads which partitions. Pure.
+//! The range assignor (Kafka's `RangeAssignor`): assigns partitions to the members of a group. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions by topic.
 pub(super) type Assignment = BTreeMap<String, Vec<i32>>;
 
-/// Gives each member, named by its id, its run of every topic that it subscribes to. A topic without partitions is not given out.
+/// Assigns each member, by member ID, a range of partitions of every topic that it subscribes to. Skips topics without partitions.
 pub(super) fn assign(
     subscriptions: &BTreeMap<String, Vec<String>>,
     partitions_count: &BTreeMap<String, usize>,

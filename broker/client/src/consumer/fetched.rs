@@ -1,4 +1,4 @@
-//! What a Fetch brought: its records from a position on, without those that nobody may read. Pure.
+//! Decodes the records of a Fetch response, and skips control records and aborted transactions. Pure.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,11 @@ use kedge_protocol::{
     messages::fetch_response::AbortedTransaction,
 };
 
-/// A batch that unfolds to more is refused.
+/// A batch that decompresses to more than this is rejected.
 const DECOMPRESSED_MAX_BYTES: usize = 1 << 30;
 
-/// Hands out the records of `bytes` at and above `position` until `visit` has enough. Returns the next position. `aborted` are the
-/// transactions to leave out, empty when everything is read.
+/// Calls `visit` for each record in `bytes` at or after `position`, until it returns false. Returns the next position. `aborted` lists
+/// the transactions to skip, and is empty for `read_uncommitted`.
 pub fn visit_records(
     bytes: &[u8],
     mut position: i64,
@@ -24,7 +24,7 @@ pub fn visit_records(
     coming.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     for batch in BatchIter::of_any_format(bytes) {
         let batch = match batch {
-            // The broker cuts the last batch where the response is full.
+            // The broker truncates the last batch at the size limit of the response.
             Err(BatchError::Incomplete { .. }) => break,
             other => other?,
         };

@@ -1,4 +1,4 @@
-//! A member of a consumer group, by the classic protocol: join, sync, beat, commit, leave.
+//! Consumer group membership with the classic protocol: join, sync, heartbeat, commit and leave.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -36,7 +36,7 @@ const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// A place in a group.
+/// The state of one group member.
 #[derive(Debug)]
 pub(super) struct Membership {
     settings: GroupSettings,
@@ -45,10 +45,10 @@ pub(super) struct Membership {
     told: Option<String>,
 }
 
-/// What became of a step.
+/// The outcome of a JoinGroup or SyncGroup attempt.
 enum Step<T> {
     Done(T),
-    /// From the start, once more.
+    /// Start again with JoinGroup.
     Again,
 }
 
@@ -61,8 +61,8 @@ impl Membership {
         &self.settings
     }
 
-    /// Joins, or joins again, until it is a member, and returns what it is to read. `partitions_count` is of every topic that a
-    /// member may subscribe to: this member gives them out if the coordinator makes it the leader.
+    /// Joins the group, retrying until that succeeds, and returns this member's assignment. `partitions_count` must cover every topic
+    /// that any member may subscribe to, because this member computes all assignments if it becomes the group leader.
     pub(super) async fn join(
         &mut self,
         client: &mut AdminClient,
@@ -94,13 +94,13 @@ impl Membership {
             protocols: vec![JoinGroupRequestProtocol { name: ASSIGNOR.to_owned(), metadata: prefixed(&subscription)? }],
             ..Default::default()
         };
-        // The coordinator answers when all members have come, or their time is up.
+        // The coordinator responds only when all members have joined, or the rebalance timeout has expired.
         let deadline = self.settings.rebalance_timeout + Duration::from_secs(5);
         let asked = client.once(Target::CoordinatorOf(&self.settings.name), ANY_VERSION, |_| request, deadline).await;
         let is_denied =
             |error: &Error| matches!(error, Error::Refused { code: ErrorCode::GROUP_AUTHORIZATION_FAILED, .. });
         let asked = match asked {
-            // Asking again changes nothing.
+            // A retry would not help.
             Err(error) if is_denied(&error) => return Err(error),
             asked => asked,
         };
@@ -143,7 +143,7 @@ impl Membership {
         let Some(answer) = self.answered(asked) else { return Ok(Step::Again) };
         match ErrorCode(answer.error_code) {
             ErrorCode::NONE => {
-                // A member that gets nothing may get no bytes at all.
+                // An empty assignment may be encoded as zero bytes.
                 if answer.assignment.is_empty() {
                     return Ok(Step::Done(Assignment::new()));
                 }
@@ -157,7 +157,7 @@ impl Membership {
         }
     }
 
-    /// Whether it is still a member of this generation; false asks for a new join.
+    /// Sends a heartbeat. Returns false if the member must rejoin the group.
     pub(super) async fn beat(&mut self, client: &mut AdminClient) -> Result<bool, Error> {
         let request = HeartbeatRequest {
             group_id: self.settings.name.clone(),
@@ -179,7 +179,7 @@ impl Membership {
         }
     }
 
-    /// Offsets that the group has committed for some of `partitions`.
+    /// The group's committed offsets for `partitions`. Partitions without one are omitted.
     pub(super) async fn committed(
         &mut self,
         client: &mut AdminClient,
@@ -224,7 +224,7 @@ impl Membership {
         }
     }
 
-    /// Commits the next offsets to read. A failure is told: the next commit makes up for it.
+    /// Commits the next offsets to read. A failure is only logged, because the next commit replaces this one.
     pub(super) async fn commit(&mut self, client: &mut AdminClient, offsets: BTreeMap<TopicPartition, i64>) {
         if offsets.is_empty() || self.member_id.is_empty() {
             return;
@@ -257,7 +257,7 @@ impl Membership {
         }
     }
 
-    /// Leaves, so that the others need not wait for this member's session to end.
+    /// Leaves the group, so that the other members need not wait for this member's session to expire.
     pub(super) async fn leave(&mut self, client: &mut AdminClient) {
         if self.member_id.is_empty() {
             return;
@@ -278,7 +278,7 @@ impl Membership {
         }
     }
 
-    /// An answer, or nothing after a failure, which is told once.
+    /// Returns the response, or None after a failure. A failure is logged unless it repeats the previous one.
     fn answered<T>(&mut self, asked: Result<T, Error>) -> Option<T> {
         asked
             .map_err(|error| {
@@ -291,7 +291,7 @@ impl Membership {
             .ok()
     }
 
-    /// What an error code asks for: another coordinator, another member id, or the end.
+    /// Prepares a retry by resetting the member ID or the cached coordinator. Fails if the error is not retriable.
     fn again_or_refuse<T>(&mut self, client: &mut AdminClient, code: ErrorCode) -> Result<Step<T>, Error> {
         match code {
             ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION => {
@@ -308,7 +308,7 @@ impl Membership {
     }
 }
 
-/// As leader: what every member reads.
+/// Computes every member's assignment. Only the group leader does this.
 fn give_out(
     joined: &JoinGroupResponse,
     partitions_count: &BTreeMap<String, usize>,
@@ -331,7 +331,7 @@ fn give_out(
     assigned.map(one).collect()
 }
 
-/// A message of the consumer protocol, version 0, with its version in front.
+/// Encodes a consumer protocol message in version 0, prefixed with the version.
 fn prefixed(message: &impl Message) -> Result<Bytes, Error> {
     let mut out = Encoder::new();
     out.i16(0);

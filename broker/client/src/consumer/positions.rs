@@ -1,4 +1,4 @@
-//! Where a consumer stands in each of its partitions, and what it asks the partitions' leaders. Pure.
+//! Tracks a consumer's position and the leader for each assigned partition, and builds its Fetch requests. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,25 +19,25 @@ pub type TopicPartition = (String, i32);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Position {
-    /// The next offset to read; nothing until it is looked up.
+    /// The next offset to read. None until it is looked up.
     next_offset: Option<i64>,
-    /// The leader's broker id; nothing while it is not known.
+    /// The leader's broker ID. None while it is not known.
     leader: Option<i32>,
 }
 
-/// All partitions of a consumer.
+/// The positions of all assigned partitions.
 #[derive(Debug, Default)]
 pub(super) struct Positions(BTreeMap<TopicPartition, Position>);
 
 impl Positions {
-    /// Partitions that were just given out; nothing is known about them.
+    /// The positions for a new assignment, with no offsets or leaders yet.
     pub(super) fn of(assignment: &Assignment) -> Positions {
         let partitions =
             assignment.iter().flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.clone(), *index)));
         Positions(partitions.map(|partition| (partition, Position::default())).collect())
     }
 
-    /// Takes the leaders that are alive from what the cluster says.
+    /// Updates the leaders from the metadata. A leader that is not a live broker counts as unknown.
     pub(super) fn set_leaders(&mut self, metadata: &MetadataResponse) {
         let live: BTreeSet<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
         for topic in &metadata.topics {
@@ -50,19 +50,18 @@ impl Positions {
         }
     }
 
-    /// Sets the next offset of a partition that is still this consumer's.
+    /// Sets the next offset of a partition, if it is still assigned.
     pub(super) fn set(&mut self, partition: &TopicPartition, next_offset: i64) {
         if let Some(position) = self.0.get_mut(partition) {
             position.next_offset = Some(next_offset);
         }
     }
 
-    /// The next offset of a partition.
     pub(super) fn get(&self, partition: &TopicPartition) -> Option<i64> {
         self.0.get(partition)?.next_offset
     }
 
-    /// Forgets the next offset: it is out of the log's range.
+    /// Clears the next offset, after OFFSET_OUT_OF_RANGE.
     pub(super) fn unset(&mut self, partition: &TopicPartition) {
         if let Some(position) = self.0.get_mut(partition) {
             position.next_offset = None;
@@ -76,7 +75,7 @@ impl Positions {
         }
     }
 
-    /// Forgets a broker as a leader.
+    /// Clears the leader of every partition that `broker` leads.
     pub(super) fn lose_broker(&mut self, broker: i32) {
         self.0
             .values_mut()
@@ -84,17 +83,16 @@ impl Positions {
             .for_each(|position| position.leader = None);
     }
 
-    /// Whether a partition's leader is not known.
+    /// Whether any partition has no known leader.
     pub(super) fn lacks_leader(&self) -> bool {
         self.0.values().any(|position| position.leader.is_none())
     }
 
-    /// Every partition.
     pub(super) fn partitions(&self) -> Vec<TopicPartition> {
         self.0.keys().cloned().collect()
     }
 
-    /// Partitions whose next offset is to be looked up at a leader, by leader.
+    /// The partitions that have a leader but no next offset, grouped by leader.
     pub(super) fn unset_by_leader(&self) -> BTreeMap<i32, Vec<TopicPartition>> {
         let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, position) in &self.0 {
@@ -120,7 +118,7 @@ impl Positions {
             .collect()
     }
 
-    /// The Fetch for a leader.
+    /// Builds the Fetch request for the partitions that `leader` leads.
     pub(super) fn fetch(&self, leader: i32, read_committed: bool, partition_max_bytes: i32) -> FetchRequest {
         let mut topics: BTreeMap<&str, Vec<FetchPartition>> = BTreeMap::new();
         for ((topic, partition), position) in &self.0 {

@@ -1,4 +1,4 @@
-//! What a consumer is to read, and how.
+//! The consumer's settings: what it reads, where it starts, and its group.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use crate::{key_values::KeyValues, topic_filter::TopicFilter};
 /// The default of `max.partition.fetch.bytes`.
 pub const PARTITION_MAX_BYTES: i32 = 1024 * 1024;
 
-/// Where to begin where there is no committed offset.
+/// Where to start in a partition that has no committed offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
     Earliest,
     Latest,
-    /// `auto.offset.reset=none`: nowhere.
+    /// `auto.offset.reset=none`: fail instead.
     Nowhere,
     At(i64),
 }
@@ -29,7 +29,7 @@ pub enum Subscription {
     Partition(String, i32),
 }
 
-/// What the flags ask for.
+/// The settings of a consumer, from the command line and its properties.
 #[derive(Debug)]
 pub struct ConsumerOptions {
     pub servers: String,
@@ -39,18 +39,18 @@ pub struct ConsumerOptions {
     pub begin: Begin,
     pub group: GroupSettings,
     pub read_committed: bool,
-    /// None: for ever.
+    /// None means no limit.
     pub max_messages: Option<u64>,
     pub timeout: Option<Duration>,
     pub partition_max_bytes: i32,
     pub checks_crcs: bool,
 }
 
-/// A group's name and times.
+/// A group's name, timeouts and intervals.
 #[derive(Clone, Debug)]
 pub struct GroupSettings {
     pub name: String,
-    /// How often offsets are committed; nothing when they are not kept.
+    /// How often offsets are committed. None if auto-commit is disabled.
     pub commit_interval: Option<Duration>,
     pub session_timeout: Duration,
     pub rebalance_timeout: Duration,
@@ -58,7 +58,7 @@ pub struct GroupSettings {
 }
 
 impl GroupSettings {
-    /// From a consumer's properties. `commits` is the default of `enable.auto.commit`.
+    /// Reads the settings from a consumer's properties. `commits` is the default of `enable.auto.commit`.
     pub fn of(name: String, consumer: &KeyValues, commits: bool) -> Result<GroupSettings, Error> {
         let commit_interval = consumer.millis("auto.commit.interval.ms", 5_000)?.max(Duration::from_millis(1));
         Ok(GroupSettings {
@@ -71,7 +71,7 @@ impl GroupSettings {
     }
 }
 
-/// What a value of `isolation.level` means.
+/// Parses a value of `isolation.level`. The default is `read_uncommitted`.
 pub fn is_read_committed(isolation_level: Option<&str>) -> Result<bool, Error> {
     match isolation_level {
         Some("read_committed") => Ok(true),

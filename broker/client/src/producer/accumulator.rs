@@ -12,7 +12,7 @@ use kedge_protocol::batch::{
 use super::{partitioner::partition_of, settings::ProducerSettings};
 use crate::Error;
 
-/// The most that a record takes in a batch beyond its fields, and a header beyond its key and value.
+/// The maximum encoding overhead of a record, and of each of its headers.
 const RECORD_OVERHEAD_BYTES: usize = 21;
 const HEADER_OVERHEAD_BYTES: usize = 10;
 
@@ -25,19 +25,19 @@ pub struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
-    /// A record without a key and headers.
+    /// A record with no key and no headers.
     pub fn of(value: &'a [u8]) -> Record<'a> {
         Record { value: Some(value), ..Record::default() }
     }
 
-    /// The most that it takes in a batch.
+    /// An upper bound for the record's size in a batch.
     pub fn size_bytes(&self) -> usize {
         let of = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
         let headers = self.headers.iter().map(|(key, value)| HEADER_OVERHEAD_BYTES + key.len() + of(*value));
         RECORD_OVERHEAD_BYTES + of(self.key) + of(self.value) + headers.sum::<usize>()
     }
 
-    /// What the producer remembers of it.
+    /// What the producer keeps about the record until it is acknowledged.
     pub fn sent_at(&self, at: Duration) -> Sent {
         Sent { at, key_bytes: self.key.map(<[u8]>::len), value_bytes: self.value.map(<[u8]>::len) }
     }
@@ -51,10 +51,10 @@ pub struct Sent {
     pub value_bytes: Option<usize>,
 }
 
-/// A batch that takes no more records.
+/// A closed batch, to which no more records can be added.
 #[derive(Debug)]
 pub struct Batch {
-    /// Rises in the order in which batches are closed.
+    /// Increases in the order in which batches are closed.
     pub number: u64,
     pub partition: usize,
     pub bytes: Bytes,
@@ -82,13 +82,13 @@ struct Queue {
 #[derive(Debug)]
 pub struct Accumulator {
     settings: ProducerSettings,
-    /// None unless it is idempotent.
+    /// None unless the producer is idempotent.
     producer_id: Option<i64>,
     queues: Vec<Queue>,
-    /// The partition that gets the next record without a key, and the bytes that it has got in this turn (KIP-794).
+    /// The partition for the next record without a key, and the bytes added since it became the sticky partition (KIP-794).
     sticky_partition: usize,
     sticky_bytes: usize,
-    /// Of all records that are not acknowledged.
+    /// The size of all records that are not acknowledged yet.
     held_bytes: usize,
     closed_count: u64,
 }
@@ -186,7 +186,7 @@ impl Accumulator {
         self.queues[partition].closed.push_back(batch);
     }
 
-    /// From when on a request for these partitions is due. None if they have no records.
+    /// The earliest time at which a request for these partitions is due. None if they have no records.
     pub fn ready_at(&self, partitions: &VecDeque<usize>) -> Option<Duration> {
         let ready_at = |queue: &Queue| match queue.closed.is_empty() {
             true => queue.open.as_ref().map(|open| open.records[0].at + self.settings.linger),
@@ -224,7 +224,7 @@ impl Accumulator {
         }
     }
 
-    /// Removes the batches of a partition whose first record is from `until` or earlier.
+    /// Removes and returns a partition's batches whose first record was added at or before `until`.
     pub fn take_older(&mut self, partition: usize, until: Duration) -> Vec<Batch> {
         self.close(partition);
         let closed = &mut self.queues[partition].closed;

@@ -24,9 +24,9 @@ pub(super) struct Leader {
     broker_id: i32,
     pub(super) connection: PipelinedConnection,
     pub(super) partitions: VecDeque<usize>,
-    /// Requests, oldest first, each with its deadline.
+    /// The requests in flight, oldest first, each with its deadline.
     pub(super) in_flight: VecDeque<(Instant, Vec<Batch>)>,
-    /// Until then it reads no request, because a quota was exceeded.
+    /// The broker reads no request until this time, because a quota was exceeded.
     pub(super) throttled_until: Instant,
 }
 
@@ -100,7 +100,7 @@ impl Leaders {
         Ok(())
     }
 
-    /// The partitions by their leader, which is -1 if it is unknown.
+    /// The topic's partitions, grouped by leader ID. The ID is -1 if the leader is unknown.
     async fn look_up(
         &mut self,
         client: &mut AdminClient,
@@ -108,7 +108,7 @@ impl Leaders {
     ) -> Result<BTreeMap<i32, VecDeque<usize>>, Error> {
         let found = match client.metadata_that_may_create(Some(&[topic.to_owned()]), true).await {
             Ok(metadata) => metadata.topics.into_iter().next().unwrap_or_default(),
-            // The cluster may return before the records have expired.
+            // The cluster may become reachable again before the records expire.
             Err(error @ (Error::NoNode(_) | Error::Request { .. })) if self.partition_count > 0 => {
                 self.problem = Some(error.to_string());
                 Default::default()

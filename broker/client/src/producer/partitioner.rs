@@ -1,11 +1,11 @@
-//! Which partition a record goes to (Kafka's `DefaultPartitioner`). Pure.
+//! Chooses the partition of a record with a key, as Kafka's `DefaultPartitioner` does. Pure.
 
 /// The partition of a key: the same that Java's producers choose, so that a key's records stay together.
 ///
 /// # Panics
 /// If there is no partition.
 pub(super) fn partition_of(key: &[u8], partitions_count: u32) -> i32 {
-    // toPositive of Kafka: the sign bit is cleared, not the value negated.
+    // Kafka's `Utils.toPositive`: it clears the sign bit, and does not negate the value.
     let positive = (murmur2(key) & 0x7fff_ffff) as u32;
     (positive % partitions_count) as i32
 }
@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn hashes_are_those_of_the_java_producer() {
-        // Facts of Apache's own test of Utils.murmur2.
+        // The values are from Apache Kafka's test of `Utils.murmur2`.
         let known = [
             ("21", -973_932_308),
             ("foobar", -790_332_482),

@@ -11,7 +11,7 @@ use crate::key_values::KeyValues;
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
 const CODECS: [Compression; 5] =
     [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
-/// Besides `ssl.*` and `sasl.*`.
+/// The supported properties, besides `ssl.*` and `sasl.*`.
 const KEYS: [&str; 19] = [
     "acks",
     "batch.size",
@@ -51,8 +51,8 @@ pub struct ProducerSettings {
     pub request_timeout: Duration,
     pub delivery_timeout: Duration,
     pub max_block: Duration,
-    /// A batch that fails for good is reported by `Producer::take_failures`, and is no error. At most one request is then in flight
-    /// to a leader, so that no later batch of that partition has been sent.
+    /// A batch that fails permanently is reported by `Producer::take_failures` instead of as an error. Only one request is then in flight
+    /// to each leader, so that no later batch of that partition has been sent.
     pub skips_failed_batches: bool,
 }
 
@@ -117,7 +117,7 @@ impl ProducerSettings {
         })
     }
 
-    /// Refuses a record that no request could carry.
+    /// Rejects a record that is larger than `max.request.size`.
     pub fn check_record_size(&self, size_bytes: usize) -> Result<(), Error> {
         if size_bytes <= self.request_max_bytes {
             return Ok(());
@@ -129,7 +129,7 @@ impl ProducerSettings {
     }
 }
 
-/// The keys that have no effect. Whoever tunes a producer must know of them.
+/// The given keys that this producer ignores. A user who tunes the producer needs to know about them.
 pub fn ignored_keys(values: &KeyValues) -> Vec<&str> {
     let is_known = |key: &str| KEYS.contains(&key) || key.starts_with("ssl.") || key.starts_with("sasl.");
     values.pairs().map(|(key, _)| key).filter(|key| !is_known(key)).collect()

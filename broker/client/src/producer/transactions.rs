@@ -1,4 +1,4 @@
-//! The producer's requests for its ID, and to its transaction coordinator.
+//! The producer's requests for idempotence and transactions: InitProducerId, AddPartitionsToTxn and EndTxn.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -20,7 +20,7 @@ const VERSION_MAX: i16 = 3;
 /// The Java producer's pause while the coordinator completes the previous transaction.
 const CONCURRENT_BACKOFF: Duration = Duration::from_millis(20);
 
-/// A producer ID and its epoch.
+/// Requests a producer ID, and returns it with its epoch.
 pub(super) async fn init_producer_id(
     client: &mut AdminClient,
     settings: &ProducerSettings,
@@ -42,7 +42,7 @@ pub(super) struct Transaction {
     producer_id: i64,
     producer_epoch: i16,
     partitions: BTreeSet<i32>,
-    /// Those of them that the coordinator does not know of yet.
+    /// Those of `partitions` that have not been sent to the coordinator yet.
     new_partitions: Vec<i32>,
 }
 
@@ -63,7 +63,7 @@ impl Transaction {
         }
     }
 
-    /// Tells the coordinator of new partitions. That must come before their first batch.
+    /// Adds the new partitions to the transaction. This must happen before their first batch is sent.
     pub(super) async fn add_partitions(&mut self, client: &mut AdminClient, topic: &str) -> Result<(), Error> {
         if self.new_partitions.is_empty() {
             return Ok(());
@@ -90,7 +90,7 @@ impl Transaction {
         }
     }
 
-    /// Does nothing if no record was written.
+    /// Commits the transaction. Does nothing if no record was written.
     pub(super) async fn commit(&mut self, client: &mut AdminClient) -> Result<(), Error> {
         if std::mem::take(&mut self.partitions).is_empty() {
             return Ok(());

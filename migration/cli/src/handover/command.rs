@@ -26,7 +26,7 @@ use crate::{
     output::{Output, OutputArgs},
 };
 
-/// How long a voter may give no sign of life while it carries out a command.
+/// How long a voter may be unresponsive while it executes a command.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -93,7 +93,7 @@ fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<Exit, ToolE
     Ok(Exit::Blocked)
 }
 
-/// Shows or carries out what `plan` makes of the voters' current state.
+/// Calls `plan` with the voters' current state, and then previews or executes the resulting command.
 pub(super) async fn run(
     args: &ChangeArgs,
     election_timeout: Duration,
@@ -173,7 +173,7 @@ async fn send(
     Ok(refusals)
 }
 
-/// Returns the last state of the voters, and whether the right program leads.
+/// Waits until the expected program, Kedge or Apache Kafka, leads. Returns the voters' last state, and false after a timeout.
 async fn wait_for_leader(quorum: &Quorum, command: VoterCommand, timeout: Duration) -> (Survey, bool) {
     let deadline = Instant::now() + timeout;
     loop {

@@ -2,9 +2,9 @@
 //!
 //! - `check` reports what would break, and writes a node's properties for Apache Kafka 4.
 //! - `command` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
-//! - `quorum` asks the voters for those four commands.
+//! - `quorum` queries the voters on behalf of those four commands.
 //!
-//! The commands print problems and exit as those of [`crate::migrate`] do.
+//! The commands print problems and use exit codes in the same way as those of [`crate::migrate`].
 
 mod check;
 mod command;
@@ -71,7 +71,7 @@ pub enum HandoverCommand {
     Take(command::ElectionArgs),
 }
 
-/// Runs a command; its exit code is that of the process.
+/// Runs a command, and returns the exit code of the process.
 pub fn main(command: &HandoverCommand) -> ExitCode {
     let change = match command {
         HandoverCommand::Release(args) => Some(&args.command),

@@ -31,16 +31,16 @@ pub(super) struct Quorum {
     pub(super) addresses: BTreeMap<BrokerId, String>,
 }
 
-/// What the voters said at one time.
+/// The voters' answers to one round of queries.
 pub(super) struct Survey {
     pub(super) voters: Voters,
     pub(super) log_end_offsets: BTreeMap<BrokerId, i64>,
-    /// What each Kedge voter said.
+    /// The answer of each Kedge voter.
     pub(super) facts: BTreeMap<BrokerId, VoterFacts>,
 }
 
 impl Quorum {
-    /// Learns the cluster and its voters from the first controller that answers.
+    /// Gets the cluster ID and the voters from the first controller that answers.
     pub(super) async fn find(places: &Places) -> Result<Quorum, ToolError> {
         places.find_controllers()?;
         let connector = places.to_controllers();
@@ -128,7 +128,7 @@ async fn registered_controllers(
     }
     let addresses = described.brokers.iter().map(|node| (node.broker_id, servers::address(&node.host, node.port)));
     let addresses: BTreeMap<BrokerId, String> = addresses.collect();
-    // A Kedge voter knows the configured voters, which the registrations need not match.
+    // Prefer the answer of a Kedge voter: it knows the configured voters, which may differ from the registered controllers.
     for address in addresses.values() {
         if let Ok(Answer::Kedge(facts)) = ask(connector, address).await
             && facts.cluster_id == described.cluster_id

@@ -1,4 +1,4 @@
-//! `kedge migrate census`: who still speaks old versions, and who uses ZooKeeper itself. Reads only.
+//! `kedge migrate census`: lists the clients that use old API versions, or that use ZooKeeper directly. It changes nothing.
 
 use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
@@ -22,9 +22,9 @@ use serde::Serialize;
 use super::Places;
 use crate::logins::{LoginArgs, Logins};
 
-/// How long a broker may take.
+/// How long a broker may take to answer.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the tree may take to be read.
+/// How long reading the znodes may take.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `kedge migrate census`.
@@ -51,9 +51,9 @@ pub struct CensusArgs {
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Report {
     schema_version: u32,
-    /// Brokers that have told of their clients.
+    /// The brokers that reported their clients.
     brokers: Vec<BrokerId>,
-    /// Those that have not, and why.
+    /// The brokers that did not, each with the reason.
     not_asked: BTreeMap<BrokerId, String>,
     clients: Vec<OldClient>,
     zookeeper: Option<ZooKeeperUsers>,
@@ -61,13 +61,13 @@ pub(super) struct Report {
 
 #[derive(Debug, Default, Serialize)]
 struct ZooKeeperUsers {
-    /// Consumers that find each other there, by group.
+    /// The number of ZooKeeper-based consumers, by group.
     members: BTreeMap<String, usize>,
-    /// Offsets that are kept there, by group.
+    /// The number of offsets stored in ZooKeeper, by group.
     offsets: BTreeMap<String, usize>,
-    /// Sessions by the address that they come from.
+    /// The number of sessions, by client address.
     sessions: BTreeMap<String, usize>,
-    /// Servers that do not list theirs, and why.
+    /// The ZooKeeper servers that did not list their sessions, each with the reason.
     not_asked: BTreeMap<String, String>,
 }
 
@@ -105,7 +105,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<Exit,
     Ok(if has_consumers || !report.clients.is_empty() { Exit::WarningsOnly } else { Exit::Success })
 }
 
-/// Where the brokers are, by the first server that answers.
+/// The brokers' addresses, from the first bootstrap server that answers.
 async fn brokers(logins: &Logins, bootstrap: &str) -> Result<BTreeMap<BrokerId, String>, ToolError> {
     let request = MetadataRequest { topics: Some(Default::default()), ..Default::default() };
     let mut problems = Vec::new();
@@ -128,13 +128,13 @@ async fn brokers(logins: &Logins, bootstrap: &str) -> Result<BTreeMap<BrokerId, 
 async fn zookeeper_users(places: &Places, connect: &str) -> Result<ZooKeeperUsers, ToolError> {
     let ensemble = places.ensemble(connect)?;
     tree::probe(&ensemble).await.map_err(ToolError::new)?;
-    // First: this tool's own session is none of them.
+    // List the sessions first, so that the session of the read below is not among them.
     let (sessions, not_asked) = sessions::by_address(&ensemble).await;
     let summary = tree::read_consumers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
     Ok(ZooKeeperUsers { members: summary.consumer_members, offsets: summary.consumer_offsets, sessions, not_asked })
 }
 
-/// One for each client, of what several brokers have heard.
+/// Merges the brokers' reports into one entry per client ID and address.
 fn merged(heard: Vec<OldClient>) -> Vec<OldClient> {
     let mut clients: BTreeMap<(String, String), OldClient> = BTreeMap::new();
     for client in heard {
@@ -148,7 +148,7 @@ fn merged(heard: Vec<OldClient>) -> Vec<OldClient> {
     clients.into_values().collect()
 }
 
-/// Names are quoted: clients choose them.
+/// The report as text. Names are quoted and escaped, because clients choose them.
 fn screen(report: &Report, now_ms: i64) -> String {
     let mut text =
         format!("brokers  {} queried; each reports the clients seen since it started\n", report.brokers.len());

@@ -1,4 +1,4 @@
-//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what a command would do, and the command itself.
+//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: previews and executes these commands.
 
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
@@ -32,7 +32,7 @@ use crate::{
     output::{Output, OutputArgs},
 };
 
-/// How long the tree may take to be read.
+/// How long reading the znodes may take.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// To act, or only to show.
@@ -133,7 +133,7 @@ pub struct AcknowledgeArgs {
     pub(super) output: OutputArgs,
 }
 
-/// Forward: arms the brokers, then commands the move.
+/// Sends the migration settings to the brokers, and then starts the migration.
 pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let places = args.act.places.resolve()?;
     let controllers = places.find_controllers()?;
@@ -160,15 +160,15 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
         let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
         return preview(&controllers, &active, command, own_part, out).await;
     }
-    // The quorum would find it too, but only once the brokers are armed and the command is a fact.
+    // Check for problems first. The quorum would find them too, but only after the settings are sent and the command is committed.
     let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_arm).await?;
-    // Not everybody runs preflight first, and nothing later would show this.
+    // Print these warnings, because the operator may have skipped preflight, and no later step shows them.
     let warnings =
         [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
     for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
         out.problems(std::slice::from_ref(warning))?;
     }
-    // Whether it fits the state the command itself is answered: one that was given before is no fault.
+    // Leave WRONG_STATE to the command itself, because repeating an earlier start is not an error.
     problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
     problems.extend(unreached);
     if !problems.is_empty() {
@@ -209,7 +209,7 @@ pub(super) fn unreached_brokers(
     (problem.count > 0).then(|| ProblemView::from(&problem))
 }
 
-/// Back, from every state before `final`.
+/// Rolls the migration back. This is possible from every state before `final`.
 pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let command = Command::Rollback(RollbackCommand {
         without_brokers: args.without_broker.iter().copied().collect(),
@@ -219,12 +219,12 @@ pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Resul
     show_or_act(&args.act, command, Target::ROLLBACK, out).await
 }
 
-/// The end.
+/// Finalizes the migration, which ends dual-write.
 pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     show_or_act(&args.act, Command::Finalize, Target::FINALIZE, out).await
 }
 
-/// From `final` back to `dual`.
+/// Returns from `final` to `dual`, or cancels an undo that is in progress.
 pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match args.zookeeper.clone().filter(|_| !args.cancel) {
         Some(zookeeper_connect) => show_or_act(&args.act, Command::Undo { zookeeper_connect }, Target::UNDO, out).await,
@@ -232,22 +232,22 @@ pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, 
     }
 }
 
-/// A hold acts at once: it changes nothing but what may come next.
+/// Puts the migration on hold. It needs no `--execute`, because it only restricts what may happen next.
 pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Command::Hold { reason: args.reason.clone() }, out).await
 }
 
-/// As [`hold`].
+/// Releases a hold. Like [`hold`], it needs no `--execute`.
 pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Command::Resume, out).await
 }
 
-/// As [`hold`].
+/// Acknowledges the external writes to ZooKeeper. Like [`hold`], it needs no `--execute`.
 pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Command::Acknowledge, out).await
 }
 
-/// Gives a command that needs no `--execute`, and prints the confirmation.
+/// Sends a command that needs no `--execute`, and prints the confirmation or the refusal.
 async fn act_at_once(controllers: &Controllers, command: Command, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match give(controllers, command, out).await? {
         Ok(confirmation) => {
@@ -258,7 +258,7 @@ async fn act_at_once(controllers: &Controllers, command: Command, out: &mut Outp
     }
 }
 
-/// Gives a command that needs no `--execute`. Returns the controller's confirmation, or its reasons for a refusal.
+/// Sends a command that needs no `--execute`. Returns the controller's confirmation, or its reasons for a refusal.
 pub(super) async fn give(
     controllers: &Controllers,
     command: Command,
@@ -302,7 +302,7 @@ pub(super) fn no_migration(status: &MigrationStatus) -> Option<ProblemView> {
     status.is_created_in_kraft.then(|| ProblemView::from(&problem))
 }
 
-/// Asks the quorum what a command would do, and what stands in its way.
+/// Asks the active controller for the steps of a command and for its problems, without executing it.
 pub(super) async fn ask_preview(
     controllers: &Controllers,
     active: &Active,
@@ -316,7 +316,7 @@ pub(super) async fn ask_preview(
         reply => return Err(unexpected(&reply)),
     };
     if will_arm {
-        // Every broker said here that it can follow the quorum; the quorum can only ask those that it knows already.
+        // Every broker has told this tool that it can follow the quorum. The quorum can only ask the brokers that it already knows.
         let is_seen_to =
             |code: &str| [codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE].iter().any(|c| c.to_string() == code);
         problems.retain(|problem| !is_seen_to(&problem.code));
@@ -324,7 +324,7 @@ pub(super) async fn ask_preview(
     Ok((steps, problems))
 }
 
-/// What the command does itself, before it gives the command.
+/// What this tool does itself, before it sends the command to the controller.
 #[derive(Default)]
 struct OwnPart {
     steps: Vec<String>,
@@ -333,7 +333,7 @@ struct OwnPart {
     will_arm: bool,
 }
 
-/// Shows what a command would do, and what stands in its way. Exit code 0, or 3 if something does.
+/// Prints the steps of a command and its problems. Exit code 0, or 3 if a problem blocks the command.
 async fn preview(
     controllers: &Controllers,
     active: &Active,
@@ -343,7 +343,7 @@ async fn preview(
 ) -> Result<Exit, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
     let name = command_name(&command);
-    // What an undo cannot bring back matters more than its steps.
+    // For an undo, the warnings about what it cannot restore matter more than the steps.
     let lists_problems_first = matches!(command, Command::Undo { .. });
     let (steps, mut problems) = ask_preview(controllers, active, command, own_part.will_arm).await?;
     problems.extend(own_part.problem);
@@ -402,7 +402,7 @@ async fn execute(
         NodeReply::Refused { problems } => return refused(&problems, out),
         reply => return Err(unexpected(&reply)),
     }
-    // Before the claim a rollback replaces no controller, and the brokers may never have been reachable from the quorum.
+    // A rollback before the claim replaces no controller, so wait for none. The quorum may never have been able to reach the brokers.
     let was_claimed = active.status.zk_controller_epoch.is_some()
         || matches!(
             active.status.state_without_hold(),

@@ -1,4 +1,4 @@
-//! `kedge migrate config`: a node's properties for KRaft mode.
+//! `kedge migrate config`: converts a node's properties file for KRaft mode.
 //!
 //! A Kedge node gets them once the migration is finalized. An Apache Kafka broker needs them before that, because it must restart in
 //! KRaft mode first.
@@ -55,7 +55,7 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit,
     let converted = node.converted;
     let mut problems = kraft_properties::problems(&converted);
     if is_final {
-        // The node may stay on Kedge, so none of them keeps the file from being written.
+        // The node may stay on Kedge, so problems with Apache Kafka 4 do not block writing the file.
         problems.iter_mut().for_each(|problem| problem.is_blocking = false);
     } else {
         problems.extend(cluster.problems);

@@ -1,4 +1,4 @@
-//! Who answers: the active controller, found from any controller.
+//! Finds the active controller, starting from any controller, and sends requests to it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -20,14 +20,14 @@ use tokio::time::Instant;
 
 use crate::logins::Logins;
 
-/// One question about who is active, or how things stand.
+/// The timeout of a quick request, such as one for the status.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a controller may give no sign of life while it reads the tree for a question or a command.
+/// How long a controller may be unresponsive while it reads ZooKeeper for a query or a command.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// Between two rounds over all controllers.
+/// The pause between two attempts to reach the active controller.
 const ROUND_PAUSE: Duration = Duration::from_millis(300);
 
-/// Controllers that may be asked.
+/// The controllers at which the search for the active one starts.
 #[derive(Clone, Debug)]
 pub struct Controllers {
     logins: Logins,
@@ -38,14 +38,14 @@ pub struct Controllers {
 /// The active controller.
 #[derive(Clone, Debug)]
 pub struct Active {
-    /// Where it answered.
+    /// The address at which it answered.
     pub address: String,
-    /// What it said of the move.
+    /// The migration status that it reported.
     pub status: MigrationStatus,
 }
 
 impl Controllers {
-    /// Controllers by address; the search for the active one is given up after `timeout`.
+    /// The search for the active controller starts at `addresses`, and gives up after `timeout`.
     pub(crate) fn new(logins: Logins, addresses: Vec<String>, timeout: Duration) -> Controllers {
         Controllers { logins, addresses, timeout }
     }
@@ -53,7 +53,7 @@ impl Controllers {
     /// Finds the active controller, waiting out an election.
     ///
     /// # Errors
-    /// None answered as active in time: what each said.
+    /// No controller answered as the active one in time. The error lists each one's answer.
     pub async fn find_active(&self) -> Result<Active, ToolError> {
         let look = async |address: String| {
             let leader = match call(&self.logins.controllers, &address, &NodeRequest::Status, ASK_TIMEOUT).await {
@@ -80,10 +80,10 @@ impl Controllers {
         search(&self.logins, &self.addresses, self.timeout, look).await?
     }
 
-    /// Asks the active controller something that takes a while and changes nothing; asks anew if it has just been deposed.
+    /// Sends a read-only request, which may take a while, to the active controller. Retries if that changes or the connection fails.
     ///
     /// # Errors
-    /// As [`Self::find_active`], or the question failed.
+    /// As [`Self::find_active`], or the request failed.
     pub async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
         let deadline = Instant::now() + self.timeout;
         loop {
@@ -100,11 +100,11 @@ impl Controllers {
         }
     }
 
-    /// Gives a command, which is answered once it is a committed fact. It is never sent a second time unless it was certainly
-    /// not carried out.
+    /// Sends a command to the active controller, which answers once the command is committed. The command is resent only if it was
+    /// certainly not executed.
     ///
     /// # Errors
-    /// As [`Self::find_active`], or the outcome is not known: the command may then be given again.
+    /// As [`Self::find_active`], or the outcome is unknown. In that case, the operator can safely run the command again.
     pub async fn command(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
         let deadline = Instant::now() + self.timeout;
         loop {
@@ -123,21 +123,21 @@ impl Controllers {
     }
 }
 
-/// What a node said that was asked for the active controller.
+/// A node's answer during the search for the active controller.
 pub(crate) enum Heard<T> {
-    /// It is the one, and this is its answer.
+    /// The node is the active controller, and this is its answer.
     Answer(T),
-    /// These are nearer to it.
+    /// The node redirects to these addresses, which are asked next.
     Ask(Vec<String>),
-    /// It does not know.
+    /// The node did not answer, or does not know the active controller.
     Problem(String),
 }
 
-/// Asks nodes, and first whomever they point at, until the active controller has answered. Waits out an election.
+/// Asks the `named` nodes, following redirects first, until the active controller answers. Keeps trying during an election.
 ///
 /// # Errors
-/// None answered as active in time: what each said. A rejected login ends the search at once, unless other nodes accept the login and may
-/// still elect one of themselves.
+/// No node answered as the active controller in time; the error lists each one's answer. A rejected login ends the search at once, unless
+/// other nodes accept the login and may still elect one of themselves.
 pub(crate) async fn search<T>(
     logins: &Logins,
     named: &[String],
@@ -173,7 +173,7 @@ pub(crate) async fn search<T>(
     }
 }
 
-/// Every command may be given again: one that is a fact already does nothing the second time.
+/// The message for an unknown outcome. Every command is safe to repeat, because one that is already committed has no further effect.
 fn outcome_unknown(why: &str) -> String {
     format!(
         "{why}\nThe outcome of the command is unknown. Check kedge migrate status. It is safe to run the command again."
@@ -200,7 +200,7 @@ fn name_of(reply: &NodeReply) -> &'static str {
     }
 }
 
-/// A reply that does not fit its request.
+/// The error for a reply that does not match its request.
 pub fn unexpected(reply: &NodeReply) -> ToolError {
     ToolError(format!(
         "unexpected response from the active controller ({}); check that it runs this version of Kedge",
@@ -211,7 +211,7 @@ pub fn unexpected(reply: &NodeReply) -> ToolError {
 /// The voters with their addresses, as the active controller describes the quorum.
 ///
 /// # Errors
-/// It could not be asked, or does not know every address.
+/// The controller could not be asked, or does not know the address of every voter.
 pub async fn voters(
     connector: &SharedConnector,
     active_address: &str,
@@ -234,7 +234,7 @@ pub async fn voters(
     Ok(voters)
 }
 
-/// The finalized metadata.version, if the active controller tells it.
+/// The finalized `metadata.version`, if the active controller reports it.
 pub async fn metadata_version(connector: &SharedConnector, active_address: &str) -> Option<i16> {
     let mut node = NodeConnection::connect(connector, active_address, "kedge-migrate", ASK_TIMEOUT).await.ok()?;
     let served = node.call(3, &node_api::own_identity(), ASK_TIMEOUT).await.ok()?;

@@ -51,7 +51,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<Exit, T
     if !args.confirmation.execute {
         return previewed(&cluster, out);
     }
-    // The voters come first. If one of them refuses, the other brokers still know the quorum.
+    // Change the voters first, so that the other brokers still know the quorum if a voter refuses.
     let (voters, others): (Vec<_>, Vec<_>) = facts.iter().partition(|(_, facts)| facts.is_voter);
     for (id, _) in voters.into_iter().chain(others) {
         if let Err(problems) = cluster.command(*id, &changes[id], true).await? {

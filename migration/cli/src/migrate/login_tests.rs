@@ -1,4 +1,4 @@
-//! The commands against listeners that require different logins.
+//! Tests the commands against listeners that require different logins.
 
 use std::{future::ready, path::Path, sync::Arc};
 

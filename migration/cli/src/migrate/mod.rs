@@ -7,7 +7,7 @@
 //! - [`config`] converts a properties file after the migration.
 //! - [`command`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
-//! - [`monitor`] switches the canary and the guard rails. [`report`] writes the record of the migration.
+//! - [`monitor`] turns the canary and the guard rails on or off. [`report`] writes the record of the migration.
 //! - [`offline`] converts a stopped cluster instead.
 //! - [`controllers`] finds the active controller.
 //!
@@ -63,7 +63,7 @@ use crate::{
     variables,
 };
 
-/// How long the active controller is looked for: an election takes a few seconds.
+/// How long to search for the active controller. An election takes a few seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Arguments of `kedge migrate`.
@@ -168,7 +168,7 @@ pub struct ZooKeeperArgs {
 }
 
 impl ZooKeeperArgs {
-    /// What the files say, and the ZooKeeper to read.
+    /// Reads the files, and returns their settings and the ZooKeeper connection string.
     fn resolve(&self) -> Result<(Places, String), ToolError> {
         let places = Places::read(self.from.as_deref(), &self.logins())?;
         let connect = places.zookeeper_or(self.zookeeper.clone())?;
@@ -180,7 +180,7 @@ impl ZooKeeperArgs {
     }
 }
 
-/// What [`ConnectionArgs`] and its file say.
+/// The addresses and credentials from [`ConnectionArgs`] and the files that it names.
 #[derive(Clone, Debug)]
 pub struct Places {
     /// Addresses of controllers.
@@ -190,7 +190,7 @@ pub struct Places {
     /// `zookeeper.connect` of the file. Without a file, the environment variable.
     pub zookeeper: Option<String>,
     pub(crate) logins: Logins,
-    /// What ZooKeeper is reached with: the node's file, or without one the client's.
+    /// The settings for connecting to ZooKeeper: those of the `--from` file, or without one those of `--command-config`.
     keys: ListenerKeys,
 }
 
@@ -200,10 +200,10 @@ impl ConnectionArgs {
         self.from.as_deref()
     }
 
-    /// Reads the file, if one is named.
+    /// Reads the files that the options name, and resolves the controllers' addresses.
     ///
     /// # Errors
-    /// No option names a server that can be asked, the file cannot be read, or its voters are not of the form `id@host:port`.
+    /// `--bootstrap-controller` has no usable address, a file cannot be read, or its voters are not of the form `id@host:port`.
     pub fn resolve(&self) -> Result<Places, ToolError> {
         let mut places = Places::read(self.from.as_deref(), &self.logins)?;
         let option = (!self.bootstrap_controller.is_empty()).then(|| self.bootstrap_controller.join(","));
@@ -214,7 +214,7 @@ impl ConnectionArgs {
         Ok(places)
     }
 
-    /// The controllers to ask; there must be one.
+    /// The controllers to ask.
     ///
     /// # Errors
     /// As [`Self::resolve`], and if no controller is named.
@@ -251,16 +251,16 @@ impl Places {
         })
     }
 
-    /// The ensemble at `connect`, as the node reaches it whose file was named.
+    /// The ZooKeeper ensemble at `connect`, with the security settings of the `--from` file, or else of `--command-config`.
     ///
     /// # Errors
-    /// What its keys lack.
+    /// Those settings are incomplete or invalid.
     pub fn ensemble(&self, connect: &str) -> Result<tree::Ensemble, ToolError> {
         tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError::new)
     }
 
-    /// The ways to brokers, which need not have a listener of the protocol in `--command-config`. None of the further ones shows a password
-    /// without TLS.
+    /// The connectors for brokers: first for the protocol in `--command-config`, and then fallbacks for brokers that have no such listener.
+    /// No fallback sends a password without TLS.
     pub fn to_brokers(&self) -> Connectors {
         const PROTOCOL: &str = "security.protocol";
         let has = |key| self.logins.client_keys.get(key).is_some();
@@ -275,7 +275,7 @@ impl Places {
         [(named, self.logins.brokers.clone())].into_iter().chain(further).collect()
     }
 
-    /// Asks every registered broker who it is.
+    /// Asks every registered broker to describe itself.
     ///
     /// # Errors
     /// A broker that is not in `excluded` has rejected the login.
@@ -291,12 +291,12 @@ impl Places {
         Ok(asked)
     }
 
-    /// The way to the controllers.
+    /// The connector for controller listeners.
     pub fn to_controllers(&self) -> SharedConnector {
         self.logins.controllers.clone()
     }
 
-    /// The controllers to ask; there must be one.
+    /// The controllers to ask.
     ///
     /// # Errors
     /// No controller is named.
@@ -336,7 +336,7 @@ impl MigrateCommand {
     }
 }
 
-/// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
+/// Runs a command, and returns the exit code of the process. Tests can end the process in `crash_point`.
 pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     let (confirmation, _) = command.change_options();
     if confirmation.is_some_and(|confirmation| confirmation.execute) {
@@ -344,7 +344,7 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     }
     let mut out = std::io::stdout().lock();
     let mut builder = match command {
-        // It runs a controller and a Raft log, which block their threads at times.
+        // A rehearsal runs a controller and a Raft log, which sometimes block their threads.
         MigrateCommand::Rehearse(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
@@ -367,7 +367,7 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     }
 }
 
-/// Runs a command and returns its exit code; an error means that nobody could be asked.
+/// Runs a command and returns its exit code. An error means that it could not run, for example because no node answered.
 async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<Exit, ToolError> {
     let (confirmation, output) = command.change_options();
     let is_preview = confirmation.is_some_and(|confirmation| !confirmation.execute);

@@ -61,7 +61,7 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<Exit
     };
     let controllers = args.places.controllers()?;
     if change != MonitoringChange::default() {
-        // The settings below say more than its confirmation.
+        // The confirmation is not printed, because the settings printed below say more.
         if let Err(problems) = command::give(&controllers, Command::Monitor(change), out).await? {
             return command::refused(&problems, out);
         }

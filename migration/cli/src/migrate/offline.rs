@@ -1,4 +1,4 @@
-//! `kedge migrate offline plan | export | adopt | cancel`: the flags. `kedge_offline` does the work, and `screen` prints its report.
+//! `kedge migrate offline plan | export | adopt | cancel`: their options. `kedge_offline` does the work, and `screen` prints its report.
 
 mod screen;
 

@@ -135,7 +135,7 @@ fn write_files(
     Ok(())
 }
 
-/// The user becomes a super user, so its name must not be that of an existing one.
+/// The generated user becomes a super user, so its name is random to avoid matching an existing user.
 fn random_login() -> Login {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     Login { user: format!("kraft-{}", hex(&random_bytes::<4>())), password: Secret::new(hex(&random_bytes::<24>())) }
@@ -145,14 +145,14 @@ fn random_login() -> Login {
 fn login_options(jvm_options: &str) -> Result<Vec<String>, ToolError> {
     let set = LOGIN_PROPERTIES.into_iter().filter_map(|name| Some((name, jvm_property(jvm_options, name)?)));
     let options = set.map(|(name, value)| {
-        // Java also takes a URL, a reference to another property, and a second equals sign.
+        // Java also accepts a URL, a reference to another property, or a second equals sign. Such values are left unchanged.
         let is_path = name.starts_with("java.") && !value.is_empty() && !value.contains([':', '$', '=']);
         Ok(format!("-D{name}={}", if is_path { absolute(Path::new(&value))? } else { value }))
     });
     options.collect()
 }
 
-/// A path as the runbook names it. It must fit into a line of Markdown, and into a reference to a config provider.
+/// The absolute path for the runbook. It must be safe to use in a line of Markdown and in a config provider reference.
 fn absolute(path: &Path) -> Result<String, ToolError> {
     let text = std::path::absolute(path).map_err(in_file(path))?.into_os_string().into_string().ok();
     let is_plain =

@@ -1,4 +1,4 @@
-//! `kedge migrate preflight`: everything that would stand in the way, at once. Reads only.
+//! `kedge migrate preflight`: reports every problem that would block a migration. It changes nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,15 +33,15 @@ use super::{
     jvm_options,
 };
 
-/// How long the tree may take to be read.
+/// How long reading the znodes may take.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a controller may take to say what its files hold.
+/// How long a controller may take to report the security settings in its files.
 const FILES_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Looks at a new leader until it knows its voters.
+/// How many times to poll a new leader while waiting for it to know its voters.
 const LOOKS_MAX: u32 = 10;
-/// Between two of them.
+/// The pause between two such polls.
 const LOOK_PAUSE: Duration = Duration::from_millis(300);
 
 /// Arguments of `kedge migrate preflight`.
@@ -60,7 +60,7 @@ pub struct PreflightArgs {
     json: bool,
 }
 
-/// What was looked at.
+/// How much metadata was read, and how long the check took.
 #[derive(Clone, Debug, Serialize)]
 struct Scanned {
     znodes: usize,
@@ -75,26 +75,26 @@ struct Scanned {
     elapsed_ms: u64,
 }
 
-/// The result, as it is shown.
+/// The result, which is printed as text or JSON.
 #[derive(Clone, Debug, Serialize)]
 struct Report {
     cluster_id: String,
     zookeeper: String,
-    /// Version of each registered broker's program; null if it is no Kedge or did not answer.
+    /// Each registered broker's Kedge version. None if it does not run Kedge or did not answer.
     brokers: BTreeMap<BrokerId, Option<String>>,
     /// The release of each broker that runs Apache Kafka 2.4 or later.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     apache_kafka_brokers: BTreeMap<BrokerId, String>,
-    /// The state that the quorum says the move is in; null if no quorum answered.
+    /// The migration state according to the quorum. None if no quorum answered.
     state: Option<MigrationState>,
-    /// The quorum was looked at.
+    /// False if no controller was specified, so that the quorum's checks were skipped.
     is_quorum_checked: bool,
     scanned: Scanned,
     checks_passed: usize,
     problems: Vec<ProblemView>,
 }
 
-/// Looks, judges and shows. Exit code 0 ready, 2 warnings only, 3 blocked.
+/// Reads ZooKeeper, the brokers and the quorum, runs the checks, and prints the result. Exit code 0 ready, 2 warnings only, 3 blocked.
 pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let started = Instant::now();
     let places = args.places.resolve()?;
@@ -140,7 +140,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Ex
     Ok(exit)
 }
 
-/// A broker for whose listeners the command has no settings is not a broker that must be replaced.
+/// Fails if the command has settings for none of a broker's listeners. That broker would otherwise be reported as one to replace.
 fn check_protocols(places: &Places, summary: &Summary) -> Result<(), ToolError> {
     let usable: BTreeSet<String> = places.to_brokers().into_iter().map(|(protocol, _)| protocol).collect();
     let unusable = summary.brokers.iter().filter_map(|(broker_id, broker)| {
@@ -151,7 +151,8 @@ fn check_protocols(places: &Places, summary: &Summary) -> Result<(), ToolError> 
     places.logins.check_protocols(unusable)
 }
 
-/// The tree and its brokers. ACLs are read where the brokers have them; until one tells, where the node's file says.
+/// Reads the znodes, and queries the registered brokers. ACLs are read from the ZooKeeper that the brokers report, or, if none
+/// answers, from the one in the `--from` file.
 pub(super) async fn inspect(
     places: &Places,
     connect: &str,
@@ -182,7 +183,7 @@ pub(super) async fn inspect(
     Ok((summary, brokers))
 }
 
-/// What only nodes can find, with their own keys: the quorum looks as it does before a start.
+/// Returns the problems that only the nodes can find, with their own credentials. The quorum finds them in a preview of `start`.
 async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -> Result<Vec<ProblemView>, ToolError> {
     let command = Command::Start { without_brokers: findings.without_brokers.clone() };
     let (_, mut problems) = command::ask_preview(&places.find_controllers()?, active, command, true).await?;
@@ -194,7 +195,7 @@ async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -
     Ok(problems)
 }
 
-/// The active controller, once it has looked at its voters and they have registered; one that drives no move never does.
+/// Finds the active controller, and waits briefly until its voters have registered. Without a migration (state `zk`), they never do.
 pub(super) async fn settled(controllers: &Controllers) -> Result<Active, ToolError> {
     let mut active = controllers.find_active().await?;
     for _ in 0..LOOKS_MAX {
@@ -211,19 +212,19 @@ pub(super) async fn settled(controllers: &Controllers) -> Result<Active, ToolErr
 
 async fn ask_quorum(connector: &SharedConnector, active: &Active) -> QuorumFindings {
     let mut findings = quorum_findings(&active.status, controllers::metadata_version(connector, &active.address).await);
-    // Voters that the status does not know are not ready: they have not registered for a move.
+    // A voter that is missing from the status has not registered for a migration, and so is not ready.
     for node_id in controllers::voters(connector, &active.address).await.unwrap_or_default().into_keys() {
         findings.controllers.entry(node_id).or_insert(false);
     }
     findings
 }
 
-/// What the active controller's status says of the quorum.
+/// Derives the findings about the quorum from the active controller's status.
 fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> QuorumFindings {
     QuorumFindings {
         has_leader: true,
         zk_migration_state: match status.state {
-            // An active controller that was started for a move is past this word from its first entry on.
+            // A quorum that was started for a migration leaves this state with its first log entry.
             MigrationState::Zk => ZkMigrationState::None,
             MigrationState::Dual | MigrationState::RollingBack => ZkMigrationState::Migration,
             MigrationState::Final | MigrationState::Undoing => ZkMigrationState::PostMigration,
@@ -237,7 +238,7 @@ fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> Q
     }
 }
 
-/// No controller answered as active; the voters' ids are all that is known.
+/// The findings if no active controller answered. Only the voters' IDs are known.
 fn silent_quorum(places: &Places) -> QuorumFindings {
     QuorumFindings {
         has_leader: false,
@@ -260,7 +261,7 @@ fn report(
 ) -> Report {
     let found = readiness::check(findings);
     let mut problems: Vec<ProblemView> = found.iter().map(ProblemView::from).collect();
-    // The quorum may know of more than can be seen from here.
+    // The quorum may know of problems that this command cannot see.
     for blocked in active.iter().flat_map(|active| &active.status.blocked) {
         let is_of_an_earlier_attempt = blocked.code == codes::CHANGED_SINCE_STAGING.to_string();
         if !is_of_an_earlier_attempt && problems.iter().all(|problem| problem.code != blocked.code) {
@@ -296,7 +297,8 @@ fn report(
     }
 }
 
-/// Codes below 500 are preflight's; arming is what `start` does, and the quorum may not be there yet.
+/// Whether preflight checks `code`: those below 500, except for missing migration settings, which `start` sends. The codes about the
+/// quorum count only if it was checked, since it may not be running yet.
 fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
     let of_controllers = [
         codes::CONTROLLER_ID_CLASH,

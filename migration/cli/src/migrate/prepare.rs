@@ -29,7 +29,7 @@ const DEFAULT_PORT: u16 = 9093;
 /// How long the voters may take to elect a leader and register with it.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A voter without a leader knows no ACLs. It lets the requests of other principals wait, so a connection test sees no refusal.
+/// A voter without a leader has no ACLs, and holds the requests of all but super users. So a connection test sees no refusal.
 const SUPER_USER_HINT: &str = "The brokers have an authorizer, so their own principal must be in super.users. If it is \
     not, their logs name it in a line that contains \"is not a super user\".";
 
@@ -157,7 +157,7 @@ async fn wait_for_quorum(places: &Places, voters: &Addresses) -> Result<Migratio
     }
 }
 
-/// Has each voter connect to the others, to explain a quorum that does not form. One that does not answer adds nothing.
+/// Asks each voter to test its connections to the others, to explain why no quorum forms. A voter that does not answer is skipped.
 async fn closed_connections(cluster: &Cluster, voters: &Addresses) -> Vec<ProblemView> {
     let request = NodeRequest::Try(Ways { controllers: voters.clone(), ..Ways::default() });
     let mut problems = Vec::new();

@@ -1,4 +1,4 @@
-//! What scripts rely on, taken from the code; `compat-tests/released/promises.txt` has it, and only grows.
+//! Checks the exit codes and JSON fields that scripts rely on against `compat-tests/released/promises.txt`, which may only grow.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +61,7 @@ fn exit_codes(found: &mut BTreeSet<String>) {
     }
 }
 
-/// One of each document that tools print or nodes send each other, with nothing left out.
+/// An example of each document that tools print or nodes send each other, with every field present.
 fn documents() -> Vec<(&'static str, Value)> {
     let problem = ProblemView {
         code: String::new(),
@@ -169,7 +169,7 @@ fn document(value: &impl Serialize) -> Value {
     serde_json::to_value(value).expect("string keys only")
 }
 
-/// A request without content is its name alone, and a command says in a field which one it is: both are part of the path.
+/// Makes names part of the field path: that of a request without fields, which is a plain string, and a command's tag in `order`.
 fn tagged(request: Value) -> Value {
     match request {
         Value::String(name) => json!({ name: null }),

@@ -28,7 +28,7 @@ use super::{ZooKeeperArgs, jvm_options};
 
 /// A step that takes longer than this is announced again.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-/// Znodes of one kind on the screen. The JSON has all.
+/// The maximum number of znodes in each list of the text output. The JSON has all of them.
 const ZNODES_SHOWN: usize = 20;
 const CHANGED_ZNODES_FIX: &str = "A migration keeps only the fields that Apache Kafka defines. Find the tool or the \
     distribution of Kafka that wrote the others. If nothing needs them, you can migrate.";

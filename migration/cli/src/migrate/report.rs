@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 use super::{ConnectionArgs, command, controllers::Controllers};
 use crate::output::Output;
 
-/// A signature is valid only for the purpose that it was made for. `ssh-keygen -Y verify` needs this with `-n`.
+/// The signature's namespace, which limits it to this purpose. `ssh-keygen -Y verify` needs it with `-n`.
 const NAMESPACE: &str = "kedge-report";
 /// After a rollback or a finalization, the active controller computes the hashes in the background.
 const HASHES_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,7 +112,7 @@ fn sign(key: &Path, text: &str) -> Result<Vec<u8>, ToolError> {
     let mut child = command.spawn().map_err(|error| {
         ToolError(format!("cannot run ssh-keygen, which --sign needs (install OpenSSH's client): {error}"))
     })?;
-    // It reads all input before it writes. If it rejects the key and exits, its own message explains more than the broken pipe.
+    // ssh-keygen reads all input before it writes. If it rejects the key and exits, its own message explains more than the broken pipe.
     let written = child.stdin.take().expect("it is piped").write_all(text.as_bytes());
     let output = child.wait_with_output()?;
     if !output.status.success() {

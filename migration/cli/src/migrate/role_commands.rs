@@ -58,7 +58,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// None if it is not the cluster of `--cluster`, which is then printed.
+    /// Finds and queries the brokers. If the cluster ID differs from `--cluster`, prints the refusal and returns None.
     pub(super) async fn read(args: &RoleArgs, out: &mut Output<'_>) -> Result<Option<Cluster>, ToolError> {
         let places = Places::read(args.from.as_deref(), &args.logins)?;
         let connect = places.zookeeper_or(args.zookeeper.clone())?;
@@ -75,7 +75,7 @@ impl Cluster {
         Ok(Some(Cluster { places, cluster_id, brokers }))
     }
 
-    /// Returns the broker's answer, or its reasons for a refusal.
+    /// Asks one broker to check a role change or, with `execute`, to apply it. Returns its answer, or its reasons for a refusal.
     pub(super) async fn command(
         &self,
         id: BrokerId,

@@ -25,7 +25,7 @@ const CLIENT_ID: &str = "kedge-migrate";
 /// A node that takes longer than this to answer does not count as in sync.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Partitions on the screen. The JSON has all.
+/// The maximum number of partitions in the text output. The JSON has all of them.
 const PARTITIONS_SHOWN: usize = 10;
 
 /// Arguments of `kedge migrate safe-to-restart`.

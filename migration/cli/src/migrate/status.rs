@@ -1,4 +1,4 @@
-//! `kedge migrate status`: where the move stands, how far it is, and why it waits.
+//! `kedge migrate status`: shows the state of the migration, its progress, and what it is waiting for.
 
 pub(super) mod health;
 
@@ -21,15 +21,15 @@ use kedge_tools::ToolError;
 
 use super::ConnectionArgs;
 
-/// Between two screens of --watch.
+/// The refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// Moves the cursor home and clears the terminal.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 /// With more brokers than this, a screen that is redrawn lists only those that need attention.
 const BROKERS_REDRAWN: usize = 8;
-/// Lines of the timeline on a screen.
+/// How many of the latest timeline entries are shown.
 const TIMELINE_SHOWN: usize = 8;
-/// The way, in the operator's words.
+/// The states of a successful migration, in order.
 const WAY: [MigrationState; 6] = [
     MigrationState::Zk,
     MigrationState::Prepared,
@@ -177,7 +177,7 @@ fn quorum(status: &MigrationStatus) -> String {
     let faults: Vec<String> = faults.into_iter().filter_map(fault).collect();
     let voters = if status.is_on_brokers { "voters on the brokers" } else { "voters" };
     let ready = match status.controllers.len() {
-        // A new leader looks at its quorum and brokers first.
+        // A new leader has not checked its voters and brokers yet.
         0 => "voters not known yet".to_owned(),
         count if faults.is_empty() => format!("{count} {voters}, all ready"),
         count => format!("{count} {voters}, {}", faults.join(", ")),
@@ -200,7 +200,7 @@ fn mirror(status: &MigrationStatus) -> String {
     view::wrapped("mirror   ", &format!("lag {} records · {claim}", view::thousands(lag)))
 }
 
-/// Per second; none if nothing was done.
+/// The rate per second. None if it rounds down to zero or cannot be computed.
 fn rate(done: i64, ms: i64) -> Option<i64> {
     let rate = done.checked_mul(1000)?.checked_div(ms)?;
     (rate > 0).then_some(rate)
@@ -221,7 +221,7 @@ fn copy_line(copy: &CopyView) -> String {
     line
 }
 
-/// All brokers by ID. If there are more than `rows`, those that need attention come first.
+/// At most `rows` brokers, ordered by ID. If there are more, those that need attention come first.
 fn listed(status: &MigrationStatus, rows: usize) -> Vec<(&BrokerId, &BrokerStatus)> {
     let mut brokers: Vec<(&BrokerId, &BrokerStatus)> = status.brokers.iter().collect();
     if brokers.len() > rows {
@@ -296,7 +296,7 @@ fn restarts(status: &MigrationStatus, listed: &[(&BrokerId, &BrokerStatus)]) -> 
     text
 }
 
-/// Every write by name that is kept, with its time, and how many there are beyond them.
+/// Lists the recorded external writes to ZooKeeper with their times, and the number of further ones.
 fn foreign_writes(writes: &ForeignWrites) -> String {
     if writes.unacknowledged == 0 {
         return String::new();
@@ -315,7 +315,7 @@ fn foreign_writes(writes: &ForeignWrites) -> String {
 }
 
 fn timeline_line(entry: &TimelineEntry) -> String {
-    // The reason stands in the text.
+    // Only the state's name, because the entry's text already has the reason.
     let word = entry.state.name();
     view::wrapped(&format!("  {}  {word:<13} ", view::time_of_day(entry.at_ms)), &entry.text)
 }

@@ -1,4 +1,4 @@
-//! The commands against nodes that answer what a test tells them to.
+//! Tests the commands against fake nodes with scripted replies.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -33,7 +33,7 @@ pub(super) struct Cli {
     pub(super) command: MigrateCommand,
 }
 
-/// The status of a cluster of three brokers and three controllers, said by its active controller.
+/// The status of a cluster of three brokers and three controllers, as its active controller reports it.
 pub(crate) fn status(state: &str) -> MigrationStatus {
     let state: MigrationState = state.parse().expect("a state");
     let broker = BrokerStatus {
@@ -90,7 +90,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
     }
 }
 
-/// A node that gives these answers, the last one again and again, and remembers what it was asked.
+/// A node that gives scripted replies, and records the requests.
 struct FakeNode {
     address: String,
     asked: Arc<Mutex<Vec<NodeRequest>>>,
@@ -113,8 +113,8 @@ impl FakeNode {
         FakeNode { address: listener.local_address.to_string(), asked, _listener: listener }
     }
 
-    /// An active controller in one state after another; commands and verify are answered with `reply`. Nothing stands in the way of
-    /// a command that is done.
+    /// An active controller that reports `states` one by one, and repeats the last. It answers commands and verify with `reply`. If that is
+    /// `Done`, a preview has no problems.
     async fn active(states: &[&str], reply: NodeReply) -> FakeNode {
         let states: Mutex<VecDeque<String>> = Mutex::new(states.iter().map(|state| (*state).to_owned()).collect());
         FakeNode::start(move |request| match request {
@@ -122,7 +122,7 @@ impl FakeNode {
                 let mut states = states.lock();
                 let state = if states.len() > 1 { states.pop_front() } else { states.front().cloned() };
                 let mut status = status(&state.expect("there is one"));
-                // The last one switches a moment later.
+                // The brokers switch to the metadata log only at the end of `states`, if that is `dual`.
                 let switched =
                     states.front().filter(|_| states.len() == 1 && status.state == MigrationState::Dual).is_some();
                 status.brokers.values_mut().for_each(|broker| broker.follows_log = switched);
@@ -146,7 +146,7 @@ impl FakeNode {
     }
 }
 
-/// Exit code and screen; the node's port is replaced.
+/// Runs a command, and returns its exit code and output. The node's address is replaced with `NODE`.
 async fn kedge_migrate(node: &FakeNode, words: &str) -> (u8, String) {
     let words = format!("kedge {words} --bootstrap-controller {}", node.address);
     let cli = Cli::try_parse_from(words.split(' ')).unwrap_or_else(|error| panic!("{error}"));
@@ -336,7 +336,7 @@ async fn a_command_is_followed_until_it_is_through() {
     assert!(code == 3 && text.contains("abandoned. The state is dual again."), "{text}");
 }
 
-/// Brokers are armed only for a move that can begin.
+/// The brokers get the migration settings only if the migration can start.
 #[tokio::test]
 async fn a_start_that_is_not_possible_is_not_ordered() {
     let reply = steps(&[], vec![problem(codes::Code(406), "50 found")]);
@@ -345,7 +345,7 @@ async fn a_start_that_is_not_possible_is_not_ordered() {
     assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM406"), "{text}");
     assert_eq!(node.commands().iter().map(|(execute, _)| *execute).collect::<Vec<_>>(), [false]);
 
-    // One that is a fact already is no fault: the command itself answers that.
+    // Repeating a start that is already committed is not an error, so WRONG_STATE in the preview does not block it.
     let node = FakeNode::start(|request| match request {
         NodeRequest::Status => NodeReply::Status(Box::new(status("joining"))),
         NodeRequest::Command { execute: true, .. } => NodeReply::Done { text: "started already".to_owned() },
@@ -375,7 +375,7 @@ async fn hold_and_resume_act_at_once() {
     assert_eq!(node.commands(), wanted.map(|command| (true, command)));
 }
 
-/// It is neither done nor refused; it is sent once, and whoever requested decides.
+/// The command is neither confirmed nor refused. It is sent only once, and the operator decides whether to repeat it.
 #[tokio::test]
 async fn an_unknown_outcome_is_an_error_that_says_that_the_command_may_be_given_again() {
     let reply = NodeReply::Unknown { text: "the active controller changed while it was committed".to_owned() };

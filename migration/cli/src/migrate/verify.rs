@@ -1,4 +1,4 @@
-//! `kedge migrate verify`: tree and quorum compared by the second reader, with the proof.
+//! `kedge migrate verify`: compares the metadata in ZooKeeper, read by the second reader, with the quorum's, and writes the proof.
 
 use std::{io::Write, path::PathBuf};
 
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{ConnectionArgs, command::no_migration, controllers::unexpected};
 
-/// Differences shown; the JSON has more.
+/// The maximum number of differences in the text output. The JSON has more.
 const DIFFERENCES_SHOWN: usize = 20;
 
 /// Arguments of `kedge migrate verify`.
@@ -30,7 +30,7 @@ pub struct VerifyArgs {
     out: Option<PathBuf>,
 }
 
-/// Lets the active controller compare, and shows what came out.
+/// Asks the active controller to compare the metadata, and prints the result.
 pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let controllers = args.places.controllers()?;
     if let Some(problem) = no_migration(&controllers.find_active().await?.status) {

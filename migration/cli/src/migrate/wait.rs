@@ -1,4 +1,4 @@
-//! Follows a command until the move has arrived, or has gone back.
+//! Implements `--wait`: polls the migration status until a command has completed, was abandoned or stays blocked, or the timeout expires.
 
 use std::{io::Write as _, time::Duration};
 
@@ -12,21 +12,21 @@ use tokio::time::Instant;
 use super::{controllers::Controllers, status};
 use crate::output::Output;
 
-/// Between two looks.
+/// The pause between two polls.
 const LOOK_PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 500 });
 
-/// So many looks in a row at the state that the command should have left, and it has come back there unseen; so many at a move that
-/// is blocked, and it does not clear by itself.
+/// After this many consecutive polls in the state that the command should have left, assume that it was abandoned between two polls.
+/// After this many in a blocked state, assume that the problem does not clear by itself.
 const LOOKS_MAX: u32 = 20;
 
-/// Where a command leads.
+/// The conditions under which a command is complete.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// The word of its success.
+    /// The state that means success.
     pub arrived: MigrationState,
-    /// Whether every live broker must follow the quorum by then, or none; none if that does not matter.
+    /// `Some(true)` if every live broker must follow the quorum, `Some(false)` if none may, and `None` if that does not matter.
     pub follows_quorum: Option<bool>,
-    /// The word that, seen after another one, says that it was given up.
+    /// The state to which the migration returns if the command is abandoned.
     pub gone_back: Option<MigrationState>,
     /// A new ZooKeeper controller must be known to work.
     pub awaits_controller: bool,
@@ -35,7 +35,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// Start: the quorum rules, and every live broker follows it.
+    /// Start: the quorum is the active controller, and every live broker follows it.
     pub const START: Target = Target {
         arrived: MigrationState::Dual,
         follows_quorum: Some(true),
@@ -43,7 +43,7 @@ impl Target {
         awaits_controller: false,
         awaits_znodes: false,
     };
-    /// Rollback: a broker rules again, and every live broker hears it.
+    /// Rollback: a broker is the active controller again, and no live broker follows the quorum.
     pub const ROLLBACK: Target = Target {
         arrived: MigrationState::Prepared,
         follows_quorum: Some(false),
@@ -51,7 +51,7 @@ impl Target {
         awaits_controller: true,
         awaits_znodes: false,
     };
-    /// Finalize: the mirror is closed.
+    /// Finalize: dual-write has ended.
     pub const FINALIZE: Target = Target {
         arrived: MigrationState::Final,
         follows_quorum: None,
@@ -81,7 +81,7 @@ impl Target {
         if !self.awaits_znodes || status.state_without_hold() != self.arrived {
             return None;
         }
-        // The replacement of a lost ZooKeeper never leaves `dual`, so the state does not show its end.
+        // While a lost ZooKeeper is replaced, the state stays `dual`, and so does not show when that is complete.
         if status.mirror_lag.is_none() {
             return Some("the metadata is being written to ZooKeeper".to_owned());
         }
@@ -99,7 +99,7 @@ impl Target {
 /// Prints a line whenever something changes, until the target is reached. Exit code 0, or 3 if it was not.
 ///
 /// # Errors
-/// Nobody answered.
+/// No active controller answered, or the output cannot be written.
 pub(super) async fn follow(
     controllers: &Controllers,
     target: Target,
@@ -156,7 +156,7 @@ pub(super) async fn follow(
     }
 }
 
-/// State, what it waits for, and how far it is.
+/// One line with the migration's state, its progress, and what it is waiting for.
 pub fn progress_line(status: &MigrationStatus) -> String {
     let (switched, all) = status.brokers_on_the_log();
     let mut line = format!("{} · {switched}/{all} brokers use the metadata log", status.state);

@@ -17,7 +17,7 @@ const SECRET_PROVIDER: &str = "secretfile";
 const PROVIDERS: &str = "config.providers";
 const PROVIDER_PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
-/// The beginnings of the keys with which a node connects to a listener, other than its login module.
+/// The prefixes of the keys with which a node connects to a listener, other than its login module.
 const CLIENT_KEYS: [&str; 9] = [
     "sasl.kerberos.service.name",
     "sasl.oauthbearer.token.endpoint.url",
@@ -36,7 +36,7 @@ pub(super) struct Writer<'a> {
     pub layout: &'a Layout<'a>,
     /// What a broker's file sets.
     pub source: Values,
-    /// The generated one.
+    /// The name of the generated user.
     pub user: &'a str,
     pub to_do: Vec<String>,
 }
@@ -88,7 +88,7 @@ impl Writer<'_> {
         let broker = &layout.cluster.brokers[&broker_id];
         let file = layout.broker_file(broker_id);
         let mut values = self.controller_listener(&file);
-        // Brokers do not show their super users, and need not all have the same.
+        // Brokers do not report `super.users`, and it may differ between them. So the value refers to each broker's own file.
         let present = match self.source.get(SUPER_USERS) {
             Some(users) if users.contains("${") => Some(users.clone()),
             None if !broker.settings.hidden.contains(SUPER_USERS) => None,
@@ -171,7 +171,7 @@ impl Writer<'_> {
         values
     }
 
-    /// The login module of the generated user. That of a node also accepts this user.
+    /// The login module of the generated user. On a node, the module also accepts logins as this user.
     fn generated_module(&self, is_node: bool) -> String {
         let user = self.user;
         let password = format!("${{{SECRET_PROVIDER}:{}/{SECRET_FILE_NAME}:{PASSWORD_KEY}}}", self.layout.paths.plan);
@@ -225,7 +225,7 @@ impl Writer<'_> {
 
     /// The entry `new_key` with the value that `key` has in `file`, or with a reference to it.
     fn value_or_reference(&mut self, file: &str, key: &str, new_key: &str) -> Option<(String, String)> {
-        // Nobody can tell whether an unknown key is secret. Keystores differ between hosts.
+        // An unknown key may be secret, and keystore paths differ between hosts. So both are referenced instead of copied.
         match key_spec(key).is_some() && !is_sensitive(key) && !key.ends_with(".location") {
             true => Some((new_key.to_owned(), self.source[key].clone())),
             false => self.reference(file, key, new_key),

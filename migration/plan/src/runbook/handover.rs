@@ -55,7 +55,7 @@ impl Runbook<'_> {
         self.upgrade_features();
     }
 
-    /// The file that a Kedge node runs with, and the one for Apache Kafka 4, as words for the shell.
+    /// The file that a Kedge node runs with, and the one for Apache Kafka 4, both quoted for the shell.
     fn handover_files(&self, node_id: BrokerId) -> (String, String) {
         let layout = self.layout;
         match layout.cluster.brokers.contains_key(&node_id) {

@@ -11,7 +11,7 @@ use kedge_report::view::{self, thousands, wrapped};
 use super::OfflineCommand;
 
 /// Apache Kafka brokers do not report the API versions of their clients over the Kafka protocol, so the clients cannot be named.
-/// Every command shows this, because it is not too late until a node starts.
+/// Every command shows this warning, because the conversion can be cancelled until a node starts.
 const OLD_CLIENTS: &str = "Apache Kafka 4 rejects Java clients, Streams and Connect before 2.1, the Scala clients, and \
     any other client that uses only API versions older than those of Kafka 2.1. Upgrade them first. docs/offline.md \
     shows how to find them.";

@@ -1,4 +1,4 @@
-//! The flags of the offline commands, and what they print.
+//! Tests the options and the output of the offline commands.
 
 use clap::Parser;
 use kedge_migration::{codes, node_api::ProblemView, readiness::Problem, verify::ZooKeeperClient};
@@ -16,7 +16,7 @@ fn parse(line: &str) -> Result<OfflineCommand, clap::Error> {
     Cli::try_parse_from(["offline"].into_iter().chain(line.split(' '))).map(|cli| cli.command)
 }
 
-/// That of `adopt` on the first of two nodes, with every field set.
+/// The report of `adopt` on the first of two nodes, with every field set.
 fn report() -> Report {
     let changed = (0..10).map(|number| format!("topic t{number} (message.format.version=0.10.0)"));
     let mut report = Report::default();

@@ -1,4 +1,4 @@
-//! What one broker says about some of its partitions.
+//! Reads one broker's view of some of its partitions: the ISR, `min.insync.replicas` and offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ pub(super) type Key = (String, i32);
 pub(super) struct View {
     peer: Peer,
     pub live_brokers: BTreeSet<BrokerId>,
-    /// Those that the broker knows.
+    /// The requested partitions that the broker knows.
     pub partitions: BTreeMap<Key, PartitionView>,
 }
 
@@ -81,7 +81,7 @@ impl View {
         })
     }
 
-    /// Without an answer they stay unknown, and the replicas do not count as in sync.
+    /// Reads the log end offsets. If the request fails, they stay unknown, and the replicas do not count as in sync.
     pub(super) async fn read_log_ends(&mut self) {
         let Ok(ends) = latest_offsets(&mut self.peer, self.partitions.keys(), DEBUGGING_REPLICA_ID).await else {
             return;
@@ -90,7 +90,7 @@ impl View {
     }
 }
 
-/// All topics, or the given ones. It creates none.
+/// Fetches the metadata of the given topics, or of all topics. It never auto-creates a topic.
 pub(super) async fn metadata(peer: &mut Peer, topics: Option<BTreeSet<&str>>) -> Result<MetadataResponse, PeerError> {
     let topic = |name: &str| MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() };
     let topics = topics.map(|names| names.into_iter().map(topic).collect::<Vec<_>>().into());
@@ -104,7 +104,7 @@ pub(super) fn partitions(metadata: &MetadataResponse) -> impl Iterator<Item = (K
     })
 }
 
-/// By topic, except for those that the broker does not know.
+/// Each topic's `min.insync.replicas`. Topics that the broker does not know are omitted.
 async fn min_insync_replicas(peer: &mut Peer, topics: &BTreeSet<&str>) -> Result<BTreeMap<String, usize>, ViewError> {
     let resource = |name: &&str| DescribeConfigsResource {
         resource_type: ConfigResourceType::Topic as i8,

@@ -54,7 +54,7 @@ impl Cluster {
                 }
             };
             let Some(own_address) = addresses(&brokers).remove(&node_id) else { return Ok(first) };
-            // A broker that hangs is a common reason for a restart.
+            // Fall back to the bootstrap server if the node does not answer: a broker that hangs is a common reason for a restart.
             return Ok(open(&own_address, true).await.map_or(first, |(own, _)| own));
         }
         Err(ToolError(format!("no bootstrap server answers: {}", errors.join("; "))))
@@ -102,7 +102,7 @@ impl Cluster {
             }
         }
         is_alive |= views.values().any(|view| view.live_brokers.contains(&node_id));
-        // A log end is compared only with high watermarks that were read before it.
+        // Read the log end offsets after all high watermarks. Otherwise, new records could make an in-sync replica appear to lag.
         join_all(views.values_mut().map(View::read_log_ends)).await;
         partitions.iter_mut().for_each(|(key, partition)| restrict(key, partition, &views));
         Ok(Some(Broker { is_alive, partitions: partitions.into_values().collect(), silent }))
@@ -113,7 +113,7 @@ impl Cluster {
 async fn check_that_no_topic_is_hidden(peer: &mut Peer, all: &MetadataResponse) -> Result<(), ToolError> {
     let request = |_| DescribeLogDirsRequest { topics: None };
     let log_dirs = match peer.call(ANY_VERSION, request, REQUEST_TIMEOUT).await {
-        // Kafka 0.11.
+        // Kafka 0.11 has no DescribeLogDirs.
         Err(PeerError::NotServed { .. }) => return Ok(()),
         answer => answer?,
     };

@@ -36,11 +36,11 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(1200);
 /// `kedge handover` refuses a smaller quorum.
 const HANDOVER_VOTERS_MIN: usize = 3;
 
-/// Who describes the quorum.
+/// Where to send DescribeQuorum.
 enum Source {
     /// The connected broker, which forwards the request.
     Broker,
-    /// One of these. There are none if the cluster has no quorum.
+    /// One of these controllers. The list is empty if the cluster has no quorum.
     Controllers(Vec<String>),
 }
 

@@ -6,7 +6,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_report::format::thousands;
 use serde::Serialize;
 
-/// What the cluster said.
+/// What the cluster reported about the node.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
     pub node_id: BrokerId,
@@ -19,7 +19,7 @@ pub(crate) struct Facts {
 pub(crate) struct Broker {
     /// At least one broker lists it as alive.
     pub is_alive: bool,
-    /// Those of which it is a replica.
+    /// The partitions of which it has a replica.
     pub partitions: Vec<Partition>,
     /// The other replicas' brokers that are listed as alive but did not answer, each with the error.
     pub silent: Vec<String>,
@@ -32,13 +32,13 @@ pub(crate) struct Partition {
     pub replicas: Vec<BrokerId>,
     /// The replicas that answer, have all committed records, and are in the ISR according to all that answer.
     pub in_sync: Vec<BrokerId>,
-    /// The highest value that any of them uses.
+    /// The highest value that any replica's broker reports.
     pub min_insync_replicas: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Quorum {
-    /// The brokers are in ZooKeeper mode, and know of none.
+    /// The brokers are in ZooKeeper mode, and know of no quorum.
     None,
     /// No leader answers, for this reason.
     Leaderless(String),

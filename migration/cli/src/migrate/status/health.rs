@@ -53,7 +53,7 @@ pub(crate) fn guard_rails_line(status: &MigrationStatus) -> String {
     view::wrapped("guard    ", &format!("guard rails {}", summary::guard_rails(&status.monitoring)))
 }
 
-/// The slowest record of each second, relative to the slowest of all.
+/// A bar chart of each second's highest latency, scaled to the highest one shown.
 fn chart(points: &[CanaryPoint]) -> Option<String> {
     let points = &points[points.len().saturating_sub(CHART_SECONDS)..];
     let highest_ms = points.iter().filter_map(|point| point.slowest_ms).max()?.max(1);

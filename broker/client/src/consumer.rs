@@ -135,10 +135,8 @@ impl<'a> Consumer<'a> {
 
     /// Commits the offsets if auto-commit is enabled, and leaves the group.
     pub async fn close(&mut self) {
+        self.commit().await;
         if let Some(membership) = &mut self.membership {
-            if membership.settings().commit_interval.is_some() {
-                membership.commit(&mut self.client, self.positions.known()).await;
-            }
             membership.leave(&mut self.client).await;
         }
     }
@@ -266,7 +264,7 @@ impl<'a> Consumer<'a> {
         };
         let topics: Vec<String> = self.partitions_count.keys().cloned().collect();
         let joining = async {
-            let assignment = membership.join(&mut self.client, &topics, &self.partitions_count).await?;
+            let assignment = membership.join(&mut self.client, &topics).await?;
             let mut positions = Positions::of(&assignment);
             let committed = membership.committed(&mut self.client, &positions.partitions()).await?;
             committed.iter().for_each(|(partition, offset)| positions.set(partition, *offset));

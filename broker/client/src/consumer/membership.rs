@@ -1,7 +1,11 @@
 //! Consumer group membership with the classic protocol: join, sync, heartbeat, commit and leave.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
+use crate::admin::RETRY_PAUSE;
 use bytes::Bytes;
 use kedge_protocol::{
     ErrorCode, Message,
@@ -34,7 +38,6 @@ use crate::Error;
 
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The state of one group member.
 #[derive(Debug)]
@@ -61,17 +64,11 @@ impl Membership {
         &self.settings
     }
 
-    /// Joins the group, retrying until that succeeds, and returns this member's assignment. `partitions_count` must cover every topic
-    /// that any member may subscribe to, because this member computes all assignments if it becomes the group leader.
-    pub(super) async fn join(
-        &mut self,
-        client: &mut AdminClient,
-        topics: &[String],
-        partitions_count: &BTreeMap<String, usize>,
-    ) -> Result<Assignment, Error> {
+    /// Joins the group, retrying until that succeeds, and returns this member's assignment.
+    pub(super) async fn join(&mut self, client: &mut AdminClient, topics: &[String]) -> Result<Assignment, Error> {
         loop {
             if let Step::Done(joined) = self.join_once(client, topics).await?
-                && let Step::Done(assignment) = self.sync_once(client, &joined, partitions_count).await?
+                && let Step::Done(assignment) = self.sync_once(client, &joined).await?
             {
                 return Ok(assignment);
             }
@@ -123,10 +120,9 @@ impl Membership {
         &mut self,
         client: &mut AdminClient,
         joined: &JoinGroupResponse,
-        partitions_count: &BTreeMap<String, usize>,
     ) -> Result<Step<Assignment>, Error> {
         let assignments = match joined.leader == self.member_id {
-            true => give_out(joined, partitions_count)?,
+            true => give_out(client, joined).await?,
             false => Vec::new(),
         };
         let request = SyncGroupRequest {
@@ -309,9 +305,9 @@ impl Membership {
 }
 
 /// Computes every member's assignment. Only the group leader does this.
-fn give_out(
+async fn give_out(
+    client: &mut AdminClient,
     joined: &JoinGroupResponse,
-    partitions_count: &BTreeMap<String, usize>,
 ) -> Result<Vec<SyncGroupRequestAssignment>, Error> {
     let mut subscriptions = BTreeMap::new();
     for member in &joined.members {
@@ -319,7 +315,11 @@ fn give_out(
             decode_prefixed::<ConsumerProtocolSubscription>(member.metadata.clone()).map_err(Error::consume)?;
         subscriptions.insert(member.member_id.clone(), subscription.topics);
     }
-    let assigned = assignor::assign(&subscriptions, partitions_count).into_iter();
+    // Other members may subscribe to topics that this one does not read.
+    let topics: BTreeSet<String> = subscriptions.values().flatten().cloned().collect();
+    let metadata = client.metadata(Some(&Vec::from_iter(topics))).await?;
+    let partitions_count = metadata.topics.into_iter().filter_map(|it| Some((it.name?, it.partitions.len()))).collect();
+    let assigned = assignor::assign(&subscriptions, &partitions_count).into_iter();
     let one = |(member_id, assignment): (String, Assignment)| {
         let topic = |(topic, partitions)| consumer_protocol_assignment::TopicPartition { topic, partitions };
         let assignment = ConsumerProtocolAssignment {

@@ -1,5 +1,7 @@
 //! The process as its environment sees it: signals, log file, exit codes.
 
+mod console_tools;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -298,22 +300,6 @@ fn produce(address: &str, topic: &str, count: usize, timeout_ms: u32) -> bool {
     // It may have given up before it has read everything.
     let _ = producer.stdin.take().unwrap().write_all(lines.as_bytes());
     producer.wait().unwrap().success()
-}
-
-#[test]
-fn produce_goes_on_after_a_batch_that_the_broker_refuses() {
-    let dir = tempfile::tempdir().unwrap();
-    let (mut command, address) = reachable_node(dir.path());
-    let _node = Running(command.args(["--override", "message.max.bytes=1000"]).spawn().unwrap());
-    wait_for_line(&dir.path().join("logs/server.log"), "Kafka Server started");
-    let input = dir.path().join("input");
-    fs::write(&input, format!("first\n{}\nlast\n", "x".repeat(2_000))).unwrap();
-    let mut producer = Command::new(env!("CARGO_BIN_EXE_kedge"));
-    producer.args(["produce", "--bootstrap-server", &address, "--topic", "t", "--batch-size", "1"]);
-    let produced = producer.stdin(fs::File::open(&input).unwrap()).output().unwrap();
-    assert!(text(&produced.stderr).ends_with("\n1 records were not acknowledged\n"), "{}", text(&produced.stderr));
-    let consume = ["consume", "--bootstrap-server", &address, "--topic", "t", "--partition", "0", "--offset", "0"];
-    assert_eq!(text(&kedge(&[&consume[..], &["--max-messages", "2"]].concat()).stdout), "first\nlast\n");
 }
 
 #[test]

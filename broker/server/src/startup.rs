@@ -162,49 +162,36 @@ pub async fn start_in(
         controller_threads: threads.clone(),
         environment,
     };
-    let roles = config.process_roles;
     let metadata_fault = common.metadata_fault.subscribe();
-    if !config.is_kraft() {
+    let (cluster_id, broker, zookeeper, controller, current_controller) = if config.is_kraft() {
+        match &config.first_start {
+            FirstStart::Formatted => {}
+            FirstStart::OwnCluster => format_if_new(&config, None)?,
+            FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id))?,
+        }
+        let cluster_id = cluster_id(&config)?;
+        let controller = match config.process_roles.controller {
+            true => Some(start_controller(&config, &cluster_id, &common).await?),
+            false => None,
+        };
+        let (_, current_controller) = watch::channel(controller.as_ref().map(|controller| controller.parts.clone()));
+        let broker = match config.process_roles.broker {
+            true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
+            false => None,
+        };
+        (cluster_id, broker, None, controller, current_controller)
+    } else {
         let (broker, zookeeper, current_controller) =
             unless_metadata_ends(&common, Box::pin(zookeeper_mode::start(&config, &common))).await?;
-        tokio::spawn(common.certificates.clone().keep(Some(broker.services.image.clone())));
-        let cluster_id = broker.services.cluster_id.clone();
-        let admin =
-            admin::start(&config, &cluster_id, &common, Some(&broker), Some(&zookeeper), &current_controller).await?;
-        info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-        let _canary = start_canary(&common, &current_controller);
-        return Ok(Node {
-            config,
-            broker: Some(broker),
-            zookeeper: Some(zookeeper),
-            controller: None,
-            current_controller,
-            metadata_fault,
-            _admin: admin,
-            _canary,
-        });
-    }
-    match &config.first_start {
-        FirstStart::Formatted => {}
-        FirstStart::OwnCluster => format_if_new(&config, None)?,
-        FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id))?,
-    }
-    let cluster_id = cluster_id(&config)?;
-    let controller = match roles.controller {
-        true => Some(start_controller(&config, &cluster_id, &common).await?),
-        false => None,
-    };
-    let (_, current_controller) = watch::channel(controller.as_ref().map(|controller| controller.parts.clone()));
-    let broker = match roles.broker {
-        true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
-        false => None,
+        (broker.services.cluster_id.clone(), Some(broker), Some(zookeeper), None, current_controller)
     };
     tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
-    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), None, &current_controller).await?;
+    let admin =
+        admin::start(&config, &cluster_id, &common, broker.as_ref(), zookeeper.as_ref(), &current_controller).await?;
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
     let _canary = start_canary(&common, &current_controller);
-    Ok(Node { config, broker, zookeeper: None, controller, current_controller, metadata_fault, _admin: admin, _canary })
+    Ok(Node { config, broker, zookeeper, controller, current_controller, metadata_fault, _admin: admin, _canary })
 }
 
 fn start_canary(common: &Common, controller: &CurrentController) -> JoinSet<()> {

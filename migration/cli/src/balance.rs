@@ -42,7 +42,7 @@ pub enum BalanceCommand {
     Stop(StopArgs),
 }
 
-/// Which cluster.
+/// The options that say how to reach the cluster.
 #[derive(Clone, Debug, Args)]
 #[command(group(clap::ArgGroup::new("way").required(true)))]
 pub struct WayArgs {

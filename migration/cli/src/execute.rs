@@ -7,7 +7,7 @@ use kedge_report::view;
 
 use crate::output::Output;
 
-/// The two options.
+/// `--execute` and `--cluster`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ExecuteArgs {
     /// Runs the command. Without this option, it only shows what it would do.

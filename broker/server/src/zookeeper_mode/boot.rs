@@ -48,7 +48,7 @@ pub(super) fn connection_timeout(config: &KafkaConfig) -> Duration {
 }
 
 /// The ID of a broker without `broker.id`: the one in `meta.properties`, or else the next generated one above `reserved.broker.max.id`.
-pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
+pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
     for (dir, properties) in meta_properties(&config.log_dirs) {
         if let Some(stored) = properties.and_then(|properties| properties.node_id) {
             info!("broker.id is not set; using {stored} from meta.properties in {}", dir.display());

@@ -26,6 +26,7 @@ mod voter_directory;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+pub(crate) use self::boot::broker_id;
 use async_trait::async_trait;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
@@ -490,11 +491,6 @@ async fn security(member: &dyn Member) -> Arc<SecurityImage> {
         }
         tokio::time::sleep(TREE_BACKOFF).await;
     }
-}
-
-/// The ID of a broker without `broker.id`.
-pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
-    boot::broker_id(config).await
 }
 
 /// Starts a broker without `process.roles`, and returns once it is registered and has its first metadata.

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
+use super::TREE_TIMEOUT;
 use clap::Args;
 use futures_util::future::join_all;
 use kedge_client::servers;
@@ -24,8 +25,6 @@ use crate::logins::{LoginArgs, Logins};
 
 /// How long a broker may take to answer.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long reading the znodes may take.
-const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `kedge migrate census`.
 #[derive(Clone, Debug, Args)]

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
+use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_config::zookeeper_connect;
 use kedge_inspect::{
@@ -32,10 +33,7 @@ use crate::{
     output::{Output, OutputArgs},
 };
 
-/// How long reading the znodes may take.
-const TREE_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// To act, or only to show.
+/// The options of a command that shows a preview unless it is confirmed.
 #[derive(Clone, Debug, Args)]
 pub struct ActArgs {
     #[command(flatten)]

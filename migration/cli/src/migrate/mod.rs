@@ -65,6 +65,8 @@ use crate::{
 
 /// How long to search for the active controller. An election takes a few seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long reading ZooKeeper may take.
+const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `kedge migrate`.
 #[derive(Debug, Subcommand)]
@@ -136,7 +138,7 @@ pub enum MigrateCommand {
     Offline(offline::OfflineCommand),
 }
 
-/// Where to look for the quorum and the tree.
+/// The options that say how to reach the controllers and ZooKeeper.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ConnectionArgs {
     /// KRaft controllers to connect to, separated by commas. Any one of them is enough to find the active controller.

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_inspect::{
     brokers::{self, AskedBroker},
@@ -32,9 +33,6 @@ use super::{
     controllers::{self, Active, Controllers},
     jvm_options,
 };
-
-/// How long reading the znodes may take.
-const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a controller may take to report the security settings in its files.
 const FILES_TIMEOUT: Duration = Duration::from_secs(5);

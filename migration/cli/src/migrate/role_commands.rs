@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write as _, path::PathBuf, time::Duration};
 
+use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_inspect::{brokers::AskedBroker, tree};
 use kedge_metadata_state::BrokerId;
@@ -22,8 +23,6 @@ use crate::{
     variables,
 };
 
-/// How long ZooKeeper may take to list the brokers.
-const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a broker may take to start or stop its controller.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -175,7 +175,7 @@ const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 fn the_command_line_is_consistent() {
     Cli::command().debug_assert();
     let refused = |words: &str| Cli::try_parse_from(words.split(' ')).is_err();
-    assert!(refused("kedge start --execute"), "an order needs the cluster's id");
+    assert!(refused("kedge start --execute"), "a command needs the cluster's id");
     assert!(refused("kedge start --wait"), "there is nothing to follow");
     assert!(refused("kedge hold") && refused("kedge hold "), "a hold has a reason");
 }
@@ -338,7 +338,7 @@ async fn a_command_is_followed_until_it_is_through() {
 
 /// The brokers get the migration settings only if the migration can start.
 #[tokio::test]
-async fn a_start_that_is_not_possible_is_not_ordered() {
+async fn a_start_that_is_not_possible_is_not_requested() {
     let reply = steps(&[], vec![problem(codes::Code(406), "50 found")]);
     let node = FakeNode::active(&["prepared"], reply).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;

@@ -1,7 +1,7 @@
 //! Tests of Kedge against real ZooKeeper, Apache Kafka and client libraries.
 //!
-//! The tests are in `tests/`, and `kedge_harness` starts their clusters. This library holds the code that evaluates their results, so that it can have unit tests
-//! of its own. Start with [`oracle`]. `docs/HACKING.md` explains how to run the tests.
+//! The tests are in `tests/`, and `kedge_harness` starts their clusters. This library holds the code that evaluates their results, so that
+//! it can have unit tests of its own. Start with [`oracle`]. `docs/HACKING.md` explains how to run the tests.
 //!
 //! - [`oracle`] checks that every acknowledged record was read once, in order, at its offset.
 //! - [`reports`] parses the output of the test clients.

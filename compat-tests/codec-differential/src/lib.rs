@@ -1,1 +1,1 @@
-//! Nothing here: the test in `tests/it/main.rs` is all of this crate, kept apart because `kafka-protocol` is large.
+//! Compares Kedge's codec with `kafka-protocol`, in a separate crate because that dependency is large. All code is in `tests/it/main.rs`.

@@ -1,5 +1,5 @@
-//! A migration under load in which Kedge holds no record: three Apache Kafka 3.9 brokers migrate under a Kedge quorum, roll back,
-//! migrate again, and end as Apache Kafka 4 under Apache Kafka's own controllers. Then a report; exit code 0 only if it is good.
+//! A migration under load in which Kedge stores no partition. Three Apache Kafka 3.9 brokers migrate under a Kedge quorum, roll back,
+//! migrate again, and end as Apache Kafka 4 under Apache Kafka's own controllers. The exit code is 0 only if the report's checks pass.
 //!
 //! `scripts/demo.sh --apache-brokers` runs it.
 

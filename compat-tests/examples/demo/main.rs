@@ -1,5 +1,5 @@
-//! The demos, which `scripts/demo.sh` sets up and runs. Each takes a real cluster along one route, and exits with 0 only if nothing
-//! was lost. Begin with `migration`, the default.
+//! The demos, which `scripts/demo.sh` sets up and runs. Each runs one scenario on a real cluster, and exits with 0 only if nothing was
+//! lost. Begin with `migration`, the default.
 
 mod apache_brokers;
 mod migration;

@@ -1,6 +1,6 @@
-//! The main job, to be watched: three Kedge brokers on a real ZooKeeper ensemble serve real clients, move to a quorum without a
-//! restart, roll back, move again, finalize, lose ZooKeeper, and return to a new one, all under load. Then a report; exit code 0
-//! only if it is good.
+//! The default demo. Three Kedge brokers on a real ZooKeeper ensemble serve real clients throughout. They migrate to KRaft without a
+//! restart, roll back, migrate again and finalize. ZooKeeper is then stopped, and the cluster returns to a new, empty ensemble. The exit
+//! code is 0 only if the report's checks pass.
 //!
 //! `scripts/demo.sh` runs it.
 
@@ -23,10 +23,10 @@ use kedge_real_parts::{Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 const REPORT: &str = "demo-report";
-/// Those under load.
+/// The maximum number of topics under load.
 const TOPICS: usize = 200;
 const PARTITIONS_PER_TOPIC: usize = 5;
-/// Of each further topic.
+/// Applies to the topics without load that `--partitions` adds.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
 pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::Say) -> ExitCode {
@@ -68,7 +68,7 @@ pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::S
     exit_code
 }
 
-/// ZooKeeper, brokers, controllers and topics.
+/// Starts ZooKeeper, the brokers and any separate controllers, and creates the topics for the load.
 fn prepare(
     site: &TestSite,
     n_topics: usize,
@@ -96,7 +96,7 @@ fn prepare(
     (subject, topics)
 }
 
-/// Further topics with that many partitions in all, and a record in each. Returns how many topics they are.
+/// Creates more topics with `n_partitions` partitions in total, and writes a record to each partition. Returns the number of topics.
 fn add_partitions(subject: &MigrationCluster, n_partitions: usize, say: &impl Fn(&str)) -> usize {
     if n_partitions == 0 {
         return 0;
@@ -113,7 +113,7 @@ fn add_partitions(subject: &MigrationCluster, n_partitions: usize, say: &impl Fn
     let rest = (rest > 0).then(|| Topics::named("rest", 1, rest as i32));
     for topics in std::iter::once(whole).chain(rest) {
         topics.create(&controller, SHAPE.n_brokers as i16);
-        // Followers that have a record of each partition are done with making it.
+        // The write uses acks=all, so it waits until the followers have created their replicas.
         topics.write_to_each(&controller, &mut Producer::new(&controller));
     }
     say(&format!("Created and wrote to {n_partitions} more partitions in {:.1} s", began.elapsed().as_secs_f32()));

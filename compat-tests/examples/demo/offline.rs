@@ -30,7 +30,7 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     for (verb, id) in [("export", 1)].into_iter().chain(BROKERS.map(|id| ("adopt", id))) {
         say(&format!("== kedge migrate offline {verb} --execute, on broker {id}"));
         let output = cluster.run(verb, id, &[]).success().unwrap();
-        // The plan has shown the rest.
+        // The rest of the output repeats the plan, which was printed above.
         output.lines().skip_while(|line| !line.starts_with("done")).for_each(|line| println!("{line}"));
     }
     let conversion = converting.elapsed();

@@ -1,5 +1,5 @@
-//! Brokers come and go under load, to be watched: three become five and share the work, two are drained and stopped, one dies for good
-//! and is replaced, and each time the active controller is killed on the way. Then a report; exit code 0 only if nothing was lost.
+//! Rebalancing under load. Three brokers become five, two are drained and stopped, and one is lost and replaced. In each step the active
+//! controller is killed during the reassignments. The exit code is 0 only if nothing was lost.
 //!
 //! `scripts/demo.sh --spread` runs it.
 
@@ -26,9 +26,9 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers
 const TOPICS: usize = 30;
 const PARTITIONS_PER_TOPIC: usize = 5;
 const REPLICATION_FACTOR: usize = 3;
-/// What there is to move: records of a kilobyte, in one of the topics.
+/// The number of 1 KiB records that one topic is filled with, so that there is data to reassign.
 const STOCK_RECORDS: usize = 150_000;
-/// An order may take that long to be carried out.
+/// How long the filling of that topic, or one rebalancing, may take.
 const ORDER_DEADLINE: Duration = Duration::from_secs(180);
 
 pub(crate) fn run(say: impl crate::Say) -> ExitCode {
@@ -64,7 +64,7 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     show(&recorded, "spread-report", &site, &say)
 }
 
-/// For every node. How full this machine's disk is has nothing to say here.
+/// Properties for every node. The disk limit is lifted, so that the demo does not depend on this machine's free space.
 fn extra_properties() -> Properties {
     Properties::new().with("min.insync.replicas", 2).with("kedge.balance.disk.max.percent", 100)
 }
@@ -77,7 +77,7 @@ fn stock(site: &TestSite, bootstrap: &str, topic: &str) {
     tool.args(["--producer-props", &server, "acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
 }
 
-/// Partitions with fewer replicas in sync than they are to have. One that moves has its new replica on top.
+/// The partitions whose ISR is smaller than the replication factor. The extra replica of a running reassignment need not be in sync.
 fn under_replicated(bootstrap: &str) -> Result<Vec<String>, String> {
     let topics = all_topics(bootstrap)?.topics.into_iter();
     let names = topics.flat_map(|topic| {
@@ -87,7 +87,7 @@ fn under_replicated(bootstrap: &str) -> Result<Vec<String>, String> {
     Ok(names.collect())
 }
 
-/// A cluster whose brokers come and go.
+/// A cluster whose brokers are added, drained and replaced.
 struct Spread {
     site: TestSite,
     cluster: Cluster,
@@ -146,7 +146,7 @@ impl Spread {
         self.cluster.brokers.push(Kedge::start(&self.site, config));
     }
 
-    /// `kedge balance`, as an operator calls it; again if the controller that it finds is just dying.
+    /// Runs `kedge balance` and returns its output. It retries, because the controller that the command finds may just have been killed.
     fn balance(&self, args: &[&str]) -> String {
         let controllers = self.controllers.join(",");
         let args: Vec<&str> = ["balance"].iter().chain(args).copied().collect();
@@ -158,7 +158,7 @@ impl Spread {
         .unwrap()
     }
 
-    /// Kills the active controller as soon as something moves, starts it again, and waits until nothing is left to do.
+    /// Kills the active controller when the first reassignment is in progress, restarts it, and waits until the rebalancing is complete.
     fn follow(&mut self, recorder: &mut Recorder, phase: &str, is_done: impl Fn(&Value) -> bool) {
         let began = Instant::now();
         let mut killed = None;

@@ -1,5 +1,5 @@
-//! The whole way under load: three Apache Kafka 2.0 brokers on ZooKeeper become Kedge, migrate to KRaft, and end as Apache Kafka 4 with
-//! its features upgraded. Each broker restarts twice. Then a report; exit code 0 only if it is good.
+//! Under load, three Apache Kafka 2.0 brokers on ZooKeeper are replaced with Kedge, migrate to KRaft, and end as Apache Kafka 4 with its
+//! features upgraded. Each broker restarts twice. The exit code is 0 only if the report's checks pass.
 //!
 //! `scripts/demo.sh --to-apache` runs it.
 
@@ -29,7 +29,7 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("to_apache").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, SHAPE.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
     say(&format!("Started ZooKeeper at {}", zookeeper.connect_string(CHROOT)));
-    // Kafka's own session timeout, so that a fenced broker would be a real one.
+    // Kafka's default session timeout, so that a broker is fenced here only if it would be in production.
     let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
     let mut recorder = None;
     let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)

@@ -26,7 +26,7 @@ pub enum Start {
 
 /// Kedge controllers, ZooKeeper, and brokers with IDs from 1.
 pub struct ApacheMove {
-    /// It has the controllers and runs the commands. Its cluster has no brokers.
+    /// Holds the controllers and runs the commands. Its cluster has no brokers.
     pub operator: MigrationCluster,
     pub brokers: Vec<Node>,
     /// Each broker's configuration for migration mode.
@@ -34,8 +34,8 @@ pub struct ApacheMove {
 }
 
 impl ApacheMove {
-    /// Starts ZooKeeper, a broker for each of `starts`, and the controllers. `extra` goes to every node, and `change` has the last word
-    /// on each broker's configuration.
+    /// Starts ZooKeeper, a broker for each of `starts`, and the controllers. Every node gets the properties in `extra`, and `change` is
+    /// then applied to each broker's configuration.
     pub fn prepare(
         site: &TestSite,
         n_controllers: usize,
@@ -79,7 +79,7 @@ impl ApacheMove {
         &self.configs[id as usize - 1]
     }
 
-    /// Stops a broker unless it has ended, and starts it again.
+    /// Stops a broker if it is running, and starts it again.
     pub fn restart(&mut self, id: i32, start: Start) {
         self.broker(id).stop();
         *self.broker(id) = spawn(self.site(), self.config(id), start);
@@ -109,7 +109,7 @@ impl ApacheMove {
         }
     }
 
-    /// Gives an order as soon as it is allowed, and waits until it is complete.
+    /// Runs `kedge migrate VERB` as soon as its checks pass, and waits until it is complete.
     pub fn execute(&self, verb: &str) {
         eventually(SOON, format!("{verb} is allowed"), || self.operator.command(verb, &[]).success()).unwrap();
         self.operator
@@ -118,7 +118,7 @@ impl ApacheMove {
             .unwrap();
     }
 
-    /// Waits until the status document is as `is_right` wants it.
+    /// Waits until the status document satisfies `is_right`.
     pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) {
         self.operator.wait_for_status(what, is_right);
     }

@@ -45,7 +45,7 @@ pub enum Route {
 
 type Change<'a> = Rc<dyn Fn(KafkaConfig) -> KafkaConfig + 'a>;
 
-/// See the module. Brokers have IDs from 1, and controllers from [`FIRST_CONTROLLER_ID`].
+/// The options of a test cluster. Brokers have IDs from 1, and controllers from [`FIRST_CONTROLLER_ID`].
 pub struct ClusterBuilder<'a> {
     site: TestSite,
     route: Route,
@@ -93,7 +93,7 @@ impl<'a> ClusterBuilder<'a> {
         }
     }
 
-    /// The program of these brokers or controllers.
+    /// Sets the program that these brokers or controllers run.
     pub fn program(mut self, node_ids: impl IntoIterator<Item = i32>, program: Program) -> Self {
         self.programs.extend(node_ids.into_iter().map(|id| (id, program)));
         self
@@ -104,12 +104,12 @@ impl<'a> ClusterBuilder<'a> {
         ClusterBuilder { security: Some(NodeSecurity::new(&self.site, security)), ..self }
     }
 
-    /// The number of each broker's log directories.
+    /// Sets the number of log directories of each broker.
     pub fn log_dirs(self, n_log_dirs: usize) -> Self {
         ClusterBuilder { n_log_dirs, ..self }
     }
 
-    /// Further properties of every node. With `zookeeper.connect`, they may name another port of the ensemble.
+    /// Adds properties to every node. They may set `zookeeper.connect`, to use another port of the ensemble.
     pub fn properties(self, properties: &Properties) -> Self {
         ClusterBuilder { properties: self.properties.merged(properties), ..self }
     }
@@ -156,7 +156,7 @@ impl<'a> ClusterBuilder<'a> {
         self.start_nodes().into()
     }
 
-    /// As [`Self::prepare`], but the test starts the brokers, from their configurations. It returns those that run Kedge in the end.
+    /// As [`Self::prepare`], but `start_brokers` starts the brokers from their configurations. It returns those that end up running Kedge.
     pub fn prepare_by(
         self,
         start_brokers: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
@@ -210,7 +210,7 @@ impl<'a> ClusterBuilder<'a> {
         Nodes { site, zookeeper, connect, cluster_id, controllers, brokers, voter_addresses, login }
     }
 
-    /// What the route and the test add to every node.
+    /// The properties that the route and the test add to every node.
     fn shared_properties(&self) -> Properties {
         let migration = Properties::new()
             .with("zookeeper.metadata.migration.enable", true)

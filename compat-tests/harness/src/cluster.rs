@@ -1,4 +1,4 @@
-//! A cluster of Kedge brokers in one of the metadata modes: a test body takes the mode as a parameter.
+//! A cluster of Kedge brokers in any metadata mode, so that one test body can run in each mode.
 
 use std::path::PathBuf;
 
@@ -15,13 +15,13 @@ pub enum Mode {
     ZooKeeper,
     /// In a quorum of controllers, from the beginning.
     KRaft,
-    /// Moved to a quorum, ZooKeeper mirrored.
+    /// Migrated to a quorum, with dual-write to ZooKeeper.
     Dual,
-    /// Moved to a quorum for good, and ZooKeeper is gone.
+    /// Migrated and finalized. ZooKeeper is stopped.
     Final,
 }
 
-/// How many of what.
+/// The number of nodes of each kind.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     pub n_zookeeper_servers: usize,
@@ -29,7 +29,7 @@ pub struct Shape {
     pub n_brokers: usize,
 }
 
-/// Kedge brokers with ids from 1, and what they keep their metadata in.
+/// Kedge brokers with IDs from 1, and the ZooKeeper ensemble or controllers that store their metadata.
 pub struct Cluster {
     pub site: TestSite,
     pub mode: Mode,
@@ -39,12 +39,12 @@ pub struct Cluster {
     pub brokers: Vec<Kedge>,
 }
 
-/// The first controller's id: far from every broker's.
+/// The first controller's ID, well above all broker IDs.
 pub const FIRST_CONTROLLER_ID: i32 = 3000;
-/// Where the cluster's tree lies in ZooKeeper.
+/// The cluster's chroot in ZooKeeper.
 pub const CHROOT: &str = "/kedge";
 
-/// What every broker of these tests has: short fencing, small internal topics on all brokers, quick return of leaders.
+/// Properties of every test broker: short sessions, a small offsets topic on up to three brokers, and frequent preferred leader elections.
 pub fn broker_properties(n_brokers: usize) -> Properties {
     short_sessions()
         .with("offsets.topic.replication.factor", n_brokers.min(3))
@@ -59,7 +59,7 @@ pub fn short_sessions() -> Properties {
     Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000)
 }
 
-/// What every controller of these tests has.
+/// Properties of every test controller.
 pub fn controller_properties() -> Properties {
     short_sessions()
         .with("default.replication.factor", 3)
@@ -87,7 +87,7 @@ pub fn node_id(config: &KafkaConfig) -> i32 {
     properties.get("node.id").or(properties.get("broker.id")).unwrap().parse().unwrap()
 }
 
-/// Sets all of `extra`.
+/// Sets every property of `extra` in `config`.
 pub fn with_all(mut config: KafkaConfig, extra: &Properties) -> KafkaConfig {
     for (key, value) in extra.iter() {
         config = config.with(key, value);
@@ -123,7 +123,7 @@ impl Cluster {
         cluster_id(self.zookeeper.as_ref().expect("this cluster has a ZooKeeper"))
     }
 
-    /// Stops every broker in order, then the controllers.
+    /// Shuts the brokers down cleanly, and then the controllers.
     pub fn stop(&mut self) {
         for broker in &mut self.brokers {
             broker.stop();
@@ -134,7 +134,7 @@ impl Cluster {
     }
 }
 
-/// Waits for the ready line of each.
+/// Waits until each node has logged that it has started.
 pub fn started(mut nodes: Vec<Kedge>) -> Vec<Kedge> {
     for node in &mut nodes {
         node.wait_until_started();
@@ -142,7 +142,7 @@ pub fn started(mut nodes: Vec<Kedge>) -> Vec<Kedge> {
     nodes
 }
 
-/// Asks one broker after the other until `pick` likes an answer: that of the controller, or of a coordinator.
+/// Sends the request to every broker until `pick` accepts a response, such as that of the controller or of a coordinator.
 pub fn ask_each<R: Request<Response: std::fmt::Debug>, T>(
     bootstrap: &str,
     version: i16,
@@ -160,7 +160,7 @@ pub fn cluster_id(zookeeper: &ZooKeeperEnsemble) -> String {
     json_text(&znode(zookeeper, "/cluster/id"), "id")
 }
 
-/// `brokerid` of `/controller`, or `None` while nobody rules.
+/// `brokerid` of `/controller`, or `None` while there is no active controller.
 pub fn controller_id(zookeeper: &ZooKeeperEnsemble) -> Option<i32> {
     let data = zookeeper.znode(&format!("{CHROOT}/controller")).unwrap()?;
     let (_, rest) = data.split_once("\"brokerid\":")?;
@@ -176,7 +176,7 @@ pub fn wait_for_controller(zookeeper: &ZooKeeperEnsemble, broker_id: i32) {
     .unwrap();
 }
 
-/// The data of a znode of the cluster's tree, once it is there.
+/// Waits until a znode exists under the cluster's chroot, and returns its data.
 pub fn znode(zookeeper: &ZooKeeperEnsemble, path: &str) -> String {
     let path = format!("{CHROOT}{path}");
     eventually(SOON, format!("znode {path}"), || zookeeper.znode(&path).unwrap()).unwrap()

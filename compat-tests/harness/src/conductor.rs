@@ -1,5 +1,5 @@
-//! Makes a cluster move forward and back, as an operator who looks away: gives an order, lets nodes die where a trap is set,
-//! starts the dead again, and waits until everything is as ordered.
+//! Drives a migration, rollback or finalization during which nodes crash. It sends the command, lets nodes die at an armed crash point (a
+//! [`Trap`]), restarts them, and waits until the cluster is in the target state.
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,15 @@ use super::{
     node_calls::{self, Refusal},
 };
 
-/// A change of source, whatever dies on the way: sessions (6 s) have to end, a new leader has to be elected.
+/// The time allowed for one command, including crashes: sessions (6 s) have to expire, and a new leader has to be elected.
 const DEADLINE: Duration = Duration::from_secs(90);
 const POLL: Duration = Duration::from_millis(30);
-/// Between two times that the same order is given.
+/// The pause before a command is sent again.
 const ORDER_PAUSE: Duration = Duration::from_millis(500);
-/// A controller that died is started again when another rules, at the latest after this.
+/// A dead controller is restarted when another one is active, or after this time at the latest.
 const REVIVAL_MAX: Duration = Duration::from_secs(5);
 
-/// Which order.
+/// A migration command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
     /// `kedge migrate start`: to `dual`.
@@ -38,7 +38,7 @@ pub enum Way {
 }
 
 impl Way {
-    /// The order's name in `kedge migrate`.
+    /// The subcommand of `kedge migrate`.
     pub fn verb(self) -> &'static str {
         match self {
             Way::Forward => "start",
@@ -55,7 +55,7 @@ impl Way {
         }
     }
 
-    /// Where the order is given, and where one that was lost leaves the cluster.
+    /// The state in which the command is sent. If the command is lost, the cluster stays in this state.
     pub fn origin(self) -> &'static str {
         if self == Way::Forward { "prepared" } else { "dual" }
     }
@@ -68,13 +68,13 @@ impl Way {
 /// What happens at a crash point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// Who passes it dies.
+    /// The process that reaches the crash point aborts.
     Abort,
-    /// Who passes it waits there until the trap is dropped.
+    /// The process waits there until the trap is dropped.
     Pause,
-    /// Who passes it waits there until the broker with that index is dead.
+    /// The process waits there until the broker with this index has been killed.
     KillBroker(usize),
-    /// Who passes it waits there until another has died at that other place.
+    /// The process waits there until another one has aborted at this second crash point.
     WaitForAbortAt(&'static str),
 }
 
@@ -83,15 +83,15 @@ pub struct Trap {
     pub place: &'static str,
     pub deed: Deed,
     folder: PathBuf,
-    /// When the place was passed.
+    /// When the crash point was reached.
     pub hit: Option<Instant>,
-    /// What was to be done while the process waits there is done.
+    /// Whether the trap's action is complete, so that no process has to wait at the crash point any longer.
     is_released: bool,
-    /// Processes that may die of it.
+    /// The number of process exits that are still expected because of this trap.
     victims: usize,
 }
 
-/// The folder that every Kedge of the site looks into.
+/// The directory in which every Kedge process of the site looks for armed crash points.
 pub fn crash_folder(site: &TestSite) -> PathBuf {
     let folder = site.directory().join("crash");
     std::fs::create_dir_all(&folder).unwrap();
@@ -99,7 +99,7 @@ pub fn crash_folder(site: &TestSite) -> PathBuf {
 }
 
 impl Trap {
-    /// Arms the place.
+    /// Arms the crash point `place`.
     pub fn set(site: &TestSite, place: &'static str, deed: Deed) -> Trap {
         let trap = Trap { place, deed, folder: crash_folder(site), hit: None, is_released: false, victims: 0 };
         let _ = std::fs::remove_file(trap.folder.join("go"));
@@ -110,18 +110,18 @@ impl Trap {
     }
 
     fn arm(&self, place: &str, action: &str) {
-        // Under its name only when it is whole.
+        // Write and then rename, so that no process reads a partial file.
         let draft = self.folder.join("draft");
         std::fs::write(&draft, format!("{place} {action}\n")).unwrap();
         std::fs::rename(&draft, self.folder.join("armed")).unwrap();
     }
 
-    /// Its place was passed, and everything that belongs to it is done.
+    /// Whether the crash point was reached and the trap's action is complete.
     pub fn is_over(&self) -> bool {
         self.hit.is_some() && self.is_released
     }
 
-    /// Somebody has passed that place.
+    /// Whether any process has reached the crash point `place`.
     pub fn was_passed(&self, place: &str) -> bool {
         self.folder.join(format!("hit-{place}")).exists()
     }
@@ -131,7 +131,7 @@ impl Trap {
         self.is_released = true;
     }
 
-    /// Looks whether it was hit and does what is to be done then.
+    /// Checks whether the crash point was reached, and if so performs the trap's action.
     fn tend(&mut self, brokers: &mut [Kedge]) {
         if self.hit.is_none() && self.was_passed(self.place) {
             self.hit = Some(Instant::now());
@@ -164,40 +164,40 @@ impl Drop for Trap {
     }
 }
 
-/// How a change of source went.
+/// The statistics of one [`Conductor::go`].
 #[derive(Clone, Copy, Debug)]
 pub struct Went {
-    /// Orders that were taken, or may have been.
+    /// How often the command was accepted, or got no response and so may have been accepted.
     pub n_orders: usize,
-    /// From the first order to the end.
+    /// From the first command until the target state.
     pub elapsed: Duration,
-    /// From the trap's hit to the end.
+    /// From reaching the crash point until the target state.
     pub recovery: Option<Duration>,
 }
 
-/// See the module.
+/// Sends migration commands to a cluster, and restarts the nodes that die at a crash point.
 pub struct Conductor {
     pub subject: MigrationCluster,
     site: TestSite,
     /// The controllers' addresses.
     pub controllers: Vec<String>,
-    /// Dead controllers by index, since when.
+    /// The dead controllers by index, with the time at which each was found dead.
     dead: BTreeMap<usize, Instant>,
 }
 
-/// An order on its way: it is answered when it is committed, and meanwhile traps have to be tended.
+/// A command in flight. It has its own thread, because the response comes only after the commit, and traps must be handled meanwhile.
 type Pending = JoinHandle<Result<String, Refusal>>;
 
 impl Conductor {
-    /// Of a cluster that is prepared.
+    /// The cluster must be in the state `prepared`.
     pub fn new(site: &TestSite, subject: MigrationCluster) -> Conductor {
         let controllers = subject.controllers.split(',').map(str::to_owned).collect();
         crash_folder(site);
         Conductor { subject, site: site.clone(), controllers, dead: BTreeMap::new() }
     }
 
-    /// Gives the running brokers the voters, with the request that `kedge migrate start` sends. They must not be armed yet.
-    /// It is sent only once, so a broker that is killed later has to find the voters on its disk.
+    /// Sends the migration settings to the running brokers, as `kedge migrate start` does. They must not have the settings yet. The request
+    /// is sent only once, so a broker that is killed later has to find the voters on its disk.
     pub fn arm_brokers(&self) {
         let voters: BTreeMap<i32, &String> = (FIRST_CONTROLLER_ID..).zip(&self.controllers).collect();
         let request = json!({ "arm": { "cluster_id": self.subject.cluster_id, "voters": voters } });
@@ -207,7 +207,7 @@ impl Conductor {
         }
     }
 
-    /// What the active controller says, and its address.
+    /// The active controller's address and its migration status.
     pub fn status(&self) -> Result<(String, Value), String> {
         node_calls::active_status(&self.controllers)
     }
@@ -218,13 +218,13 @@ impl Conductor {
         self.controllers.iter().position(|it| *it == address).ok_or(address)
     }
 
-    /// What each broker says of itself; the error names one that does not answer.
+    /// Each broker's response to `Describe`. The error names a broker that did not respond.
     pub fn brokers(&self) -> Result<Vec<Value>, String> {
         self.subject.cluster.brokers.iter().map(|broker| node_calls::describe(&broker.bootstrap())).collect()
     }
 
-    /// Gives the order and sees it carried out. Gives it again only if the cluster is found where it was before: an order may
-    /// be lost with its leader before it is committed.
+    /// Sends the command and waits until it is complete. It sends it again only if the cluster is still in the previous state, because a
+    /// command is lost if the leader dies before committing it.
     pub fn go(&mut self, way: Way, trap: &mut Option<Trap>) -> Went {
         let began = Instant::now();
         let mut n_orders = 0;
@@ -264,7 +264,7 @@ impl Conductor {
         }
     }
 
-    /// None when all is as ordered; the active controller's address if an order is to be given; else what is missing.
+    /// `None` if the command is complete, or the active controller's address if it has to be sent. The error says what is still missing.
     pub fn progress(&self, way: Way) -> Result<Option<String>, String> {
         let (active, status) = self.status()?;
         let state = status["state"].as_str().unwrap_or_default();
@@ -285,7 +285,7 @@ impl Conductor {
         Ok(None)
     }
 
-    /// Tends the trap, and starts again who died in it.
+    /// Performs the trap's action when it is due, and restarts the nodes that died because of it.
     pub fn tend(&mut self, trap: &mut Option<Trap>) {
         if let Some(trap) = trap {
             trap.tend(&mut self.subject.cluster.brokers);
@@ -312,13 +312,13 @@ impl Conductor {
         }
     }
 
-    /// A new process of that broker, which may die before it is ready.
+    /// Starts a new process for this broker. It does not wait, because the process may die before it is ready.
     pub fn start_broker_again(&mut self, index: usize) {
         let config = self.subject.cluster.brokers[index].config.clone();
         self.subject.cluster.brokers[index] = Kedge::spawn(&self.site, config);
     }
 
-    /// Waits until the trap is over, and its victim was found; nothing is ordered meanwhile.
+    /// Waits until the trap's action is complete and the expected process has exited. It sends no command.
     pub fn wait_for(&mut self, trap: &mut Option<Trap>) {
         let place = trap.as_ref().map_or("", |trap| trap.place);
         let what = format!("a process at crash point {place} (kedge has to be built with the feature crash-points)");
@@ -329,7 +329,7 @@ impl Conductor {
         .unwrap();
     }
 
-    /// Waits until quorum and tree are equal and the mirror has nothing to do.
+    /// Waits until the metadata in ZooKeeper equals the quorum's, and dual-write has caught up.
     pub fn wait_until_equal(&self) {
         let verify = || {
             let (active, _) = self.status()?;
@@ -339,10 +339,10 @@ impl Conductor {
     }
 }
 
-/// Whoever dies without a trap dies of a bug.
+/// Panics unless the trap explains the node's exit. Any other exit is a bug.
 fn expect_victim(node: &mut Kedge, trap: &mut Option<Trap>) {
     let status = node.process.exit_status();
-    // The file is renamed before the process aborts, so it is there by now.
+    // A process renames the trap's file to `hit-PLACE` before it aborts, so that file exists by now.
     match trap {
         Some(trap) => {
             if trap.deed == Deed::Abort {

@@ -1,4 +1,4 @@
-//! How long nobody decides: topics are made one after the other, and the longest time between two of them is what counts.
+//! Measures how long a cluster has no working controller: creates one topic after another, and records the longest gap between two.
 
 use std::{
     sync::{
@@ -17,14 +17,13 @@ const CREATE_TOPICS_VERSION: i16 = 4;
 const TOPIC_ALREADY_EXISTS: i16 = 36;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Asks every broker in turn, until it is stopped.
+/// Sends CreateTopics to each broker in turn, until it is stopped.
 pub struct ControllerWatch {
     is_over: Arc<AtomicBool>,
     watching: JoinHandle<Duration>,
 }
 
 impl ControllerWatch {
-    /// Begins.
     pub fn start(bootstrap: &str, prefix: &str) -> ControllerWatch {
         let is_over = Arc::new(AtomicBool::new(false));
         let (bootstrap, prefix, until) = (bootstrap.to_owned(), prefix.to_owned(), is_over.clone());
@@ -42,7 +41,7 @@ impl ControllerWatch {
         ControllerWatch { is_over, watching }
     }
 
-    /// The longest time without a decision.
+    /// Stops, and returns the longest time in which no topic was created.
     pub fn stop(self) -> Duration {
         self.is_over.store(true, Ordering::Relaxed);
         self.watching.join().unwrap()

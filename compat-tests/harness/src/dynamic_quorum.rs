@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{Kedge, SOON};
 
-/// Whose `kafka-metadata-quorum.sh` runs.
+/// Which implementation of `kafka-metadata-quorum.sh` to run.
 #[derive(Clone, Copy, Debug)]
 pub enum Tool {
     Kedge,

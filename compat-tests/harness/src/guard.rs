@@ -1,4 +1,4 @@
-//! Whether rights hold, asked of every broker ten times a second: what somebody may do, and what somebody else never may.
+//! Checks ACLs on every broker ten times a second: a permitted user must never be denied, and a denied user must never be permitted.
 
 use std::{
     io::{self, Read, Write},
@@ -25,18 +25,18 @@ use super::SOON;
 
 const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// So many questions go over one connection: log-ins are to work all the time too.
+/// Reconnect after this many requests, so that authentication is also tested throughout.
 const QUESTIONS_A_CONNECTION: usize = 20;
 const CLIENT_ID: &str = "guard";
 
-/// Who asks, by PLAIN.
+/// Credentials for SASL/PLAIN.
 #[derive(Clone, Copy, Debug)]
 pub struct Login {
     pub user: &'static str,
     pub password: &'static str,
 }
 
-/// A connection that has logged in.
+/// An authenticated connection.
 struct Session(TcpStream);
 
 impl Session {
@@ -92,7 +92,7 @@ fn checked(error_code: i16) -> io::Result<()> {
     }
 }
 
-/// Waits until each of `brokers` answers that way, and says how long that took.
+/// Waits until every broker allows or denies describing the topic, as `is_allowed` says. Returns how long that took.
 pub fn wait_for_right(brokers: &[String], login: Login, topic: &str, is_allowed: bool) -> Duration {
     let began = Instant::now();
     for broker in brokers {
@@ -107,14 +107,14 @@ pub fn wait_for_right(brokers: &[String], login: Login, topic: &str, is_allowed:
     began.elapsed()
 }
 
-/// Asks until it is told to end.
+/// Checks permissions in background threads until [`Self::end`].
 pub struct Guard {
     stop: Arc<AtomicBool>,
     askers: Vec<JoinHandle<(usize, Vec<String>)>>,
 }
 
 impl Guard {
-    /// Each of `brokers` is asked whether `login` may describe the topic; every answer has to be `is_allowed`.
+    /// Keeps asking each broker whether each login may describe the topic. `expected` has the result that each login must get.
     pub fn begin(brokers: &[String], topic: &str, expected: &[(Login, bool)]) -> Guard {
         let stop = Arc::new(AtomicBool::new(false));
         let mut askers = Vec::new();
@@ -127,7 +127,7 @@ impl Guard {
         Guard { stop, askers }
     }
 
-    /// How many answers there were, all as they had to be.
+    /// Stops, asserts that every response was as expected, and returns their number.
     pub fn end(self) -> usize {
         self.stop.store(true, Ordering::Relaxed);
         let mut answers = 0;

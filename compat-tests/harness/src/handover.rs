@@ -12,7 +12,7 @@ use super::{
     metadata_watch::{MetadataWatch, Watched},
 };
 
-/// See the module. Nodes are named by their ID.
+/// A cluster in a handover. Its methods identify nodes by ID.
 pub struct Handover {
     pub site: TestSite,
     pub cluster_id: String,
@@ -53,7 +53,7 @@ impl Handover {
         }
     }
 
-    /// Brokers with ZooKeeper-mode files, of which the first ones are the voters at these addresses.
+    /// For a cluster whose brokers have ZooKeeper-mode files, and whose first brokers are the voters at the addresses in `controllers`.
     pub fn of_brokers(cluster: Cluster, controllers: &str, cluster_id: &str, version: ClassPath) -> Handover {
         let voter_ids = (1..).take(controllers.split(',').count()).collect();
         Handover {
@@ -79,7 +79,7 @@ impl Handover {
         self.controllers.clone()
     }
 
-    /// Runs `kedge handover VERB … ARGS` to its end.
+    /// Runs `kedge handover VERB … ARGS` and waits for it to exit.
     pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
         let controllers = self.controllers();
         let login = self.login.iter().flat_map(|file| ["--command-config", file]);
@@ -157,7 +157,7 @@ impl Handover {
         *self.node(id) = Node::Apache(self.apache_config(id).start().unwrap());
     }
 
-    /// Also restarts a node that runs Kedge, with the file that it had.
+    /// Starts Kedge with the node's original file. If the node already runs Kedge, this is a restart.
     pub fn replace_with_kedge(&mut self, id: i32) {
         self.node(id).stop();
         let mut kedge = Kedge::spawn_formatted(&self.site, self.config(id).clone());
@@ -180,7 +180,7 @@ impl Handover {
         watch.stop()
     }
 
-    /// From a quorum of Kedge voters to one that Apache Kafka leads. Returns that leader, and how the change went.
+    /// Hands a quorum of Kedge voters over to an Apache Kafka leader. Returns the leader's ID, and what a [`MetadataWatch`] saw meanwhile.
     pub fn hand_quorum_over(&mut self) -> (i32, Watched) {
         let id = self.followers_first("kedge")[0];
         self.release_to_apache(id);

@@ -1,5 +1,5 @@
-//! A large cluster goes to a quorum, back, and there again under load, with ZooKeeper as its own package sets it up; nobody may be
-//! without a controller for long.
+//! Migrates a large cluster under load, rolls back and migrates again, with ZooKeeper's default limits. The cluster must never be without a
+//! controller for long.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +14,10 @@ use super::{
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Walks so many partitions in topics of three; fails if there was no controller for longer than that.
+/// Runs the scenario with `n_topics` topics of three partitions. Fails if there is no controller for longer than `longest`.
 pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     let site = TestSite::new(name).unwrap();
-    // What a server has that was not told otherwise.
+    // ZooKeeper's own defaults.
     let defaults = Properties::new().with("maxClientCnxns", 60).with("4lw.commands.whitelist", "srvr");
     let zookeeper = ZooKeeperEnsemble::start_with(&site, 1, ZooKeeperVersion::V3_9_5, &defaults).unwrap();
     let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).prepare();
@@ -55,7 +55,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     subject.cluster.stop();
 }
 
-/// What ZooKeeper has been asked so far.
+/// The number of requests that ZooKeeper has received.
 fn n_requests(subject: &MigrationCluster) -> usize {
     let told = subject.cluster.zookeeper.as_ref().unwrap().four_letter_word(0, "srvr").unwrap();
     told.lines().find_map(|line| line.strip_prefix("Received: ")).unwrap().parse().unwrap()

@@ -1,7 +1,7 @@
-//! Test clusters for the real-process tests, the benchmarks and the demos. A function here panics if the cluster does not do what it asks.
+//! Test clusters for the real-process tests, the benchmarks and the demos. Most functions panic if the cluster does not behave as expected.
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
-//! [`conductor`] takes it through one. [`load`] runs clients whose records the oracle of `kedge_compat_tests` judges. [`chaos`] and
+//! [`conductor`] runs one with crashes. [`load`] runs clients whose records the oracle of `kedge_compat_tests` checks. [`chaos`] and
 //! [`matrix`] run the fault schedules and the compatibility matrix. The processes themselves are started by `kedge_real_parts`.
 
 pub mod apache_move;
@@ -47,12 +47,12 @@ use std::{
 
 use kedge_real_parts::{KafkaConfig, KedgeProcess, ManagedProcess, Properties, TEST_CLUSTER_ID, TestSite};
 
-/// How long anything in these tests may take to come true.
+/// The default timeout for any condition that a test waits for.
 pub const SOON: Duration = Duration::from_secs(60);
 
 const ADMIN_KEY: &str = "kedge.admin.listen";
 
-/// A Kedge node: the same properties that an Apache node would get.
+/// A Kedge node. It gets the same properties as an Apache Kafka node would.
 pub struct Kedge {
     site: TestSite,
     pub config: KafkaConfig,
@@ -96,7 +96,7 @@ impl Kedge {
         node
     }
 
-    /// The line that wrapper scripts wait for.
+    /// Waits for the "started" log line, as wrapper scripts do.
     pub fn wait_until_started(&mut self) {
         // A node that is only a controller prints Apache's line for that.
         let controller_only = self.config.properties().get("process.roles") == Some("controller");
@@ -133,12 +133,12 @@ impl Kedge {
         value.unwrap_or_else(|| panic!("no {series} in {page}"))
     }
 
-    /// SIGKILL.
+    /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
         self.process.kill_hard();
     }
 
-    /// SIGKILL, and every log directory is gone.
+    /// Kills the process and deletes all its log directories.
     pub fn lose_disks(&mut self) {
         self.kill();
         for directory in self.config.properties().get("log.dirs").unwrap().split(',') {
@@ -146,7 +146,7 @@ impl Kedge {
         }
     }
 
-    /// A new process on the same directories.
+    /// Starts a new process on the same directories, and waits until it is ready. The old one must have exited.
     pub fn restart(&mut self) {
         self.respawn();
         self.wait_until_started();
@@ -162,7 +162,7 @@ impl Kedge {
         (self.process.pid(), self.process.start_ticks().unwrap())
     }
 
-    /// SIGTERM, and a clean end.
+    /// Sends SIGTERM, and asserts that the process exits successfully.
     pub fn stop(&mut self) {
         let status = self.process.terminate_and_wait(SOON).unwrap();
         assert!(status.success(), "{} ended with {status}", self.config.name());
@@ -179,7 +179,7 @@ pub fn http_get(address: &str, path: &str) -> std::io::Result<String> {
     Ok(response)
 }
 
-/// Three nodes, each broker and controller, replication factor 3 for internal topics.
+/// The configurations of three combined broker and controller nodes. The offsets topic has replication factor 3.
 pub fn combined_configs(site: &TestSite, extra: &Properties) -> Vec<KafkaConfig> {
     let node_ids = [1, 2, 3];
     let addresses: Vec<String> = node_ids.iter().map(|_| format!("127.0.0.1:{}", site.next_port())).collect();

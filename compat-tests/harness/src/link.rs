@@ -46,7 +46,7 @@ impl Link {
         link
     }
 
-    /// Closes every connection, and new ones at once.
+    /// Closes every connection. New connections are closed at once, until [`Self::heal`].
     pub fn cut(&self) {
         for stream in self.open.lock().take().into_iter().flatten() {
             let _ = stream.shutdown(Shutdown::Both);

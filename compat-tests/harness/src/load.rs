@@ -1,4 +1,4 @@
-//! Producers and group consumers under the oracle: processes that report one line per record (`clients/load.py`,
+//! Producers and consumer groups whose records the oracle checks. Each is a process that prints one line per record (`clients/load.py`,
 //! `clients/Load.java`).
 
 use std::{
@@ -13,7 +13,7 @@ use kedge_compat_tests::{
 };
 use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, Python, TestSite, eventually};
 
-/// Whose library.
+/// A client library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Library {
     /// Apache Kafka's Java client.
@@ -26,7 +26,7 @@ pub enum Library {
 struct Client {
     process: ManagedProcess,
     follower: ReportFollower,
-    /// Sum of connections opened and lost, as the process last said.
+    /// The total numbers of connections opened and lost, as the process last reported them.
     connections: (u64, u64),
 }
 
@@ -67,7 +67,7 @@ impl Load {
         load
     }
 
-    /// No client yet.
+    /// A load that has no clients yet.
     pub fn new(site: &TestSite, bootstrap: &str, topics: &[String]) -> Load {
         Load {
             site: site.clone(),
@@ -89,7 +89,7 @@ impl Load {
         }
     }
 
-    /// No client yet, on one topic. Its clients report to logs of their own, so it can share the site with other loads.
+    /// As [`Self::new`], for one topic. Its clients get their own log files, so it can share the site with other loads.
     pub fn separate(site: &TestSite, bootstrap: &str, topic: &str) -> Load {
         let reserved = site.unique_directory(&format!("load-{topic}")).unwrap();
         let log_prefix = format!("{}-", reserved.file_name().unwrap().display());
@@ -108,7 +108,7 @@ impl Load {
         self
     }
 
-    /// One more producer, with `rate` records a second.
+    /// Starts another producer, with `rate` records a second.
     pub fn add_producer(&mut self, library: Library, rate: u32) {
         self.producer_plans.push((library, rate));
         self.start_producer(library, rate);
@@ -122,7 +122,7 @@ impl Load {
         self.producers.push(client);
     }
 
-    /// One more consumer group, with `n_members` members in one process.
+    /// Starts another consumer group, with `n_members` members in one process.
     pub fn add_group(&mut self, library: Library, group: &str, n_members: usize) {
         let args = ["consume", &self.bootstrap, &self.topics, group, &n_members.to_string()].map(str::to_owned);
         let client = self.spawn(library, &format!("group-{group}"), &args);
@@ -149,7 +149,7 @@ impl Load {
         Client { process, follower, connections: (0, 0) }
     }
 
-    /// Takes in what the clients have said since the last call.
+    /// Reads what the clients have reported since the last call.
     pub fn update(&mut self) {
         let groups = self.groups.iter_mut().flat_map(|(group, clients)| clients.iter_mut().map(move |it| (group, it)));
         let clients = self.producers.iter_mut().map(|client| (None, client));
@@ -183,18 +183,18 @@ impl Load {
         self.acknowledged.iter().map(|it| it.record.clone()).collect()
     }
 
-    /// Hands over the acknowledgements and the failures since the last call, for a caller that judges them itself.
+    /// Removes and returns the acknowledgements and failures since the last call, for a caller that checks them itself.
     pub fn take_reports(&mut self) -> (Vec<Observation>, Vec<String>) {
         self.update();
         (std::mem::take(&mut self.acknowledged), std::mem::take(&mut self.failed))
     }
 
-    /// Records that a group has read so far, those read again counted again.
+    /// The number of records that a group has read so far, including repeated reads.
     pub fn read_by(&self, group: &str) -> usize {
         self.read_by_group.get(group).map_or(0, Vec::len)
     }
 
-    /// Each producer's acknowledgements: when and how late.
+    /// The time and latency of each acknowledgement, by producer.
     pub fn latencies(&self) -> &BTreeMap<String, Vec<LatencySample>> {
         &self.latencies
     }
@@ -213,7 +213,7 @@ impl Load {
         clients.map(|client| (client.process.name().to_owned(), client.connections)).collect()
     }
 
-    /// Waits until every producer that runs has that many more records acknowledged.
+    /// Waits until `records` more records are acknowledged, counted over all producers.
     pub fn wait_for_more(&mut self, records: usize, deadline: Duration) {
         let wanted = self.acknowledged() + records;
         eventually(deadline, format!("{records} more records acknowledged under load"), || {
@@ -223,7 +223,7 @@ impl Load {
         .unwrap();
     }
 
-    /// Stops the producers in order: what they have in flight is delivered or has failed.
+    /// Stops the producers cleanly, so that their records in flight are delivered. Panics if any record has failed.
     pub fn stop_producers(&mut self, deadline: Duration) {
         for producer in &mut self.producers {
             producer.process.terminate_and_wait(deadline).unwrap();
@@ -243,14 +243,14 @@ impl Load {
         self.producers.clear();
     }
 
-    /// As many producers again, under new names.
+    /// Starts each producer again, under a new name.
     pub fn start_producers_again(&mut self) {
         for (library, rate) in self.producer_plans.clone() {
             self.start_producer(library, rate);
         }
     }
 
-    /// Reads every partition from its beginning to its end through `bootstrap` and judges. The producers must be stopped.
+    /// Reads every partition from beginning to end, and checks the records with the oracle. The producers must be stopped.
     pub fn judge_log(&mut self, bootstrap: &str, deadline: Duration) -> Verdict {
         assert!(self.producers.is_empty(), "the producers still run");
         let topics = self.topics.clone();
@@ -265,7 +265,7 @@ impl Load {
         oracle::judge(&self.acknowledged, &read)
     }
 
-    /// Waits until every group has read every acknowledged record, and judges what it read.
+    /// Waits until every group has read every acknowledged record, and checks each group's records with the oracle.
     pub fn judge_groups(&mut self, deadline: Duration) -> BTreeMap<String, Verdict> {
         let acknowledged: BTreeSet<RecordName> = self.acknowledged.iter().map(|it| it.record.clone()).collect();
         eventually(deadline, "every acknowledged record read by every group", || {
@@ -284,7 +284,7 @@ impl Load {
             }
             Ok(())
         })
-        // Not a mere delay: what a group never gets is lost to it.
+        // A timeout is a failure: a record that a group never receives is lost to it.
         .unwrap_or_else(|error| panic!("{error}"));
         let judged = self.groups.keys().map(|group| {
             let read = self.read_by_group.get(group).map_or(&[][..], Vec::as_slice);
@@ -293,7 +293,7 @@ impl Load {
         judged.collect()
     }
 
-    /// Stops the producers, lets the groups read to the end, and judges what they and a reader of the whole log saw.
+    /// Stops the producers, lets the groups read to the end, and asserts that the oracle finds no fault in their records or in the log.
     pub fn stop_and_judge(mut self, deadline: Duration) -> Verdict {
         self.stop_producers(deadline);
         let bootstrap = self.bootstrap.clone();
@@ -306,7 +306,7 @@ impl Load {
         verdict
     }
 
-    /// Stops the groups in order.
+    /// Stops the groups cleanly.
     pub fn stop_groups(&mut self, deadline: Duration) {
         for client in self.groups.values_mut().flatten() {
             client.process.terminate_and_wait(deadline).unwrap();

@@ -1,4 +1,4 @@
-//! Many topics at once, and what clients see of them: `clients/topics.py`.
+//! Creates many topics at once, and lists them as clients see them, with `clients/topics.py`.
 
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -16,7 +16,7 @@ fn script() -> PathBuf {
     client_source("topics.py")
 }
 
-/// Makes `PREFIX-000`, `PREFIX-001`, … and waits until every partition has a leader. Returns their names.
+/// Creates `PREFIX-000`, `PREFIX-001`, … and waits until every partition has a leader. Returns their names.
 pub fn create_topics(
     site: &TestSite,
     bootstrap: &str,
@@ -35,9 +35,9 @@ pub fn set_broker_config(site: &TestSite, bootstrap: &str, key: &str, value: &st
     run(site, &["broker-config", bootstrap, key, value]);
 }
 
-/// Every partition with its replicas and every config that somebody set, a line each, as clients see them.
+/// One line for each partition with its replicas, and one for each explicitly set config, as clients see them.
 pub fn dump(site: &TestSite, bootstrap: &str) -> BTreeSet<String> {
-    // The load's groups may just have caused their topic: on ZooKeeper a broker hears of its configs by another way.
+    // `__consumer_offsets` may have just been created. In ZooKeeper mode, a broker gets a topic's configs separately from its partitions.
     let is_whole =
         |text: &String| text.contains("partition __consumer_offsets-") == text.contains("TOPIC __consumer_offsets ");
     let text = eventually(DEADLINE, "the configs of __consumer_offsets", || {

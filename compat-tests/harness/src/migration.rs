@@ -1,4 +1,4 @@
-//! A cluster that is made to move, and the operator's commands for it.
+//! A cluster that is set up for a migration, and the operator's commands for it.
 
 use std::{cell::Cell, path::Path, time::Duration};
 
@@ -15,27 +15,27 @@ use super::{
 
 const COMMAND_DEADLINE: Duration = Duration::from_secs(60);
 
-/// What `kedge migrate status --json` says, with the fields that tests look at.
+/// The output of `kedge migrate status --json`, with accessors for the fields that tests use.
 #[derive(Clone, Debug)]
 pub struct Status(Value);
 
 impl Status {
-    /// The operator's word, with its reason if it has one: `dual`, `holding(…)`, `blocked(KM…)`.
+    /// The migration state, with its reason if it has one: `dual`, `holding(…)`, `blocked(KM…)`.
     pub fn state(&self) -> &str {
         self.0["state"].as_str().unwrap_or("unknown")
     }
 
-    /// Why nothing happens, or an empty text.
+    /// What the migration is waiting for, or an empty string.
     pub fn waiting(&self) -> &str {
         self.0["waiting"].as_str().unwrap_or("")
     }
 
-    /// Records that the mirror is behind, if it is known.
+    /// The number of metadata records that are not in ZooKeeper yet, if it is known.
     pub fn mirror_lag(&self) -> Option<i64> {
         self.0["mirror_lag"].as_i64()
     }
 
-    /// Brokers that follow the log, of how many.
+    /// The number of brokers that follow the metadata log, and the number of all brokers.
     pub fn brokers_on_the_log(&self) -> (usize, usize) {
         let brokers = self.0["brokers"].as_object();
         let follow = |broker: &&Value| broker["follows_log"] == true;
@@ -65,7 +65,7 @@ impl Status {
 
 /// Repeats `verify` while it finds the two sides not comparable, and returns its proof of equality.
 ///
-/// A difference fails at once, because the mirror would repair it while the test polls.
+/// A difference fails at once, because dual-write would repair it while the test polls.
 pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value {
     eventually(SOON, "ZooKeeper and the quorum are equal", || {
         let proof = verify()?;
@@ -75,14 +75,14 @@ pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value
     .unwrap()
 }
 
-/// A broker of a [`MigrationCluster`] as it was before anybody thought of one.
+/// A broker's configuration without the migration settings.
 pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
     let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
     armed.into_iter().fold(config.clone(), KafkaConfig::without)
 }
 
-/// Three kinds of nodes with properties as an operator would write them before a move: brokers in ZooKeeper mode that know the
-/// voters, controllers that know ZooKeeper, and `zookeeper.metadata.migration.enable` on both.
+/// ZooKeeper, ZooKeeper-mode brokers and controllers. By default they have the properties that an operator sets before a migration: the
+/// brokers know the voters, the controllers know ZooKeeper, and both have `zookeeper.metadata.migration.enable`.
 pub struct MigrationCluster {
     pub cluster: Cluster,
     pub cluster_id: String,
@@ -90,9 +90,9 @@ pub struct MigrationCluster {
     pub controllers: String,
     /// `--zookeeper` of the commands that need it.
     pub connect: String,
-    /// `--command-config` of every command, if they have to log in.
+    /// `--command-config` of every command, if it has to authenticate.
     pub(crate) login: Option<String>,
-    /// Statuses that could not be had, for the messages of waits.
+    /// The number of `status` commands that failed.
     pub(crate) refused: Cell<usize>,
 }
 
@@ -146,12 +146,12 @@ impl MigrationCluster {
         }
     }
 
-    /// Every command logs in as that file of client properties says.
+    /// From now on, every command authenticates with this client properties file.
     pub fn log_in_with(&mut self, file: &Path) {
         self.login = Some(file.display().to_string());
     }
 
-    /// Runs `kedge migrate VERB --bootstrap-controller … ARGS` to its end.
+    /// Runs `kedge migrate VERB --bootstrap-controller … ARGS` and waits for it to exit.
     pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
         self.run("migrate", verb, args)
     }
@@ -166,8 +166,8 @@ impl MigrationCluster {
         KedgeProcess::run(&self.cluster.site, all, COMMAND_DEADLINE).unwrap()
     }
 
-    /// `kedge migrate VERB --execute --cluster ID`: the move is ordered, and goes on by itself. A start is refused as long as
-    /// anything stands in its way, and a test may give it a moment after what it did: then it is ordered again.
+    /// Runs `kedge migrate VERB --execute --cluster ID`, without waiting for the target state. A refused `start` is retried, because
+    /// something that the test has just done may still block the migration for a moment.
     pub fn order(&self, verb: &str) {
         match verb {
             "start" => drop(eventually(SOON, "the start is allowed", || self.try_order(verb)).unwrap()),
@@ -175,17 +175,17 @@ impl MigrationCluster {
         }
     }
 
-    /// As [`Self::order`]; an order that is refused is an error.
+    /// As [`Self::order`], but tries only once, and returns a refusal as an error.
     pub fn try_order(&self, verb: &str) -> Result<String, kedge_real_parts::PartsError> {
         let mut args = vec!["--execute", "--cluster", self.cluster_id.as_str()];
-        // Only the start looks for brokers in ZooKeeper.
+        // Only `start` looks for brokers in ZooKeeper.
         if verb == "start" && self.cluster.zookeeper.is_some() {
             args.extend(["--zookeeper", &self.connect]);
         }
         self.command(verb, &args).success()
     }
 
-    /// Waits until `kedge migrate preflight --json` finds these codes and no others; its report.
+    /// Waits until `kedge migrate preflight --json` finds these codes and no others, and returns its report.
     pub fn preflight_finds(&self, codes: &[&str]) -> Value {
         eventually(SOON, format!("preflight finds {codes:?}"), || {
             let output = self.command("preflight", &["--json", "--zookeeper", &self.connect]);
@@ -196,7 +196,7 @@ impl MigrationCluster {
         .unwrap()
     }
 
-    /// Restarts a controller with other properties, and answers with those that it had.
+    /// Restarts a controller with a changed configuration, and returns the previous one.
     pub fn restart_controller(&mut self, index: usize, change: impl FnOnce(KafkaConfig) -> KafkaConfig) -> KafkaConfig {
         let controller = &mut self.cluster.controllers[index];
         let before = controller.config.clone();
@@ -206,7 +206,7 @@ impl MigrationCluster {
         before
     }
 
-    /// `kedge migrate status --json`, or why it could not be had.
+    /// Runs `kedge migrate status --json`.
     pub fn status(&self) -> Result<Status, String> {
         let output = self.command("status", &["--json"]);
         let status = output.success().map_err(|error| error.to_string()).and_then(|text| {
@@ -218,7 +218,7 @@ impl MigrationCluster {
         status
     }
 
-    /// Waits until the status document is as `is_right` wants it.
+    /// Waits until the status document satisfies `is_right`.
     pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) -> Value {
         eventually(SOON, what, || {
             let mut document = self.status()?.0;
@@ -231,7 +231,7 @@ impl MigrationCluster {
         .unwrap()
     }
 
-    /// Waits until the state is one of `words`, and calls `each` with every status on the way.
+    /// Waits until the state is one of `words`, and calls `each` with every status that it polls.
     pub fn wait_for_state(&self, words: &[&str], deadline: Duration, mut each: impl FnMut(&Status)) -> Status {
         let what = format!("state {}", words.join(" or "));
         eventually(deadline, what, || {
@@ -245,7 +245,7 @@ impl MigrationCluster {
         .unwrap()
     }
 
-    /// `kedge migrate verify --json FILE`: exit code and proof. Repeated while the cluster changes under it.
+    /// Runs `kedge migrate verify --json FILE`, and returns its exit code and proof. The controller makes up to five attempts.
     pub fn verify(&self) -> (i32, Value) {
         let file = self.cluster.site.directory().join("verify.json");
         let _ = std::fs::remove_file(&file);
@@ -268,14 +268,14 @@ impl MigrationCluster {
         wait_for_equal_proof(verify)
     }
 
-    /// From `zk` to `dual`, with every broker on the log.
+    /// Starts the migration, and waits until the state is `dual` and every broker follows the metadata log.
     pub fn forward(&self) {
         self.order("start");
         self.wait_for_state(&["dual"], SOON, |_| ());
         self.wait_until_brokers_are(true, SOON);
     }
 
-    /// Waits until all brokers follow the log, or none does.
+    /// Waits until all brokers follow the metadata log, or none does.
     pub fn wait_until_brokers_are(&self, on_the_log: bool, deadline: Duration) -> Status {
         let what = if on_the_log { "every broker on the log" } else { "every broker back on ZooKeeper" };
         eventually(deadline, what, || {
@@ -290,7 +290,7 @@ impl MigrationCluster {
         .unwrap()
     }
 
-    /// From `dual` to the state before it.
+    /// Rolls back from `dual`, and waits until every broker is in ZooKeeper mode.
     pub fn back(&self) {
         self.order("rollback");
         self.wait_for_state(&["zk", "prepared"], SOON, |_| ());

@@ -8,7 +8,7 @@ use super::cluster::{FIRST_CONTROLLER_ID, Shape, node_id};
 
 /// The nodes that a [`Network`] has hosts for.
 pub const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-/// Hosts are named by node id. These two stand for the hosts without a node.
+/// Hosts are identified by node ID. These two IDs are for the hosts without a Kafka node.
 pub const CLIENTS: i32 = -1;
 pub const ZOOKEEPER: i32 = -2;
 pub const BROKERS: [i32; 3] = [1, 2, 3];

@@ -60,7 +60,7 @@ impl Node {
         self.config().bootstrap()
     }
 
-    /// Seconds of processor time that it uses while `work` is done with its address.
+    /// Calls `work` with the node's address, and returns the CPU seconds that the node used meanwhile.
     pub fn cpu_seconds(&mut self, work: impl FnOnce(&str)) -> f64 {
         let before = self.process().cpu_time().unwrap();
         work(&self.bootstrap());

@@ -1,5 +1,5 @@
-//! The nodes' own API (`kedge_migration::node_api`), asked without starting a `kedge` for each question: a walk asks some
-//! thousand times. Written from its description, not with its types: this crate knows no Kedge code but the codec.
+//! A client for the node API (`kedge_migration::node_api`). A test makes thousands of calls, so it cannot start `kedge` for each. The
+//! client is written from the API's description and does not use its types: this crate depends on no Kedge code except the codec.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 
 use super::wire;
 
-/// The private key that ApiVersions lists to a Kedge alone.
+/// The private API key, which ApiVersions lists only to Kedge's own nodes and tools.
 const NODE_API: i16 = 32_001;
-/// For questions that are answered from memory.
+/// For requests that are answered from memory.
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// An order's commit, or a comparison with five attempts.
+/// Long enough to commit a command, or for a verification with five attempts.
 pub const ORDER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Asks one node. The error says who did not answer, and how.
+/// Sends a request to one node. The error has the node's address and the cause.
 pub fn call(address: &str, request: &Value, timeout: Duration) -> Result<Value, String> {
     exchange(address, request, timeout).map_err(|error| format!("{address}: {error}"))
 }
@@ -34,7 +34,7 @@ fn exchange(address: &str, request: &Value, timeout: Duration) -> std::io::Resul
     Ok(serde_json::from_slice(body)?)
 }
 
-/// `kedge migrate status` of the active controller: who says so with the highest epoch. With its address.
+/// The active controller's address and migration status. If several report that they are active, the highest leader epoch wins.
 pub fn active_status(controllers: &[String]) -> Result<(String, Value), String> {
     let answers = controllers.iter().map(|address| (address, call(address, &json!("status"), ASK_TIMEOUT)));
     let (mut active, mut silent) = (Vec::new(), Vec::new());
@@ -59,7 +59,7 @@ pub fn describe(address: &str) -> Result<Value, String> {
     answer.get("described").cloned().ok_or_else(|| format!("{address} answered {answer}"))
 }
 
-/// Gives an order to one controller: carried out, or why not.
+/// Sends a migration command to one controller, and returns the text of its response.
 pub fn order(address: &str, cluster_id: &str, order: &str) -> Result<String, Refusal> {
     let request = json!({ "order": { "cluster_id": cluster_id, "execute": true, "order": { "order": order } } });
     let answer = call(address, &request, ORDER_TIMEOUT).map_err(Refusal::NoAnswer)?;
@@ -69,12 +69,12 @@ pub fn order(address: &str, cluster_id: &str, order: &str) -> Result<String, Ref
     }
 }
 
-/// Why an order was not answered with "done".
+/// Why a command was not answered with "done".
 #[derive(Clone, Debug)]
 pub enum Refusal {
-    /// It was not taken.
+    /// The controller refused it.
     Refused(String),
-    /// Nobody knows whether it was.
+    /// There was no response, so the command may have been accepted.
     NoAnswer(String),
 }
 

@@ -32,7 +32,7 @@ const PARTITIONS: i32 = 3;
 /// The position of the format's version in a batch or message.
 const MAGIC_POSITION: usize = 16;
 
-/// See the module. Broker IDs count from 1.
+/// A cluster for an offline conversion. Broker IDs count from 1.
 pub struct OfflineCluster {
     pub site: TestSite,
     pub zookeeper: ZooKeeperEnsemble,
@@ -47,7 +47,7 @@ pub struct OfflineCluster {
 }
 
 impl OfflineCluster {
-    /// Starts the brokers, with a ZooKeeper of their time. `voter_ids` are the voters that the cluster is to get.
+    /// Starts the brokers, with a ZooKeeper version of the same age. `voter_ids` are the voters after the conversion.
     pub fn start(
         site: &TestSite,
         version: ClassPath,
@@ -229,7 +229,7 @@ impl OfflineCluster {
         self.wait_until_in_sync();
     }
 
-    /// Works with every version of Kafka.
+    /// Waits until every replica is in sync. It works with every version of Kafka.
     pub fn wait_until_in_sync(&self) {
         for topic in TOPICS.into_iter().chain(["__consumer_offsets"]) {
             wait_for_full_isr(&self.bootstrap(), topic, SOON);

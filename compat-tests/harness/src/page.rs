@@ -1,5 +1,5 @@
-//! Runs a page of `docs/` as it is written (`kedge_compat_tests::page` says how blocks are marked). What the page names (hosts,
-//! directories, the cluster's id) is replaced by what is there.
+//! Runs the commands of a page in `docs/` as they are written (`kedge_compat_tests::page` says how blocks are marked). The page's example
+//! values, such as hosts, directories and the cluster ID, are replaced with those of the test.
 
 use std::{
     path::{Path, PathBuf},
@@ -15,12 +15,12 @@ use super::SOON;
 /// Seconds that a command may take.
 const COMMAND_SECONDS: &str = "180";
 
-/// A page and the place where it is followed.
+/// A page, and the test site in which its commands run.
 pub struct Page {
     site: TestSite,
     file: PathBuf,
     pub blocks: Vec<Block>,
-    /// What the page names, and what it is here. Earlier ones are replaced first.
+    /// Pairs of an example value on the page and the test's value. Earlier pairs are replaced first.
     pub names: Vec<(String, String)>,
 }
 
@@ -30,18 +30,18 @@ impl Page {
         Page::at(site, Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file))
     }
 
-    /// Reads any page with such marks.
+    /// Reads a page with marked blocks from any path.
     pub fn at(site: &TestSite, file: PathBuf) -> Page {
         let blocks = page::blocks(&std::fs::read_to_string(&file).unwrap());
         Page { site: site.clone(), file, blocks, names: Vec::new() }
     }
 
-    /// A text of the page with real names.
+    /// Replaces the example values in `text` with the test's values.
     pub fn real(&self, text: &str) -> String {
         self.names.iter().fold(text.to_owned(), |text, (shown, real)| text.replace(shown, real))
     }
 
-    /// Writes the files that the page shows, each with `more` lines.
+    /// Writes the files that the page shows, and appends `more` to each.
     pub fn write_files(&self, more: &str) {
         let files = self.blocks.iter().filter(|block| block.attribute("file").is_some());
         for block in files.flat_map(Block::copies) {
@@ -97,7 +97,7 @@ impl Page {
         .unwrap();
     }
 
-    /// Runs a text of the page in a shell that has `kedge` in its path and what the page exports.
+    /// Runs `text` in a shell that has `kedge` in its `PATH`, and the variables that the page exports.
     pub fn shell(&self, text: &str) -> Output {
         let shells = self.blocks.iter().filter(|block| block.attribute("shell").is_some());
         let prelude: String = shells.map(|block| block.text.clone()).collect();

@@ -1,4 +1,4 @@
-//! Two brokers on one ZooKeeper, one of them Apache's, under load: a disk fails, each is killed and comes back.
+//! A Kedge broker and an Apache Kafka broker in one ZooKeeper cluster, under load, for tests in which a disk fails or a broker is killed.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use super::{
 
 const TOPIC: &str = "load";
 
-/// The brokers as clients see them, and what clients do meanwhile.
+/// The two brokers' addresses, their ZooKeeper, and the load on them.
 pub struct Pair<'a> {
     pub zookeeper: &'a ZooKeeperEnsemble,
     pub bootstrap: String,
@@ -21,7 +21,7 @@ pub struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// Two producers and a group of that library begin.
+    /// Creates a topic, and starts two producers and a consumer group. The group uses the library `readers`.
     pub fn under_load<'a>(
         site: &TestSite,
         zookeeper: &'a ZooKeeperEnsemble,
@@ -45,27 +45,27 @@ impl Pair<'_> {
         self.load.wait_for_more(500, SOON);
     }
 
-    /// After a death: the other one leads everything, and the dead one's registration is gone.
+    /// After a broker is killed, waits until the other one leads every partition and the dead one's registration is gone.
     pub fn wait_until_alone(&mut self, dead: i32, other: i32, other_bootstrap: &str) {
         wait_for_partitions(other_bootstrap, TOPIC, "the other leads all", SOON, |line| line.leader == Some(other));
         self.load.wait_for_more(500, SOON);
         self.zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/ids/{dead}"), SOON).unwrap();
     }
 
-    /// As [`Self::wait_until_alone`], after the death of the controller: the other one rules.
+    /// As [`Self::wait_until_alone`], after the controller is killed. It also waits until the other broker is the controller.
     pub fn wait_until_other_rules(&mut self, dead: i32, other: i32, other_bootstrap: &str) {
         wait_for_controller(self.zookeeper, other);
         self.wait_until_alone(dead, other, other_bootstrap);
     }
 
-    /// After the return: ISR full, leaders where they belong, records pass.
+    /// Waits until the ISRs are full, the preferred replicas lead, and records are acknowledged.
     pub fn wait_until_whole(&mut self) {
         wait_for_full_isr(&self.bootstrap, TOPIC, SOON);
         wait_for_preferred_leaders(&self.bootstrap, TOPIC, SOON);
         self.load.wait_for_more(500, SOON);
     }
 
-    /// Every acknowledged record was read once, in order, at its offset.
+    /// Stops the load, and asserts that every acknowledged record was read once, in order, at its offset.
     pub fn end(self) {
         assert_eq!(self.load.stop_and_judge(SOON).faults, []);
     }

@@ -1,4 +1,4 @@
-//! Many partitions: made, written to and waited for, a few at a time, so that no wait grows with their number.
+//! Creates, writes to and waits for many partitions. It works in chunks, so that no single wait grows with their number.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ use kedge_protocol::{
 
 use crate::wire;
 
-/// Versions that both systems speak.
+/// API versions that both Kedge and Apache Kafka support.
 pub const CREATE_TOPICS_VERSION: i16 = 7;
 pub const PRODUCE_VERSION: i16 = 9;
 const INIT_PRODUCER_ID_VERSION: i16 = 4;
@@ -31,11 +31,11 @@ const LATEST: i64 = -1;
 pub const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const PARTITIONS_PER_TOPIC: usize = 100;
-/// Partitions in one request. Apache's controller refuses one that makes more than 10,000 records.
+/// Partitions in one request. Apache Kafka's controller refuses a request that produces more than 10,000 records.
 const CREATED_AT_ONCE: usize = 5_000;
 const ASKED_AT_ONCE: usize = 1_000;
 
-/// Tries until it succeeds, more often than `eventually` does.
+/// Retries until `attempt` succeeds, at shorter intervals than `eventually`.
 pub fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
@@ -47,14 +47,14 @@ pub fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T 
     }
 }
 
-/// How long it takes.
+/// Runs `work`, and returns how many seconds it took.
 pub fn seconds(work: impl FnOnce()) -> f64 {
     let began = Instant::now();
     work();
     began.elapsed().as_secs_f64()
 }
 
-/// Topics with as many partitions each.
+/// Topics that all have the same number of partitions.
 pub struct Topics {
     pub names: Vec<String>,
     pub partitions: i32,
@@ -85,7 +85,7 @@ impl Topics {
         self.names.chunks((n_partitions / self.partitions as usize).max(1))
     }
 
-    /// Creates them where the controller sees fit.
+    /// Creates the topics, and lets the controller place the replicas.
     pub fn create(&self, controller: &str, replication_factor: i16) {
         let like = CreatableTopic { num_partitions: self.partitions, replication_factor, ..Default::default() };
         self.create_like(controller, &like);
@@ -112,7 +112,7 @@ impl Topics {
         }
     }
 
-    /// Creates them with one replica, until every partition answers.
+    /// Creates the topics with one replica, and returns the seconds until every partition answers requests.
     pub fn seconds_to_create(&self, node: &str) -> f64 {
         seconds(|| {
             self.create(node, 1);
@@ -123,7 +123,7 @@ impl Topics {
     /// Waits until that node names a leader for every partition, and the leader answers for it.
     pub fn wait_until_usable(&self, node: &str) {
         for names in self.chunks(ASKED_AT_ONCE) {
-            // The waiting is done with one topic, which costs the node little.
+            // Poll only the last topic first, which puts little load on the node.
             let (others, last) = names.split_at(names.len() - 1);
             for names in [last, others].into_iter().filter(|names| !names.is_empty()) {
                 poll("partitions that answer", || list_offsets(node, names));
@@ -149,12 +149,12 @@ impl Topics {
 pub struct Producer {
     id: i64,
     epoch: i16,
-    /// Of its next record, in every partition.
+    /// The sequence number of its next record, which is the same in every partition.
     pub sequence: i32,
 }
 
 impl Producer {
-    /// With an id from that node.
+    /// Gets a producer ID from `node`.
     pub fn new(node: &str) -> Producer {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         poll("a producer id", || match wire::call(node, INIT_PRODUCER_ID_VERSION, &request, TIMEOUT)? {
@@ -179,13 +179,13 @@ pub fn now_ms() -> u64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
-/// The error is the first refusal.
+/// Checks that no partition in the response has an error, and returns the first one otherwise.
 pub fn all_written(answer: &ProduceResponse) -> Result<(), String> {
     let mut partitions = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
     partitions.find(|it| it.error_code != 0).map_or(Ok(()), |refusal| Err(format!("{refusal:?}")))
 }
 
-/// What that node says of the brokers and of these topics.
+/// Sends `node` a Metadata request for these topics.
 pub fn metadata(node: &str, names: &[String]) -> Result<MetadataResponse, String> {
     let topic = |name: &String| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
     let topics = Some(names.iter().map(topic).collect::<Vec<_>>().into());

@@ -1,4 +1,4 @@
-//! Records a scenario under load: its phases, the states on the way, who must stay alive; and makes the report of it.
+//! Records a scenario under load (its phases, the migration states, and the brokers' processes and connections), and builds its report.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,15 +18,15 @@ use super::{
     many_topics::{differences, dump},
 };
 
-/// Milliseconds since 1970, by the clock that the clients' reports have too.
+/// Milliseconds since 1970, by the same clock as the clients' reports.
 pub fn now_ms() -> TimestampMs {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as TimestampMs)
 }
 
-/// What is said while it runs; the demo prints it, tests keep quiet.
+/// Receives the progress lines of a scenario.
 pub type Say = Box<dyn Fn(&str)>;
 
-/// See the module.
+/// Collects the evidence for a [`Report`] while a scenario runs.
 pub struct Recorder {
     site: TestSite,
     pub load: Load,
@@ -46,8 +46,8 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Begins with the cluster as clients see it, the brokers as the processes that they are, and the connections as they are
-    /// now: the load should have run for some seconds.
+    /// Notes the metadata that clients see, the brokers' process IDs and the clients' connection counts, to compare them at the end. The
+    /// load should have run for some seconds.
     pub fn begin(site: &TestSite, mut load: Load, bootstrap: &str, brokers: &[Kedge], say: Say) -> Recorder {
         load.update();
         let identities = (1..).zip(brokers).map(|(broker_id, broker)| (broker_id, broker.identity()));
@@ -70,7 +70,7 @@ impl Recorder {
         }
     }
 
-    /// Seconds since the beginning.
+    /// The time since [`Self::begin`].
     pub fn elapsed(&self) -> Duration {
         self.began.elapsed()
     }
@@ -93,14 +93,14 @@ impl Recorder {
         self.phases.last().map(|phase| phase.name.clone()).unwrap_or_default()
     }
 
-    /// Notes a state when it is another than the last one.
+    /// Records a state if it differs from the previous one.
     pub fn state(&mut self, state: &str) {
         if self.marks.last().is_none_or(|mark| mark.text != state) {
             self.marks.push(Mark { at_ms: now_ms(), text: state.to_owned() });
         }
     }
 
-    /// Brokers come and go on purpose, and partitions with them: clients may lose connections, and only configs are compared.
+    /// Declares that brokers are added and removed on purpose. Clients may then lose connections, and only configs are compared at the end.
     pub fn brokers_come_and_go(&mut self) {
         self.connections.clear();
         self.is_spreading = true;
@@ -116,23 +116,23 @@ impl Recorder {
         self.fenced_in_handover = Some(fenced_brokers);
     }
 
-    /// Notes what the brokers held meanwhile.
+    /// Records the samples of each broker's replicas, leaders and bytes.
     pub fn shares(&mut self, shares: Vec<Shares>) {
         self.shares = shares;
     }
 
-    /// Notes a figure.
+    /// Records a measurement for the report.
     pub fn figure(&mut self, name: &str, value: Value) {
         self.figures.insert(name.to_owned(), value);
     }
 
-    /// Notes a run of verify.
+    /// Records the result of `kedge migrate verify`.
     pub fn verified(&mut self, exit_code: i32, proof: Value) {
         (self.say)(&format!("kedge migrate verify: exit code {exit_code}"));
         self.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
     }
 
-    /// One line: how the load goes, and `more`.
+    /// Prints one line with each producer's rate and maximum latency in the last second, followed by `more`.
     pub fn progress(&mut self, more: &str) {
         self.load.update();
         let since_ms = now_ms().saturating_sub(1_000);
@@ -150,7 +150,7 @@ impl Recorder {
         (self.say)(&format!("   {line}"));
     }
 
-    /// Lets the load run until every producer has `records` more, with a line every second.
+    /// Waits until every producer has `records` more acknowledged records, and prints a progress line every second.
     pub fn steady(&mut self, records: usize, deadline: Duration, more: &str) {
         let counts = |load: &Load| -> BTreeMap<String, usize> {
             load.latencies().iter().map(|(producer, samples)| (producer.clone(), samples.len())).collect()
@@ -169,11 +169,11 @@ impl Recorder {
         }
     }
 
-    /// Stops the load, lets the oracle judge, looks at brokers, connections and topics again.
+    /// Compares brokers, connections and topics with those at the start, stops the load, and checks its records with the oracle.
     pub fn end(mut self, scenario: Scenario, cluster_id: &str, bootstrap: &str, brokers: &[Kedge]) -> Recorded {
         let deadline = Duration::from_secs(90);
         self.end_phase();
-        // Before anything is stopped: a client that ends closes its connections itself.
+        // Count the connections before stopping anything, because a client closes its own when it exits.
         self.load.update();
         let connections = self.compared_connections();
         let brokers = self.compared_brokers(brokers);

@@ -1,4 +1,4 @@
-//! What secured clusters of the tests share: certificates, an identity provider, log-ins, and real clients that use them.
+//! Shared parts of the secured test clusters: certificates, an identity provider, credentials, and real clients that use them.
 
 use std::process::Command;
 
@@ -15,7 +15,7 @@ pub const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule
 pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-/// Every password of these tests has it, so that one search finds any of them.
+/// Every password in these tests contains this word, so that one search finds any leaked password.
 pub const PLANTED: &str = "planted";
 pub const STORE_PASSWORD: &str = "planted-store";
 const KEY_PASSWORD: &str = "planted-key";
@@ -25,7 +25,7 @@ openssl req -x509 $EC -days 30 -subj /CN=ca -addext keyUsage=keyCertSign -keyout
 "$KEYTOOL" -importcert -noprompt -alias ca -file ca.pem -keystore trust.jks -storetype JKS -storepass $STORE
 "#;
 
-/// Name, subject, days. Java 2.0 looks an address up, and checks the name that it finds.
+/// Signs a certificate. The arguments are name, subject and days. Kafka 2.0's Java client checks the host name from a reverse lookup.
 const SIGNED: &str = r#"
 case $1 in node) hosts=IP:127.0.0.1,DNS:localhost;; *) hosts=DNS:$1.example;; esac
 printf 'subjectAltName=%s\nauthorityKeyIdentifier=keyid\n' $hosts > $1.names
@@ -36,7 +36,7 @@ openssl pkcs12 -export -in $1.crt -inkey $1.key -certfile ca.pem -name $1 -passo
 mv new.p12 $1.p12
 "#;
 
-/// The steps of Kafka's documentation.
+/// Creates a keystore with keytool, by the steps in Kafka's documentation.
 const BY_KEYTOOL: &str = r#"
 store="-keystore node.jks -storetype JKS -storepass $STORE -keypass $KEY -alias node"
 "$KEYTOOL" $store -genkeypair -keyalg RSA -keysize 2048 -dname CN=node,O=Acme
@@ -63,7 +63,7 @@ signature = run("dgst", "-sha256", "-sign", str(key), input=signed.encode())
 (directory / "token").write_text(f"{signed}.{text(signature)}")
 "#;
 
-/// How a client proves who it is.
+/// How a client authenticates.
 #[derive(Clone, Copy, Debug)]
 pub enum Login<'a> {
     /// Mechanism, name and password.
@@ -72,12 +72,12 @@ pub enum Login<'a> {
     Token(&'a str, &'a str),
     /// A token of an identity provider.
     Bearer(&'a str),
-    /// What [`Credentials::sign`] has made under that name.
+    /// The certificate that [`Credentials::sign`] created with this name.
     Certificate(&'a str),
 }
 
 impl Login<'_> {
-    /// As the clients in Go and Python take it.
+    /// The login in the format that the Go and Python clients take.
     fn words(self) -> String {
         match self {
             Login::Password(mechanism, name, password) => format!("SASL_SSL {mechanism} {name} {password}"),
@@ -168,10 +168,10 @@ impl NodeSecurity {
     }
 }
 
-/// The files of an authority (`ca.pem`, `trust.jks`), of the nodes' certificate (`node.*`) and of an identity provider, in a test's directory.
+/// The files of a CA (`ca.pem`, `trust.jks`), of the nodes' certificate (`node.*`) and of an identity provider, in a test's directory.
 pub struct Credentials {
     site: TestSite,
-    /// What the identity provider has given alice.
+    /// The token that the identity provider issued to alice.
     pub bearer_token: String,
 }
 
@@ -198,14 +198,14 @@ impl Credentials {
         self.site.directory().join(file).display().to_string()
     }
 
-    /// Writes a file of its own, and says where.
+    /// Writes a file into a new directory, and returns its path.
     pub fn write(&self, name: &str, text: impl ToString) -> String {
         let path = self.site.unique_directory("file").unwrap().join(name);
         std::fs::write(&path, text.to_string()).unwrap();
         path.display().to_string()
     }
 
-    /// A certificate, as `NAME.key` and `NAME.crt`, `NAME.pem` and `NAME.p12`. That of `node` is for this machine, others for `NAME.example`.
+    /// Creates `NAME.key`, `NAME.crt`, `NAME.pem` and `NAME.p12`. The certificate of `node` is for localhost, any other for `NAME.example`.
     pub fn sign(&self, name: &str, subject: &str, days: i32) {
         self.shell(SIGNED, &[name, subject, &days.to_string()]);
     }
@@ -216,14 +216,14 @@ impl Credentials {
             .with("ssl.truststore.password", STORE_PASSWORD)
     }
 
-    /// The stores of whoever has that certificate. Their type stays Kafka's default, JKS, which the key store is not.
+    /// The keystore and truststore settings for a certificate. The store type stays Kafka's default, JKS, although the keystore is PKCS12.
     pub fn stores_of(&self, name: &str) -> Properties {
         self.trust()
             .with("ssl.keystore.location", self.path(&format!("{name}.p12")))
             .with("ssl.keystore.password", STORE_PASSWORD)
     }
 
-    /// Stores for nodes that keytool makes; the key has a password of its own.
+    /// As [`Self::stores_of`] for the nodes, with a keystore that keytool creates. The key has its own password.
     pub fn stores_by_keytool(&self) -> Properties {
         self.shell(BY_KEYTOOL, &[]);
         self.stores_of("node")
@@ -231,7 +231,7 @@ impl Credentials {
             .with("ssl.key.password", KEY_PASSWORD)
     }
 
-    /// What a listener has that offers every mechanism. `plain` are the options of that module.
+    /// The properties of a listener that offers PLAIN, SCRAM and OAUTHBEARER. `plain` has the options of the PLAIN login module.
     pub fn every_mechanism(&self, listener: &str, plain: &str) -> Properties {
         let validator = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
         let key = |key: &str| format!("listener.name.{listener}.{key}");
@@ -245,7 +245,7 @@ impl Credentials {
             .with("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", self.path("keys.json")))
     }
 
-    /// Every node that is started from now on has this JAAS file, by `KAFKA_OPTS`.
+    /// Passes this JAAS file through `KAFKA_OPTS` to every node that is started from now on.
     pub fn use_jaas_file(&self, text: &str) {
         let file = self.write("jaas.conf", text);
         self.site.set_variable("KAFKA_OPTS", &format!("-Djava.security.auth.login.config={file}"));
@@ -280,14 +280,14 @@ impl Credentials {
         self.write("client.properties", self.client(login))
     }
 
-    /// Runs one of Kedge's tools with those properties; blanks part the words of `line`.
+    /// Runs one of Kedge's tools with these client properties. `line` is split into arguments at spaces.
     pub fn tool_with(&self, bootstrap: &str, client: &Properties, line: &str) -> ToolOutput {
         let file = self.write("client.properties", client);
         let args = line.split(' ').chain(["--bootstrap-server", bootstrap, "--command-config", &file]);
         KedgeProcess::run(&self.site, args, SOON).unwrap()
     }
 
-    /// What a tool prints that succeeds.
+    /// Runs a tool, asserts that it succeeds, and returns its output.
     pub fn tool(&self, bootstrap: &str, login: Login<'_>, line: &str) -> String {
         self.tool_with(bootstrap, &self.client(login), line).success().unwrap()
     }
@@ -304,20 +304,20 @@ impl Credentials {
         JavaProgram::compile(&self.site, &client_source("LogIn.java")).unwrap()
     }
 
-    /// By each log-in, franz-go writes a record and reads it.
+    /// Asserts that franz-go can write and read a record with each login.
     pub fn go_client_works(&self, bootstrap: &str, topic: &str, logins: &[Login<'_>]) {
         let place = [bootstrap.to_owned(), topic.to_owned(), self.path("")];
         let told = GoClient::run(&self.site, place.into_iter().chain(logins.iter().map(|it| it.words())), SOON);
         assert_eq!(told.unwrap().success().unwrap(), "ok\n".repeat(logins.len()), "franz-go");
     }
 
-    /// What librdkafka and aiokafka say of a log-in, given as `PROTOCOL MECHANISM NAME PASSWORD`.
+    /// What librdkafka and aiokafka report for a login, which is given as `PROTOCOL MECHANISM NAME PASSWORD`.
     pub fn told_by_python(&self, bootstrap: &str, topic: &str, login: &str) -> String {
         let args = [bootstrap, topic, &self.path(""), login];
         Python::run(&self.site, &client_source("log_in.py"), args, SOON).unwrap().success().unwrap()
     }
 
-    /// By each log-in that it has, each client writes a record and reads it: Java's of 3.9 and 2.0, franz-go, librdkafka and aiokafka.
+    /// Java 3.9 and 2.0, franz-go, librdkafka and aiokafka must each write and read a record with every login that they support.
     pub fn every_client_works(&self, bootstrap: &str, topic: &str, logins: &[Login<'_>]) {
         let java = self.java_client();
         let files: Vec<String> = logins.iter().map(|login| self.client_file(*login)).collect();
@@ -330,7 +330,7 @@ impl Credentials {
         for login in logins.iter().filter(|login| !matches!(login, Login::Token(..))) {
             assert_eq!(self.told_by_python(bootstrap, topic, &login.words()), "librdkafka\naiokafka\n", "{login:?}");
             if let Login::Password(mechanism, name, password) = login {
-                // Debian's librdkafka: before 2.6.1 it has a SCRAM of its own.
+                // kcat uses Debian's librdkafka. Versions before 2.6.1 repeat the client nonce in SCRAM.
                 let kcat = format!(
                     "kcat -L -m 30 -b {bootstrap} -X security.protocol=SASL_SSL -X ssl.ca.location=ca.pem \
                      -X sasl.mechanism={mechanism} -X sasl.username={name} -X sasl.password={password}"

@@ -1,4 +1,4 @@
-//! Watches what each broker holds, by what clients and tools can ask: Metadata and DescribeLogDirs.
+//! Samples each broker's replicas, leaders and bytes, through Metadata and DescribeLogDirs requests.
 
 use std::{
     collections::BTreeMap,
@@ -19,21 +19,21 @@ const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Metadata, as the first of these addresses that answers has it.
+/// The metadata of all topics, from the first of these addresses that responds.
 pub fn all_topics(bootstrap: &str) -> Result<MetadataResponse, String> {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     let answers = bootstrap.split(',').map(|address| wire::call(address, METADATA_VERSION, &request, ASK_TIMEOUT));
     answers.reduce(Result::or).ok_or("no address")?
 }
 
-/// What every live broker holds, as metadata and then each broker itself say.
+/// The replicas, leaders and bytes of every live broker.
 pub fn shares(bootstrap: &str) -> Result<Shares, String> {
     let answer = all_topics(bootstrap)?;
     let mut brokers: BTreeMap<i32, Share> = BTreeMap::new();
     for broker in &answer.brokers {
         let address = format!("{}:{}", broker.host, broker.port);
         let request = DescribeLogDirsRequest { topics: None };
-        // One that has just died is still in the metadata.
+        // A broker that has just died is still in the metadata.
         if let Ok(directories) = wire::call(&address, LOG_DIRS_VERSION, &request, ASK_TIMEOUT) {
             let topics = directories.results.iter().flat_map(|directory| &directory.topics);
             let bytes =
@@ -52,14 +52,14 @@ pub fn shares(bootstrap: &str) -> Result<Shares, String> {
     Ok(Shares { at_ms: now_ms(), brokers })
 }
 
-/// Asks once a second.
+/// Calls [`shares`] once a second.
 pub struct SharesWatch {
     is_over: Arc<AtomicBool>,
     watching: JoinHandle<Vec<Shares>>,
 }
 
 impl SharesWatch {
-    /// Begins; some broker of `bootstrap` must be alive at any time.
+    /// At least one broker of `bootstrap` must be alive at all times.
     pub fn begin(bootstrap: &str) -> SharesWatch {
         let (is_over, bootstrap) = (Arc::new(AtomicBool::new(false)), bootstrap.to_owned());
         let told = Arc::clone(&is_over);
@@ -74,7 +74,7 @@ impl SharesWatch {
         SharesWatch { is_over, watching }
     }
 
-    /// Everything that was seen.
+    /// Stops, and returns all samples.
     pub fn end(self) -> Vec<Shares> {
         self.is_over.store(true, Ordering::Relaxed);
         self.watching.join().unwrap()

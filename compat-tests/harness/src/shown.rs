@@ -1,4 +1,4 @@
-//! What scenarios that are watched have in common: their load, and their report in files and on the screen.
+//! Shared parts of the demos: the load, and the report, which is written to files and printed.
 
 use std::{
     path::{Path, PathBuf},
@@ -17,15 +17,15 @@ use super::{
     recorder::{Recorded, Recorder},
 };
 
-/// Asked of each producer; it is run a little faster.
+/// The rate that the report requires of each producer. The producers run a little faster.
 pub const RECORDS_PER_SECOND: u32 = 200;
 const PRODUCER_RATE: u32 = 240;
-/// Of each producer in each quiet phase.
+/// The records that each producer writes in each steady phase.
 pub const RECORDS_PER_PHASE: usize = 2_000;
-/// Of each producer after each restart of a node.
+/// The records that each producer writes after each restart of a node.
 pub const RECORDS_PER_STEP: usize = 500;
 
-/// Two producers and two groups, which have begun.
+/// Starts two producers and two consumer groups, and waits until records are acknowledged.
 pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&str)) -> Load {
     let mut load = Load::new(site, bootstrap, topics);
     load.add_producer(Library::Java, PRODUCER_RATE);
@@ -58,7 +58,7 @@ pub fn end_on_apache_kafka(recorder: &mut Recorder, handover: &mut Handover, say
     say("Stopping the clients, and checking that every acknowledged record can be read");
 }
 
-/// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether it is good.
+/// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether its checks passed.
 pub fn show(recorded: &Recorded, name: &str, site: &TestSite, say: &impl Fn(&str)) -> ExitCode {
     let [json_file, html_file] = ["json", "html"].map(|extension| report_name(name).with_extension(extension));
     std::fs::write(&json_file, recorded.report.to_json()).unwrap();

@@ -1,4 +1,4 @@
-//! The demo's scenario, smaller: forward, back, forward, finalize, ZooKeeper gone, undo and back, under load of both libraries.
+//! The default demo's scenario (`walk`) on a smaller scale, with Java and librdkafka clients.
 
 use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::TestSite;
@@ -16,10 +16,9 @@ use super::{
 const N_TOPICS: usize = 10;
 const PARTITIONS: usize = 5;
 const RATE: u32 = 100;
-/// Records in each phase.
 const RECORDS_A_PHASE: usize = 300;
 
-/// Walks a cluster of that shape; the report may hold no violation.
+/// Runs the scenario on the cluster, and asserts that the report has no violation.
 pub fn small_walk(site: &TestSite, mut subject: MigrationCluster, shape: Shape) {
     let bootstrap = subject.cluster.bootstrap();
     let topics = create_topics(site, &bootstrap, "orders", N_TOPICS, PARTITIONS, shape.n_brokers);
@@ -41,7 +40,7 @@ pub fn small_walk(site: &TestSite, mut subject: MigrationCluster, shape: Shape) 
         n_topics: N_TOPICS,
         n_partitions: N_TOPICS * PARTITIONS,
         replication_factor: shape.n_brokers,
-        // Two busy cores: a test fails on a loss or a hang, not on a rate.
+        // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
         records_per_second: 1,
         n_loaded_topics: topics.len(),
     };

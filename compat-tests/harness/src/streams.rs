@@ -18,7 +18,7 @@ pub fn program(site: &TestSite, bootstrap: &str, class: &str, command: &str) -> 
     program.of_version(ClassPath::Applications3_9_2).args([&file.display().to_string(), command])
 }
 
-/// Three partitions for each word of `topics`.
+/// Creates each of the space-separated `topics` with three partitions.
 pub fn create_topics(site: &TestSite, bootstrap: &str, topics: &str, replicas: usize) {
     for topic in topics.split(' ') {
         let line = format!(

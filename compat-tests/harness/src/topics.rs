@@ -1,4 +1,4 @@
-//! Topics as Apache's own `kafka-topics` makes them, and as a broker shows them.
+//! Creates, changes and describes topics, with Apache Kafka's tools or with direct requests.
 
 use std::{path::Path, time::Duration};
 
@@ -14,11 +14,11 @@ use kedge_real_parts::{JavaTool, PartsError, TestSite, eventually};
 
 use super::{SOON, cluster::ask_each, node_calls::ASK_TIMEOUT, wire};
 
-/// The first that asks without making the topic: Kafka 0.11 has it.
+/// The first Metadata version that can disable automatic topic creation. Kafka 0.11 supports it.
 const METADATA_VERSION: i16 = 4;
 const METADATA_WITH_IDS: i16 = 10;
 
-/// What a broker tells clients about one partition.
+/// One partition, as a Metadata response describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionLine {
     pub partition: i32,
@@ -28,7 +28,7 @@ pub struct PartitionLine {
     pub isr: Vec<i32>,
 }
 
-/// Creates a topic.
+/// Creates a topic with Apache Kafka's `kafka-topics`.
 pub fn create_topic(site: &TestSite, bootstrap: &str, topic: &str, partitions: i32, replication_factor: i32) {
     create_topic_with(site, bootstrap, topic, partitions, replication_factor, &[]);
 }
@@ -50,7 +50,7 @@ pub fn create_topic_with(
     assert!(created.success().unwrap().contains(&format!("Created topic {topic}.")));
 }
 
-/// Creates a topic unless it is there, in a version that Kafka 0.11 and Kafka 4 both have. The inner error is a refusal for good.
+/// Creates a topic unless it exists, with an API version that both Kafka 0.11 and 4 support. The inner error is a non-retriable refusal.
 pub fn create_on_the_wire(
     bootstrap: &str,
     topic: &str,
@@ -121,7 +121,7 @@ pub fn add_partitions(site: &TestSite, bootstrap: &str, topic: &str, partitions:
     JavaTool::topics(site, bootstrap).args(alter).run().unwrap().success().unwrap();
 }
 
-/// Deletes a topic.
+/// Deletes a topic with Apache Kafka's `kafka-topics`.
 pub fn delete_topic(site: &TestSite, bootstrap: &str, topic: &str) {
     JavaTool::topics(site, bootstrap).args(["--delete", "--topic", topic]).run().unwrap().success().unwrap();
 }
@@ -144,13 +144,13 @@ pub fn alter_topic_config(site: &TestSite, bootstrap: &str, topic: &str, config:
     JavaTool::configs(site, bootstrap).args(alter).run().unwrap().success().unwrap();
 }
 
-/// Takes a config of the topic back.
+/// Removes a config from the topic.
 pub fn remove_topic_config(site: &TestSite, bootstrap: &str, topic: &str, key: &str) {
     let alter = ["--alter", "--entity-type", "topics", "--entity-name", topic, "--delete-config", key];
     JavaTool::configs(site, bootstrap).args(alter).run().unwrap().success().unwrap();
 }
 
-/// Every partition of the topic as the first of the brokers that answers knows it, or why none could tell.
+/// The topic's partitions, according to the first broker that responds.
 pub fn describe(bootstrap: &str, topic: &str) -> Result<Vec<PartitionLine>, String> {
     let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
     let request = MetadataRequest {
@@ -182,7 +182,7 @@ fn partition_lines(answer: MetadataResponse) -> Result<Vec<PartitionLine>, Strin
     Ok(lines.collect())
 }
 
-/// Waits until every partition of the topic is as `is_right` wants it.
+/// Waits until every partition of the topic satisfies `is_right`.
 pub fn wait_for_partitions(
     bootstrap: &str,
     topic: &str,
@@ -198,14 +198,14 @@ pub fn wait_for_partitions(
     .unwrap();
 }
 
-/// The disk under one of a broker's log directories fails: its replicas there leave ISR and leadership, and nothing else changes.
-/// The disk is well again when this returns, but the broker uses it only after its next start.
+/// Makes one of a broker's log directories fail, and waits until only the replicas in it have lost their leadership and left the ISR. The
+/// directory works again when this returns, but the broker uses it only after a restart.
 pub fn lose_a_log_dir(bootstrap: &str, topic: &str, broker_id: i32, log_dir: &Path) {
     let is_there = |partition: i32| log_dir.join(format!("{topic}-{partition}")).exists();
     let all = describe(bootstrap, topic).unwrap();
     let lost = all.iter().filter(|line| is_there(line.partition)).count();
     assert!((1..all.len()).contains(&lost), "{lost} of {} partitions are in {}", all.len(), log_dir.display());
-    // Whoever checkpoints high watermarks there next, Apache or Kedge, finds a directory in the place of its file.
+    // The next high watermark checkpoint fails, in Apache Kafka and in Kedge, because a directory has the name of its temporary file.
     let obstacle = log_dir.join("replication-offset-checkpoint.tmp");
     std::fs::create_dir(&obstacle).unwrap();
     wait_for_partitions(bootstrap, topic, "the lost replicas are out, the others are in", SOON, |line| {

@@ -1,4 +1,4 @@
-//! The whole way of a move under load, phase by phase: the demo's scenario and, smaller, a test's.
+//! A whole migration under load, phase by phase. The default demo runs this scenario, and tests run it on a smaller scale.
 
 use std::{
     cell::Cell,
@@ -14,11 +14,11 @@ use super::{
     recorder::Recorder,
 };
 
-/// An order may take that long to be carried out.
+/// How long one migration command may take to complete.
 const ORDER_DEADLINE: Duration = Duration::from_secs(90);
 
-/// Forward, back, forward, finalize, ZooKeeper gone, undo into a new ZooKeeper, and back. In each quiet phase every producer gets
-/// that many records acknowledged.
+/// Migrates, rolls back, migrates again, finalizes, stops ZooKeeper, undoes the finalization into a new ZooKeeper, and rolls back. In each
+/// steady phase, every producer gets `records_per_phase` records acknowledged.
 pub fn walk(recorder: &mut Recorder, subject: &mut MigrationCluster, records_per_phase: usize) {
     recorder.phase("ZooKeeper mode");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
@@ -57,7 +57,7 @@ fn seconds_since(began: Instant) -> Value {
     json!((began.elapsed().as_secs_f64() * 10.0).round() / 10.0)
 }
 
-/// One order, followed until it is carried out.
+/// Runs one migration command, and records its progress until the state is one of `words`.
 fn go(recorder: &mut Recorder, subject: &MigrationCluster, phase: &str, verb: &str, words: &[&str]) {
     recorder.phase(&figure_label(phase));
     let began = Instant::now();
@@ -78,7 +78,7 @@ fn go(recorder: &mut Recorder, subject: &MigrationCluster, phase: &str, verb: &s
     if !status.document()["copy"].is_null() && verb == "start" {
         recorder.figure(&format!("{phase}: copy"), status.document()["copy"].clone());
     }
-    // What the move does to clients may come a moment after the word.
+    // The effect on clients may come shortly after the state has changed, so the phase continues for a moment.
     recorder.steady(200, SOON, &progress_of(&status));
 }
 

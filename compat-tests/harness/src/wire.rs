@@ -1,4 +1,4 @@
-//! One request to one node, without the second and more that a JVM takes to start: tests wait by asking again and again.
+//! Sends one request to one node. Tests poll often, and a Java tool would take over a second to start each time.
 
 use std::{
     io::{self, Read, Write},
@@ -12,11 +12,11 @@ use kedge_protocol::{
     wire::{Decoder, Encoder},
 };
 
-/// Nodes are near: one that does not answer a connection is dead or stopped.
+/// All nodes are local, so one that does not accept a connection within this time is dead or paused.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const CORRELATION_ID: i32 = 7;
 
-/// Sends what stands behind the length of a request, and returns what stands behind the length of its response.
+/// Sends a request and returns its response. Both are without the size prefix.
 pub fn exchange(address: &str, request: &[u8], timeout: Duration) -> io::Result<Vec<u8>> {
     let mut stream = Err(io::ErrorKind::NotFound.into());
     for address in address.to_socket_addrs()? {
@@ -34,7 +34,7 @@ pub fn exchange(address: &str, request: &[u8], timeout: Duration) -> io::Result<
     Ok(response)
 }
 
-/// Sends a request in that version. The error says who did not answer, and how.
+/// Sends a request in this API version. The error has the node's address and the cause.
 pub fn call<R: Request>(
     address: &str,
     api_version: i16,

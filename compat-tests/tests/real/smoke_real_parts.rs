@@ -1,4 +1,4 @@
-//! The harness on the real parts, without Kedge: if these fail, look at the machine or the set-up first.
+//! Tests the harness with ZooKeeper and Apache Kafka, without Kedge. If these tests fail, check the machine or the setup first.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Presents the status of a migration to people. Everything here is a function of a
-//! [`MigrationStatus`](kedge_migration::node_api::MigrationStatus), and does no I/O.
+//! [`MigrationStatus`](kedge_migration::node_api::MigrationStatus), and does no I/O. Begin with [`summary`].
 //!
 //! - [`dashboard`]: the page that every node serves at `/ui`.
 //! - [`document`]: what `kedge migrate report` writes.

@@ -1,4 +1,4 @@
-//! Kedge's automation, one program: `cargo xtask codegen [--check]`, `tidy`, `fuzz`, `bench`, `compat` and `chaos`.
+//! Kedge's development tasks, run as `cargo xtask TASK`. Begin with `Task`, which lists them, and `main`, which calls each one's module.
 
 mod codegen;
 mod examples;

@@ -1,4 +1,4 @@
-//! The clients of a run: an idempotent producer each of librdkafka and Java, and those of `clients/Chaos.java`.
+//! The clients of a chaos run: one idempotent librdkafka producer, one idempotent Java producer, and the clients in `clients/Chaos.java`.
 
 use std::{
     io::Write,
@@ -26,11 +26,11 @@ pub(super) const TRANSACTIONAL_TOPIC: &str = "payments";
 /// A topic that no client changes, so that its config has to survive the whole run.
 pub(super) const UNCHANGED_TOPIC: &str = "unchanged";
 const UNCHANGED_LIMIT: &str = "10000";
-/// Of each idempotent producer.
+/// The rate of each idempotent producer.
 const RECORDS_PER_SECOND: u32 = 20;
-/// Segments roll about once a minute, so that some power losses meet a roll.
+/// Segments roll about once a minute, so that some power losses coincide with a roll.
 const SEGMENT_BYTES: &str = "30000";
-/// Both idempotent and both transactional producers, the group on each partition, offset commits and metadata writes.
+/// One counter for each of the four producers, one for each partition that the group reads, and one each for commits and metadata writes.
 const PROGRESS_COUNTERS: usize = 4 + 2 * PARTITIONS as usize + 2;
 
 pub(super) struct Clients {

@@ -1,4 +1,4 @@
-//! Asks each broker what it shows and what it enforces, and reads its logs from disk.
+//! Checks which metadata each broker reports and which configs it enforces, and reads its logs from disk.
 
 use std::{fs, io, path::PathBuf, time::Duration};
 
@@ -31,7 +31,7 @@ pub(super) const TOPIC_RESOURCE: i8 = 2;
 pub(super) const LIMIT_KEY: &str = "max.message.bytes";
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The error says which broker gave no usable answer.
+/// The metadata as each broker reports it. The error names the broker that gave no usable response.
 pub(super) fn views(cluster: &Cluster) -> Result<Views, String> {
     cluster.brokers.iter().map(|broker| Ok((node_id(&broker.config), view(&broker.bootstrap())?))).collect()
 }
@@ -65,7 +65,7 @@ fn view(address: &str) -> Result<BrokerView, String> {
     Ok(BrokerView { brokers, topics: topics.collect::<Result<_, String>>()? })
 }
 
-/// Writes to each topic of the history that a broker shows itself as the leader of.
+/// Tests `max.message.bytes` of each topic in the history: sends its leader one batch at the limit, and one a byte above it.
 pub(super) fn probes(cluster: &Cluster, views: &Views, history: &History) -> Result<Vec<Probe>, String> {
     let mut probes = Vec::new();
     for broker in &cluster.brokers {

@@ -1,4 +1,4 @@
-//! Carries a schedule out on real processes: for `cargo xtask chaos`, and for the tests of `chaos.rs` and `long_chaos.rs`.
+//! Runs a fault schedule on real processes, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
 //!
 //! After each round the cluster has to recover fully, and its metadata is checked. Records, offsets and replicas are checked at the
 //! end. The first round with an anomaly ends the schedule, because the next one needs a healthy cluster.
@@ -58,7 +58,7 @@ pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result
 struct Run<'a> {
     nodes: Nodes<'a>,
     clients: Clients,
-    /// Before the first order, the cluster is as after a rollback.
+    /// The last migration command. It starts as `Back`, because a cluster that has not migrated is in the same state as after a rollback.
     last_order: Way,
     summary: Summary,
     log: File,
@@ -127,7 +127,7 @@ fn sleep_until(instant: Instant) {
     sleep(instant.saturating_duration_since(Instant::now()));
 }
 
-/// In UTC, as the nodes' logs have it.
+/// In UTC, like the timestamps in the nodes' logs.
 fn time_of_day(ms: u64) -> String {
     format!("{:02}:{:02}:{:02}.{:03}", ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60, ms % 1000)
 }

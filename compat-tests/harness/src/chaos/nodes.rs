@@ -74,8 +74,8 @@ impl Nodes<'_> {
         &self.conductor.subject.cluster
     }
 
-    /// Finds the active controllers, and says which ids the nodes of the schedule have in this round. On KRaft, Metadata names any
-    /// broker as the controller.
+    /// Finds the active controllers, and returns a log line with the IDs that the schedule's nodes have in this round. In KRaft mode, a
+    /// Metadata response names an arbitrary broker as the controller.
     pub(super) fn assign_roles(&mut self) -> String {
         let controller_id = all_topics(&self.cluster().bootstrap()).map(|metadata| metadata.controller_id);
         self.first_broker = BROKERS.iter().position(|id| Ok(*id) == controller_id).unwrap_or(0);
@@ -84,7 +84,7 @@ impl Nodes<'_> {
         format!("brokers A, B, C are {:?}, controllers A, B, C are {:?}", ids(Node::Broker), ids(Node::Controller))
     }
 
-    /// Returns the name under which the summary counts what was done.
+    /// Applies an action, and returns the name under which the summary counts it.
     pub(super) fn apply(&mut self, action: &Action) -> Option<&'static str> {
         match *action {
             Action::Partition(cut, node, ref peers) => peers.iter().for_each(|peer| self.break_link(cut, node, *peer)),
@@ -112,7 +112,7 @@ impl Nodes<'_> {
         action.kind()
     }
 
-    /// Every node has to run between rounds.
+    /// An anomaly for each node that has exited. Between rounds, every node must be running.
     pub(super) fn exits(&mut self) -> Vec<Anomaly> {
         let Cluster { brokers, controllers, .. } = &mut self.conductor.subject.cluster;
         let exit =
@@ -130,7 +130,7 @@ impl Nodes<'_> {
         self.network.break_links(self.id(node), &[self.id(peer)], fault);
     }
 
-    /// Its place among the brokers or the controllers of the cluster.
+    /// The node's index among the cluster's brokers or controllers.
     fn index(&self, node: Node) -> usize {
         match node {
             Node::Broker(index) => (self.first_broker + index) % BROKERS.len(),
@@ -170,7 +170,7 @@ impl Nodes<'_> {
         }
     }
 
-    /// The process that a fault is to hit. The fault must not hide that it has ended by itself.
+    /// The target process of a fault. Panics if it has already exited, because the fault would hide that.
     fn process(&mut self, node: Node) -> &mut ManagedProcess {
         let process = match node {
             Node::ZooKeeper => self.zookeeper().server_process(0).unwrap(),

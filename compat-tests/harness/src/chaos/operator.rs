@@ -1,4 +1,4 @@
-//! Gives a migration order in the background, and repeats it as the runbook says. Faults keep their times meanwhile.
+//! Sends a migration command from a background thread, so that faults stay on schedule. It repeats the command as the runbook says.
 
 use std::{
     sync::mpsc::{self, RecvTimeoutError},
@@ -15,7 +15,7 @@ use crate::{
 };
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A topic deletion that begins just before the claim hands the cluster back, and can need another `start`.
+/// A topic deletion that begins just before the claim returns the controller role to a broker. Another `start` can then be needed.
 const HANDED_BACK: &str = "blocked(KM507)";
 
 pub(super) fn way(order: Order) -> Way {
@@ -32,7 +32,7 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    /// Gives the order whenever the cluster is in the state before it: an order can be refused, lost or given up during a fault.
+    /// Sends the command whenever the cluster is in the state before it. During a fault, a command can be refused, lost or abandoned.
     pub(super) fn start(conductor: &Conductor, way: Way) -> Operator {
         let controllers = conductor.controllers.clone();
         let cluster_id = conductor.subject.cluster_id.clone();

@@ -1,4 +1,4 @@
-//! Damage that is done on purpose, without a trace in the history, to show that the checks find it.
+//! Deliberate damage that is not recorded in the history, to show that the checks detect it.
 
 use std::{fs::File, os::unix::fs::FileExt};
 
@@ -45,7 +45,7 @@ impl Plant {
         let bootstrap = nodes.cluster().bootstrap();
         match self {
             Plant::LostRecords => delete_records(&bootstrap, history),
-            // The clients were started that way.
+            // The consumers were already started with `read_uncommitted`.
             Plant::AbortedReads => {}
             Plant::ChangedOffset => change_offset(&bootstrap, history),
             Plant::ChangedConfig => change_config(&bootstrap),

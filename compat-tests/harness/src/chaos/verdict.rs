@@ -20,23 +20,23 @@ use crate::{
     recovery::{PARTITIONS, TOPIC},
 };
 
-/// From the end of a round's last fault until everything works again, and its migration order is carried out.
+/// The time allowed from a round's last fault until everything works again and the round's migration command is complete.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(60);
-/// Metadata writes pause after this part of it, because each topic deletion blocks a migration anew (KM406).
+/// Metadata writes pause this long into the recovery at the latest, because each topic deletion blocks the migration again (KM406).
 const MIGRATION_UNDER_WRITES: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The topics with three replicas and records that matter. Each has [`PARTITIONS`] partitions.
 const DATA_TOPICS: [&str; 4] = [TOPIC, TRANSACTIONAL_TOPIC, "__consumer_offsets", "__transaction_state"];
 
 impl Run<'_> {
-    /// Waits until the migration is as ordered, every client works, and every broker shows and enforces the right metadata.
+    /// Waits until the last migration command is complete, every client makes progress, and every broker has the right metadata in force.
     pub(super) fn wait_for_recovery(&mut self) -> Result<Duration, Vec<Anomaly>> {
         let Run { nodes, clients, last_order, summary, .. } = self;
         let healed = Instant::now();
         let deadline = healed + RECOVERY_LIMIT;
         let progress = clients.history().progress();
         poll(deadline, || {
-            // Waiting is of no use then.
+            // If a node has exited, fail at once instead of waiting.
             let exits = nodes.exits();
             if !exits.is_empty() {
                 return Ok(Err(exits));
@@ -143,7 +143,7 @@ fn migration_is_done(nodes: &Nodes, last_order: Way) -> Result<(), String> {
     }
 }
 
-/// Returns the number of topics whose config was tried out.
+/// Returns the number of topics whose config was tested with a write.
 fn check_metadata(cluster: &Cluster, history: &History) -> Result<usize, Vec<Anomaly>> {
     let not_recovered = |why| vec![Anomaly::NotRecovered(why)];
     let views = inspect::views(cluster).map_err(not_recovered)?;

@@ -1,4 +1,4 @@
-//! The one test body of every cell.
+//! The test that every cell of the compatibility matrix runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,17 +18,17 @@ use super::{
 
 const ACKS: [&str; 3] = ["0", "1", "all"];
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
-/// The Kafka that brought a step, or the request that clients of today make it with.
+/// The Kafka version that introduced a step's feature, or the request that current clients use for it.
 const SINCE: [(&str, &str); 4] = [("zstd", "2.1"), ("alter", "2.3"), ("config", "2.3"), ("widen", "1.0")];
 const RECORDS: usize = 6;
 const FOR_EVER: i32 = i32::MAX;
 const OK: &str = "ok";
 
-/// What the producers of a topic were told, and what its members read.
+/// The producers and group members of one topic, by the names of their commands in the [`Driver`].
 #[derive(Default)]
 struct Ledger {
     producers: Vec<String>,
-    /// Those with `acks=0`: the offsets that they are told mean nothing.
+    /// The producers with `acks=0`. The offsets that they report are meaningless.
     blind: Vec<String>,
     members: Vec<String>,
 }
@@ -42,7 +42,7 @@ impl Ledger {
         self.members.iter().flat_map(|order| &driver.of(order).read)
     }
 
-    /// Waits until what is acknowledged by now has been read, and returns that.
+    /// Waits until all records acknowledged so far have been read, and returns them.
     fn catch_up(&self, driver: &mut Driver) -> Result<Vec<Observation>, String> {
         let wanted: Vec<Observation> = self.acknowledged(driver).cloned().collect();
         let members: Vec<&str> = self.members.iter().map(String::as_str).collect();
@@ -67,7 +67,7 @@ impl Ledger {
     }
 }
 
-/// A producer and a member that stay while the cluster changes.
+/// A producer and a group member that keep running through all phases.
 pub(super) struct Standing(Ledger);
 
 impl Standing {
@@ -80,7 +80,7 @@ impl Standing {
         standing.judge(driver, false).map(|_| standing)
     }
 
-    /// Records still flow, and none is amiss.
+    /// Checks that records are still acknowledged, and that the oracle finds no fault in them.
     pub(super) fn judge(&self, driver: &mut Driver, brokers_restart: bool) -> Result<String, String> {
         driver.flows_past(&self.0.producers[0], 1)?;
         let may_repeat = brokers_restart && !driver.client.is_idempotent();
@@ -98,7 +98,7 @@ struct Body<'a> {
     seen: Seen,
 }
 
-/// Runs every step that the client and Kafka `release` have. What depends on a step that failed is left out.
+/// Runs every step that the client and the Kafka version `release` support. Steps that depend on a failed step are skipped.
 pub(super) fn run(driver: &mut Driver, probe: &Probe, topic: &str, release: &str, standing: Option<&Standing>) -> Seen {
     let mut body = Body { driver, probe, topic, release, ledger: Ledger::default(), seen: Seen::new() };
     let managed = format!("{topic}-managed");
@@ -185,7 +185,7 @@ impl Body<'_> {
         all_read
     }
 
-    /// A second member takes one of the two partitions, while records come.
+    /// A second member takes one of the two partitions, while records are being produced.
     fn group_of_two(&mut self) -> Result<String, String> {
         let (flow, first) = (self.produce(&format!("all none {FOR_EVER} 50")), self.ledger.members[0].clone());
         let second = self.join();
@@ -197,13 +197,13 @@ impl Body<'_> {
             let (kept, taken) = (of_first.last().filter(|it| is_later(it))?, of_second.last()?);
             (kept.place.partition != taken.place.partition).then_some(())
         })?;
-        // Some libraries drop a commit that meets a rebalance, and make the next one only for new records.
+        // Some libraries drop a commit that coincides with a rebalance, and commit again only after new records.
         self.driver.flows_past(&flow, RECORDS)?;
         self.driver.finish(&flow)?;
         self.ledger.catch_up(self.driver).map(|_| OK.to_owned())
     }
 
-    /// All leave, and the next member reads what came since and nothing else.
+    /// All members leave. The next member must read only the records that were produced after that.
     fn resume(&mut self) -> Result<String, String> {
         for member in self.ledger.members.clone() {
             self.driver.finish(&member)?;
@@ -219,7 +219,7 @@ impl Body<'_> {
 
     fn topics(&mut self, managed: &str) -> Option<()> {
         self.change("create", managed, 2)?;
-        // For a client that makes none.
+        // In case the client cannot create topics.
         self.step("second topic", |body| body.probe.create(managed).map(|()| OK.to_owned()))?;
         self.ask("describe", managed, "2");
         self.change("alter", managed, 2);
@@ -228,7 +228,7 @@ impl Body<'_> {
         self.change("delete", managed, 0)
     }
 
-    /// An admin call that changes something, made once: afterwards the topic has so many partitions.
+    /// Makes one admin call that changes a topic, and checks that the topic then has `partitions` partitions.
     fn change(&mut self, verb: &str, topic: &str, partitions: usize) -> Option<()> {
         self.has(verb).then_some(())?;
         self.step(&format!("admin {verb}"), |body| {
@@ -240,7 +240,7 @@ impl Body<'_> {
         })
     }
 
-    /// An admin call that asks. A broker may know of a change a moment later, so another answer is asked for again; a failure is not.
+    /// Makes a read-only admin call. An unexpected result is retried, because a broker's metadata may lag. A failure is not retried.
     fn ask(&mut self, verb: &str, name: &str, wanted: &str) -> Option<()> {
         self.has(verb).then_some(())?;
         self.step(&format!("admin {verb}"), |body| {

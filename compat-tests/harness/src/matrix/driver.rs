@@ -1,4 +1,4 @@
-//! A client library in a process of its own, and what it says of the orders that it was given (`clients/matrix/README.md`).
+//! Runs a client library in its own process, sends it commands and parses its replies. `clients/matrix/README.md` has the protocol.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use kedge_compat_tests::{
 };
 use kedge_real_parts::{ManagedProcess, TestSite, eventually};
 
-/// Longer than the session of a member that went without a word.
+/// Longer than the session timeout of a member that stopped without leaving its group.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The exit code of `scripts/clients.sh` for a machine without the runtime.
 const LACKS_RUNTIME: i32 = 3;
@@ -33,11 +33,11 @@ pub(super) fn program(client: &Client) -> Result<String, String> {
     }
 }
 
-/// What has been said of one order.
+/// What the client has reported about one command.
 #[derive(Default)]
 pub(super) struct Progress {
     topic: Arc<str>,
-    /// With a negative offset where the library does not tell it.
+    /// The offset is negative if the library does not report it.
     pub acknowledged: Vec<Observation>,
     pub read: Vec<Observation>,
     /// The answer, or why it failed.
@@ -76,7 +76,7 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    /// `release`: the oldest Kafka of the cluster.
+    /// `release` is the oldest Kafka version in the cluster.
     pub(super) fn start(
         site: &TestSite,
         client: &'static Client,
@@ -90,7 +90,7 @@ impl Driver {
         Driver { client, follower: ReportFollower::new(process.log()), process, input, orders: BTreeMap::new() }
     }
 
-    /// Gives an order, and returns its name. Names sort as the orders were given.
+    /// Sends a command, and returns its name. Names sort in the order in which the commands were sent.
     pub(super) fn order(&mut self, verb: &str, topic: &str, more: &str) -> String {
         let name = format!("o{:04}", self.orders.len());
         self.orders.insert(name.clone(), Progress { topic: topic.into(), ..Progress::default() });
@@ -98,19 +98,19 @@ impl Driver {
         name
     }
 
-    /// Ends an order, without waiting.
+    /// Stops a command, without waiting.
     fn stop(&mut self, order: &str) {
         self.tell(&format!("{order} stop"));
     }
 
-    /// Ends those orders that go on, and are not spared.
+    /// Stops all running commands except those in `spared`.
     pub(super) fn stop_all_but(&mut self, spared: &[String]) {
         let running = self.orders.iter().filter(|(name, order)| order.end.is_none() && !spared.contains(name));
         running.map(|(name, _)| name.clone()).collect::<Vec<_>>().iter().for_each(|name| self.stop(name));
     }
 
     fn tell(&mut self, line: &str) {
-        // Whoever waits notices a process that has ended.
+        // If the process has exited, `wait` reports that.
         let _ = self.input.write_all(format!("{line}\n").as_bytes());
     }
 
@@ -118,7 +118,7 @@ impl Driver {
         &self.orders[order]
     }
 
-    /// Waits until `found` finds something. The end of the process, or the failure of one of `orders`, ends the wait.
+    /// Waits until `found` returns a value. Fails early if the process exits or one of the commands in `orders` fails.
     pub(super) fn wait<T>(
         &mut self,
         what: &str,
@@ -145,13 +145,13 @@ impl Driver {
         self.wait("acknowledgement", &[producer], |driver| (so_far(driver) > before + count).then_some(()))
     }
 
-    /// Ends an order, and waits for that.
+    /// Stops a command, and waits until it has ended.
     pub(super) fn finish(&mut self, order: &str) -> Result<(), String> {
         self.stop(order);
         self.end_of(order).map(drop)
     }
 
-    /// Waits for the answer.
+    /// Waits for a command's result.
     pub(super) fn end_of(&mut self, order: &str) -> Result<String, String> {
         self.wait("answer", &[order], |driver| driver.of(order).end.clone()?.ok())
     }

@@ -1,4 +1,4 @@
-//! What runs the cells of the matrix: for `cargo xtask compat`, and for the slice of `tests/real/clients/matrix.rs`.
+//! Runs the cells of the compatibility matrix, for `cargo xtask compat` and for the subset in `tests/real/clients/matrix.rs`.
 
 mod body;
 mod driver;

@@ -1,4 +1,4 @@
-//! The runner's own look at a cluster, in versions that Kafka 0.11 and Kafka 4 both have: what a client says is checked by it.
+//! The runner's own requests to a cluster, which check what a client reports. They use API versions that both Kafka 0.11 and 4 support.
 
 use kedge_protocol::{
     ErrorCode,
@@ -20,16 +20,16 @@ use crate::{
     wire,
 };
 
-/// The first that hands out zstd, and what Kafka 0.11 has.
+/// The first Fetch version that returns zstd batches, and a version that Kafka 0.11 supports.
 const FETCH_VERSIONS: [i16; 2] = [10, 4];
 
 pub struct Probe {
-    /// Every broker.
+    /// The addresses of all brokers.
     pub bootstrap: String,
 }
 
 impl Probe {
-    /// Finds the brokers, and has the topic of the offsets made.
+    /// Discovers the brokers, and triggers the creation of `__consumer_offsets`.
     pub fn of(bootstrap: &str) -> Result<Probe, PartsError> {
         let request = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
         let brokers = ask_each(bootstrap, 4, &request, |it| Some(it.brokers.clone()).filter(|it| !it.is_empty()))?;
@@ -39,17 +39,17 @@ impl Probe {
         Ok(Probe { bootstrap: addresses.join(",") })
     }
 
-    /// Two partitions, on up to three brokers.
+    /// Creates a topic with two partitions, and up to three replicas of each.
     pub fn create(&self, topic: &str) -> Result<(), String> {
         let replicas = self.bootstrap.split(',').count().min(3);
         let answer = create_on_the_wire(&self.bootstrap, topic, (2, replicas as i16), &[]);
         answer.map_err(|late| late.to_string())?.map_err(|refusal| refusal.to_string())?;
         self.has_partitions(topic, 2)?;
-        // A leader is named a moment before it leads, and a record without acks is not sent again.
+        // Metadata names a leader shortly before it accepts writes, and a record with `acks=0` is not retried.
         [0, 1].into_iter().try_for_each(|partition| self.fetch(topic, partition, 0).map(drop))
     }
 
-    /// Whether or not it is there.
+    /// Deletes a topic, if it exists.
     pub fn delete(&self, topic: &str) -> Result<(), String> {
         let request =
             DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1000, ..Default::default() };
@@ -63,7 +63,7 @@ impl Probe {
         }
     }
 
-    /// Waits until every broker knows so many partitions with a leader; with 0, until none knows the topic.
+    /// Waits until every broker reports `count` partitions, each with a leader. With 0, waits until no broker knows the topic.
     pub fn has_partitions(&self, topic: &str, count: usize) -> Result<(), String> {
         let unknown = format!("error {}", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0);
         let agrees = |broker| match describe(broker, topic) {
@@ -74,7 +74,7 @@ impl Probe {
             .map_err(|_| format!("the topic does not come to have {count} partitions"))
     }
 
-    /// Waits until the offsets of the group add up to that.
+    /// Waits until the group's committed offsets add up to `sum`.
     pub fn has_committed(&self, group: &str, topic: &str, sum: usize) -> Result<(), String> {
         let topic = OffsetFetchRequestTopic { name: topic.to_owned(), partition_indexes: vec![0, 1] };
         let request =
@@ -93,7 +93,7 @@ impl Probe {
         Ok(format!("{:?}", batch.header.compression()).to_lowercase())
     }
 
-    /// Waits for an answer of the leader.
+    /// Retries a fetch until the partition's leader answers it.
     fn fetch(&self, topic: &str, partition: i32, fetch_offset: i64) -> Result<Option<Records>, String> {
         let partition = FetchPartition { partition, fetch_offset, partition_max_bytes: 1 << 16, ..Default::default() };
         let topic = FetchTopic { topic: topic.to_owned(), partitions: vec![partition], ..Default::default() };

@@ -1,4 +1,4 @@
-//! A cluster on its way through the phases, and clients that run the body in each.
+//! Takes a cluster through the phases of the compatibility matrix, and runs each client's test (`body`) in each phase.
 
 use std::{
     collections::BTreeMap,
@@ -43,10 +43,10 @@ const SERVERS: [ZooKeeperVersion; ZOOKEEPERS.len()] = {
     [V3_4_14, V3_5_10, V3_6_4, V3_7_2, V3_8_6, V3_9_5]
 };
 
-/// Clients with their drivers built.
+/// Clients, each with the program that its driver runs.
 pub type Built = Vec<(&'static Client, String)>;
 
-/// Those that this machine can run; and what it lacks for each of the others.
+/// Builds the drivers. Returns the clients that this machine can run, and what it lacks for each of the others.
 pub fn build(clients: &[&'static Client]) -> (Built, Vec<(&'static str, String)>) {
     let (mut built, mut lacking) = (Vec::new(), Vec::new());
     for client in clients {
@@ -58,7 +58,7 @@ pub fn build(clients: &[&'static Client]) -> (Built, Vec<(&'static str, String)>
     (built, lacking)
 }
 
-/// `work` for each, a few at a time, in any order.
+/// Runs `work` on each item, in `lanes` threads. The results are in no particular order.
 pub fn side_by_side<T: Send, R: Send>(
     lanes: usize,
     all: impl Iterator<Item = T> + Send,
@@ -73,12 +73,12 @@ pub fn side_by_side<T: Send, R: Send>(
     })
 }
 
-/// The body of each client, once, on a cluster that is somebody else's.
+/// Runs each client's test once, on an existing cluster that the harness did not start.
 pub fn once(probe: &Probe, built: &Built, release: &str) -> BTreeMap<&'static str, Seen> {
     let site = TestSite::new("matrix_once").unwrap();
     let run = |(client, program): &(&'static Client, String)| {
         let mut driver = Driver::start(&site, client, program, &probe.bootstrap, release);
-        // A group of an earlier run would have offsets.
+        // The name is unique, because the group of an earlier run would have committed offsets.
         let topic = format!("kedge-compat-{}-{}", std::time::UNIX_EPOCH.elapsed().unwrap().as_secs(), client.name);
         (client.name, body::run(&mut driver, probe, &topic, release, None))
     };
@@ -98,7 +98,7 @@ struct Walk<'a> {
     cells: Vec<Cell>,
 }
 
-/// Every cell of the tour. If the cluster does not get to a phase, that is why its cells fail.
+/// Runs every cell of the tour. If the cluster does not reach a phase, that phase's cells fail with the reason.
 pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
     let (built, lacking) = build(&tour.clients);
     let mut walk = Walk { tour, built, apache, cells: Vec::new() };
@@ -123,7 +123,7 @@ impl Walk<'_> {
         let walked = catch_unwind(AssertUnwindSafe(|| {
             let (site, before) = (TestSite::new("matrix").unwrap(), self.cells.len());
             way(self, &site);
-            // By a panic the site shows its logs and keeps them.
+            // Panic, so that the site prints its logs and keeps them.
             let failed = self.cells[before..].iter().find(|cell| cell.fails_unexplained());
             assert_eq!(failed, None);
         }));
@@ -133,7 +133,7 @@ impl Walk<'_> {
         }
     }
 
-    /// For the cells of these phases that have no outcome yet.
+    /// Sets `outcome` for the cells of these phases that have none yet.
     fn fill(&mut self, phases: &[Phase], outcome: &Outcome) {
         let mut cells = self.tour.blank(outcome);
         let is_there = |new: &Cell| self.cells.iter().any(|it| (&it.client, it.phase) == (&new.client, new.phase));
@@ -157,12 +157,12 @@ impl Walk<'_> {
     }
 
     fn visit(&mut self, Guests { probe, drivers }: &mut Guests, phase: Phase) {
-        // A coordinator that moves lets members read again what they had not committed.
+        // If the group coordinator changes during the test, members read their uncommitted records again.
         wait_for_preferred_leaders(&probe.bootstrap, "__consumer_offsets", SOON);
         let (tour, apache) = (self.tour, self.apache);
         let cells = side_by_side(AT_ONCE, drivers.iter_mut(), |(driver, standing)| {
             let name = driver.client.name;
-            // A library that is told the release goes by it to the end.
+            // Sarama is configured with the Kafka version at startup, so it keeps using that version in the last phase.
             let release = tour.peer.filter(|_| phase != Phase::Final || name.starts_with("sarama")).unwrap_or(NEWEST);
             let mut seen = body::run(driver, probe, &format!("{phase:?}-{name}"), release, standing.as_ref().ok());
             let stays = standing.as_ref().map_err(String::clone).and_then(|it| it.judge(driver, tour.peer.is_some()));
@@ -188,7 +188,7 @@ impl Walk<'_> {
                     self.visit(guests.insert(self.arrive(site, &bootstrap)), Phase::Zookeeper);
                     return brokers;
                 };
-                // The first to start rules.
+                // The broker that starts first becomes the controller.
                 let [first, mut second] = [0, 1].map(|at| unarmed(&configs[at]).with_version(peer).start().unwrap());
                 let guests = guests.insert(self.arrive(site, &bootstrap));
                 let replace = |node: &mut KafkaNode, config: &KafkaConfig| {

@@ -1,5 +1,5 @@
-//! What applications ask beyond producing and consuming, of an Apache Kafka and of a Kedge: the same requests get the same answers, Kafka's
-//! tools and ours print the same, and MirrorMaker 2 copies between the two, exactly once.
+//! Compares Kedge with Apache Kafka in what applications need besides producing and consuming. The same requests get the same responses,
+//! both sets of tools print the same, and MirrorMaker 2 copies each record between the two exactly once.
 
 mod calls;
 

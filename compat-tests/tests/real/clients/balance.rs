@@ -1,6 +1,5 @@
-//! A cluster under load takes a fourth broker in, gives it its share, and lets it go again, while the controller that does it is killed.
-//! And what else an operator of a cluster that spreads itself meets: moves that he takes back, copies that get stuck, brokers that die for
-//! good, disks that are full.
+//! Automatic rebalancing. A cluster under load gets a fourth broker, gives it its share of partitions and drains it again, while the active
+//! controller is killed. Other tests cover cancelled reassignments, stuck reassignments, lost brokers and full disks.
 
 use kedge_harness::{
     Kedge, SOON,

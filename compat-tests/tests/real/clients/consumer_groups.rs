@@ -1,5 +1,5 @@
-//! The consumer protocol (KIP-848): the same heartbeats get the same answers as from the new coordinator of Apache Kafka 3.9, which also
-//! loads what Kedge has written; and real consumers take a group over to it and back while they read.
+//! The consumer protocol (KIP-848). Kedge answers heartbeats as the new coordinator of Apache Kafka 3.9 does, and that coordinator can load
+//! Kedge's records. Real consumers also switch a group to this protocol and back while they read.
 
 mod calls;
 

@@ -1,5 +1,5 @@
-//! Exactly-once applications run on while their cluster moves, brokers are exchanged, and coordinators and leaders are killed: Kafka's own
-//! `StreamsEosTest` and `TransactionalMessageCopier`, and a counter on librdkafka. Each checks what it has written.
+//! Exactly-once applications keep running while their cluster migrates, brokers are replaced, and coordinators and leaders are killed. They
+//! are Kafka's `StreamsEosTest` and `TransactionalMessageCopier`, and a counter on librdkafka. Each checks what it has written.
 
 use std::{path::Path, time::Duration};
 

@@ -1,5 +1,5 @@
-//! A classic group goes from an Apache coordinator to a Kedge one, and the reverse, at every point of a rebalance. Either way its members
-//! get the same answers, keep their offset, and find together again.
+//! A classic group's coordinator changes from Apache Kafka to Kedge, and the reverse, at every point of a rebalance. In both directions the
+//! members get the same responses, keep their committed offset, and complete the next rebalance.
 
 use std::thread::{JoinHandle, spawn};
 

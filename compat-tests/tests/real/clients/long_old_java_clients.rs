@@ -1,5 +1,5 @@
-//! Apache's own clients of 0.8.2 and 0.10.2, with every codec that they have: on ZooKeeper, in `dual` and after the move. Each reads what
-//! all have written.
+//! Apache Kafka's Java clients 0.8.2 and 0.10.2, with every codec that they support: in ZooKeeper mode, in `dual` and after the migration.
+//! Each client reads what all of them have written.
 
 use kedge_harness::{
     SOON,

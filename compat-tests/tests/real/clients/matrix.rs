@@ -1,4 +1,4 @@
-//! A slice of the compatibility matrix, with what the set-up has anyway. What is recorded as a pass still passes.
+//! A subset of the compatibility matrix that needs no extra downloads. Every cell that is recorded as passing must still pass.
 
 use kedge_compat_tests::matrix::{Matrix, Outcome, axes::Tour};
 use kedge_real_parts::skipped;

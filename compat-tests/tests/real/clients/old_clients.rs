@@ -1,4 +1,4 @@
-//! What clients of before Kafka 0.11 send, to Apache 3.9.2 and to Kedge: the same answers.
+//! Requests of clients older than Kafka 0.11 get the same responses from Kedge as from Apache Kafka 3.9.2.
 
 use kedge_harness::{Kedge, SOON, topics::wait_for_full_isr, wire};
 use kedge_protocol::{

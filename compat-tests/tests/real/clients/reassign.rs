@@ -1,5 +1,5 @@
-//! Partitions moved by the tools that operators have: Kafka's own of 3.9 and 2.0, `kedge reassign`, and Cruise Control's calls. What they
-//! print is one stored text for all of them, on ZooKeeper and on a quorum; with `--long` Apache 3.9.2 has to print it too.
+//! Partition reassignment with the tools of Kafka 3.9 and 2.0, `kedge reassign`, and Cruise Control's calls. Their output must match the
+//! same snapshots in ZooKeeper mode and in KRaft mode. With `--long`, it must also match on Apache Kafka 3.9.2.
 
 mod subject;
 mod transcript;

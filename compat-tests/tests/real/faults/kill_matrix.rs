@@ -1,9 +1,9 @@
-//! One cluster walks forward and back, and at every named place of the move somebody dies: the active controller there, or the
-//! broker there, or a broker while the controller stands there. The move goes on by itself, nothing is lost, both sides are
-//! equal; a place that was not passed fails the run.
+//! One cluster migrates and rolls back repeatedly, and a node dies at every crash point: the active controller or the broker that reaches
+//! it, or a broker while the controller is paused there. The migration must continue by itself, lose nothing, and leave ZooKeeper and the
+//! quorum with equal metadata. A crash point that is not reached fails the test.
 //!
-//! Needs `kedge` with the feature `crash-points`. CI walks a part, with a controller's and a broker's death at every step;
-//! the feature `long` walks all of it, and adds a Java producer to the load. It walks once more with the controllers on the brokers.
+//! Needs `kedge` with the feature `crash-points`. CI runs a subset, in which a controller and a broker die at every step. The feature
+//! `long` runs all cases, adds a Java producer to the load, and repeats the test with the controllers on the brokers.
 
 use std::{
     collections::BTreeSet,

@@ -1,4 +1,4 @@
-//! Three Kedge nodes, replication factor 3: brokers and controllers die one after the other under load, nothing is lost.
+//! Three Kedge nodes with replication factor 3. Brokers and controllers are killed one after another under load, and nothing is lost.
 
 use kedge_harness::{
     Kedge, SOON, bootstrap_of, combined_configs,

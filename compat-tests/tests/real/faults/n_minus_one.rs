@@ -1,7 +1,7 @@
-//! The tutorial of the principles (acceptance A2): with replication factor 3 and min.insync.replicas 1, two of three brokers die
-//! one after the other, and nothing that was acknowledged is missing on the last one; records leave it by `sendfile`. When that one
-//! dies too, a broker that was left behind does not lead; all come back to where they were. The same body in every metadata mode,
-//! and with `--long` on Apache 3.9.2; what is described on the way is one stored transcript for all of them.
+//! With replication factor 3 and `min.insync.replicas=1`, two of three brokers die in turn. The last one has every acknowledged record, and
+//! serves them with `sendfile`. When it dies too, an out-of-sync broker must not become the leader. In the end, all brokers return to their
+//! former roles. The test runs in every metadata mode, and with `--long` on Apache Kafka 3.9.2. The partition descriptions after each step
+//! must match the same snapshot in all of these runs.
 
 use std::{path::Path, process::Command, time::Duration};
 

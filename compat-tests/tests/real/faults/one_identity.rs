@@ -1,5 +1,5 @@
-//! A broker's id belongs to one process: what comes of a second one on a copy of its volume, of a first one that was only taken for dead, and
-//! of one that was killed and comes back under another address.
+//! Only one process may have a broker ID. The cases are a second process on a copy of the broker's volume, a replaced process that was only
+//! paused and resumes, and a killed broker that restarts at another address.
 
 use std::{path::PathBuf, process::Command};
 

@@ -1,5 +1,5 @@
-//! `docs/apache-4.md` under load: Apache Kafka 4 replaces the brokers and the controllers of a finalized cluster, and Kedge replaces
-//! it again. CI goes there and back with 4.4. `--long` adds 4.0, the feature upgrade, and the cases of the module `long`.
+//! `docs/apache-4.md` under load: Apache Kafka 4 replaces the brokers and the controllers of a finalized cluster, and Kedge replaces it
+//! again. CI tests both directions with 4.4. `--long` adds 4.0, the feature upgrade, and the cases of the module `long`.
 
 #[cfg(feature = "long")]
 mod long;

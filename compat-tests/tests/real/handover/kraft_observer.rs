@@ -1,5 +1,5 @@
-//! Apache Kafka 3.9 brokers as observers of a Kedge quorum: the derived log, the controller's requests and their epochs
-//! are Kafka's.
+//! Apache Kafka 3.9 brokers as observers of a Kedge quorum. This shows that the metadata log, the controller's requests and their epochs
+//! are compatible with Kafka's.
 
 use kedge_harness::{
     Kedge, SOON,

@@ -1,4 +1,4 @@
-//! Changes of the voters with faults, the upgrade of a static quorum, and the way from a dynamic quorum to Apache Kafka 4.
+//! Changes of the voters with faults, the upgrade of a static quorum, and the handover of a dynamic quorum to Apache Kafka 4.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Converted properties files, judged by the `KafkaConfig` of Apache Kafka 4.
+//! Validates converted properties files with the `KafkaConfig` of Apache Kafka 4.
 //!
 //! The original files have every key of Kafka 2.0 and 3.9, in every spelling of `clients/ConfigOracle.java` that these versions accept.
 //! Kafka 2.0 still has every key of Kafka 0.11.

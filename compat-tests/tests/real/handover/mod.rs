@@ -1,4 +1,4 @@
-//! Apache Kafka beside Kedge's quorum and in its place, and changes of the voters.
+//! Apache Kafka as an observer of Kedge's quorum and as its replacement, and changes of the voters.
 
 mod apache_4;
 mod changing_voters;

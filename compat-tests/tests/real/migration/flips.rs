@@ -1,6 +1,6 @@
-//! The source of running brokers changes fifty times under load: no leader epoch changes, nothing is truncated, no coordinator
-//! loads its groups again, no client loses a connection, no broker is another process. Then with a broker that is killed in the
-//! middle of it, where epochs may grow, and nothing is lost. Without the feature `long`, it changes twenty times.
+//! Running brokers switch their metadata source under load, 20 times, or 50 with the feature `long`. No leader epoch changes, no log is
+//! truncated, no coordinator reloads its groups, no client loses a connection, and no broker restarts. In the last rounds a broker is
+//! killed during the switch. Leader epochs may then increase, but nothing may be lost.
 
 use std::{
     collections::BTreeMap,

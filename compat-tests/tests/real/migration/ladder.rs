@@ -1,5 +1,5 @@
-//! From an old Apache Kafka on ZooKeeper 3.4 to KRaft with no Apache upgrade: Kedge takes the place of one broker after the other, gives
-//! it back once, and the cluster moves, under the load of old and new clients. It runs only with `--long`. `plan` has the short form.
+//! From an old Apache Kafka on ZooKeeper 3.4 to KRaft without a Kafka upgrade, under the load of old and new clients. Kedge replaces each
+//! broker in turn, one replacement is reverted, and the cluster migrates. It runs only with `--long`; `plan.rs` has a shorter test.
 
 use kedge_compat_tests::oracle::Fault;
 use kedge_harness::builder::{ClusterBuilder, Route};

@@ -1,5 +1,5 @@
-//! A large cluster moves under load, there, back and there again (`common/large_walk.rs`); `long_large_move.rs` has a larger one, and a
-//! stricter limit: it does not share the machine.
+//! A large cluster migrates under load, rolls back and migrates again (`kedge_harness::large_walk`). `long_large_move.rs` has a larger
+//! cluster, and a stricter time limit because it does not share the machine with other tests.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! `docs/legacy.md`, run as it is written, from its first block to its last. Kedge takes the place of one of two Apache 2.0.0 brokers, on
-//! its file and its log directory, and gives it back, under load; then the same with a node on KRaft that is alone (`run=one-node`).
-//! After a block with `stop=apache` the test waits for Apache's end, as the page's reader does.
+//! Runs all of `docs/legacy.md` as it is written. Under load, Kedge replaces one of two Apache Kafka 2.0.0 brokers, with the same
+//! properties file and log directory, and Apache Kafka then replaces it again. The same follows for a single KRaft node (`run=one-node`).
+//! After a block with `stop=apache`, the test waits for Apache Kafka to exit, as the page's reader would.
 
 use std::{os::unix::fs::PermissionsExt, path::PathBuf, process::Command};
 

@@ -1,5 +1,5 @@
-//! A live cluster moves from ZooKeeper to a quorum, back, and again, under load: the demo's scenario, smaller; and nodes that
-//! have moved start while ZooKeeper is down.
+//! A running cluster migrates from ZooKeeper to KRaft under load, rolls back and migrates again: the demo's scenario on a smaller scale.
+//! Another test starts migrated nodes while ZooKeeper is down.
 
 use std::time::Duration;
 

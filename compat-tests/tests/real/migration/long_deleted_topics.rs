@@ -1,5 +1,5 @@
-//! A topic is deleted while control passes between ZooKeeper and the quorum. The handover finishes, and the name can be used again.
-//! An external write to a topic's znode deletes nothing.
+//! A topic is deleted while the controller role passes between a broker and the quorum. The migration or rollback completes, and the
+//! topic's name can be used again. An external write to a topic's znode deletes nothing.
 
 use std::{thread::sleep, time::Duration};
 

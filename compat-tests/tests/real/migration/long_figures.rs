@@ -1,5 +1,5 @@
-//! Figures that are looked at, not judged: the copy of many partitions, topics a second in each mode, memory of an idle broker.
-//! Each line of them begins with `figure:`. A hang fails, a slow machine does not.
+//! Prints measurements without checking them: the time to copy many partitions, topic creations per second in each mode, and the memory of
+//! an idle broker. Each such line begins with `figure:`. A hang fails the test, but a slow machine does not.
 
 use std::time::{Duration, Instant};
 

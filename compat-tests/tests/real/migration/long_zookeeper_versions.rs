@@ -1,4 +1,4 @@
-//! The demo's scenario, small, on ZooKeeper 3.4.12 to 3.8, one version at a time; `migration.rs` does it on 3.4.14 and 3.9.
+//! The demo's scenario on a small scale, on each ZooKeeper version from 3.4.12 to 3.8. `live.rs` runs it on 3.4.14 and 3.9.
 
 use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{cluster::Shape, small_walk::small_walk};

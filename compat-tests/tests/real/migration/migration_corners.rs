@@ -1,5 +1,5 @@
-//! What real moves have stumbled over: a Raft epoch far above ZooKeeper's, brokers stopped in order in the middle of it, several
-//! log directories of which one fails, a broker that loses its disks, a quorum that is formatted anew, a `/migration` left by an earlier one.
+//! Cases that have broken real migrations: a Raft epoch far above ZooKeeper's controller epoch, controlled shutdowns, a failed log
+//! directory, a broker that loses its disks, a reformatted quorum, and a `/migration` znode left by an earlier migration.
 
 use std::{collections::BTreeMap, time::Duration};
 

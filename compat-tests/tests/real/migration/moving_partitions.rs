@@ -1,5 +1,5 @@
-//! Partitions move while the controller changes: Apache Kafka 3.9 and Kedge take turns on ZooKeeper, and each ends what the other began; a
-//! move goes on when the cluster goes to a quorum, and when it comes back. And a throttle holds both products back, as leaders and as followers.
+//! Reassignments continue when the controller changes: between Apache Kafka 3.9 and Kedge in ZooKeeper mode, in a migration, and in a
+//! rollback. Replication throttles also limit both Kedge and Apache Kafka, as leaders and as followers.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! `kedge migrate preflight` on a real tree in which everything is wrong: all of it is found at once, and nothing is changed.
+//! `kedge migrate preflight` on a real ZooKeeper whose znodes have many problems. One run finds all of them, and changes nothing.
 
 use kedge_harness::{Kedge, SOON};
 use kedge_real_parts::{

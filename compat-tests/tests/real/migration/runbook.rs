@@ -1,4 +1,4 @@
-//! `docs/runbook.md`, run as it is written: its files, its commands, its expected output, forward, back and undone, under load.
+//! Runs `docs/runbook.md` as it is written, under load: the files, commands and expected output of a migration, a rollback and an undo.
 //! `start=broker`, `start=controller` and `stop=zookeeper` are this test's own marks.
 
 use kedge_compat_tests::page::{Block, NODES};

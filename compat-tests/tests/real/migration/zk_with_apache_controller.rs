@@ -1,5 +1,5 @@
-//! A Kedge broker in a ZooKeeper cluster that Apache Kafka 3.9 rules: it takes replicas, leads, loses a disk, is killed and
-//! comes back, and at last rules itself. And what a replica on it knows of transactions that Apache coordinated.
+//! A Kedge broker in a ZooKeeper cluster with an Apache Kafka 3.9 controller. It gets replicas, leads, loses a disk, is killed, restarts,
+//! and finally becomes the controller. Another test checks its replicas of transactions that Apache Kafka coordinated.
 
 use std::path::Path;
 

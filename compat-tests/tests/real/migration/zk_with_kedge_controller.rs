@@ -1,5 +1,5 @@
-//! An Apache Kafka 3.9 broker in a ZooKeeper cluster that Kedge rules: it takes replicas, leads, loses a disk, is killed and comes back;
-//! topics are made, changed and deleted through either; then the controller itself dies.
+//! An Apache Kafka 3.9 broker in a ZooKeeper cluster with a Kedge controller. It gets replicas, leads, loses a disk, is killed and
+//! restarts. Topics are created, changed and deleted through both brokers, and then the controller is killed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

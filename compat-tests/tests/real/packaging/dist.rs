@@ -1,5 +1,5 @@
-//! The drop-in tree of `scripts/dist.sh`: its scripts as an operator of Apache Kafka calls them, on a machine without Java; then
-//! Apache 3.9.2's own tools beside Kedge's on the same node, whose words and exit codes must be the same.
+//! The drop-in distribution that `scripts/dist.sh` builds. Its scripts are called as an Apache Kafka operator would call them, without
+//! Java. Then Kedge's tools and those of Apache Kafka 3.9.2 run against the same node, and must have the same output and exit codes.
 
 use std::time::{Duration, Instant};
 

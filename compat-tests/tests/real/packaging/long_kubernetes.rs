@@ -1,4 +1,4 @@
-//! `docs/kubernetes.md` on a real Kubernetes, run as it is written, under load. `scripts/kubernetes.sh` makes it, and runs these tests in it.
+//! Runs `docs/kubernetes.md` as it is written, under load, in a real Kubernetes cluster. `scripts/kubernetes.sh` creates it and runs this.
 
 use std::{path::Path, process::Command};
 

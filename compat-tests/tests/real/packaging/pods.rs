@@ -1,5 +1,5 @@
-//! Kedge in containers: the image of `scripts/image.sh`, run as the manifests of `scripts/dist/kubernetes` say, in network namespaces with
-//! a name server whose answers change. There is no Kubernetes here; what it does to a pod is done by hand.
+//! Runs the image of `scripts/image.sh` as the manifests in `scripts/dist/kubernetes` specify, in network namespaces with a name server
+//! whose answers change. There is no Kubernetes here: the test itself does to each pod what Kubernetes would do.
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 

@@ -1,5 +1,5 @@
-//! What the released versions left on disks and in ZooKeeper opens whole: `released/README.md` says what is in the archives.
-//! ZooKeeper runs with its own defaults.
+//! Kedge can open all data that released versions wrote to disk and to ZooKeeper. `compat-tests/released/README.md` describes the archives.
+//! ZooKeeper runs with its default settings.
 
 use std::{
     path::{Path, PathBuf},

@@ -1,11 +1,11 @@
-//! The third tutorial (acceptance A3): KRaft on one machine. The same steps with Apache 3.9.2's tools on a Kedge node, started from
-//! the drop-in tree, and on an Apache node as the control run: both transcripts are the same. Then the two take turns on the control
-//! run's directories (docs/decisions/0010).
+//! A typical Kafka tutorial for KRaft on one machine. Its steps run with the tools of Apache Kafka 3.9.2 against a Kedge node from the
+//! drop-in distribution, and against an Apache Kafka node as the control run. Both transcripts must be the same. Then Kedge and Apache
+//! Kafka take turns on the control run's directories (`docs/decisions/0010-taking-over-apaches-metadata-log.md`).
 //!
-//! The host is a network namespace with the tutorial's address, which the node advertises while the tools on it connect to
-//! `localhost`; where that is not permitted, this machine, with 127.0.0.2 for the address, and that is skipped aloud.
+//! The host is a network namespace with the tutorial's address. The node advertises that address, while the tools connect to `localhost`.
+//! Where namespaces are not permitted, the test uses 127.0.0.2 on this machine, and reports a skip.
 //!
-//! The tutorial's own release, 3.7.1, is not among the parts that CI fetches; 3.9.2 stands in for it, and `--long` has both.
+//! The tutorial uses Kafka 3.7.1, which CI does not download. CI uses 3.9.2 instead, and `--long` uses both.
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 

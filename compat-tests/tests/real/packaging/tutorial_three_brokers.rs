@@ -1,9 +1,9 @@
-//! The tutorial of three brokers on an external ZooKeeper (acceptance A0): the drop-in tree is unpacked where Kafka would be, the
-//! tutorial's four keys go into its stock file, `-daemon` starts it. Then what operators rely on: hosts that die, a number given
-//! twice, and Apache Kafka on a directory that Kedge has written. What tools say and what is in ZooKeeper on the way is a stored
-//! transcript, the same for Kedge and for the control run on Apache 3.9.2, which is one of `--long`.
+//! A typical Kafka tutorial for three brokers on an external ZooKeeper. The drop-in distribution is unpacked in place of Kafka, gets the
+//! tutorial's four keys in its default properties file, and is started with `-daemon`. The test then covers host failures, a duplicate
+//! broker ID, and Apache Kafka on a directory that Kedge has written. The tools' output and the znodes must match one snapshot, both on
+//! Kedge and in the control run on Apache Kafka 3.9.2, which needs `--long`.
 //!
-//! Hosts are network namespaces; where those are not permitted, ports of 127.0.0.1, and what needs hosts is skipped aloud.
+//! Hosts are network namespaces. Where those are not permitted, the test uses ports of 127.0.0.1, and reports the steps that it skips.
 
 use std::{
     collections::BTreeMap,

@@ -1,9 +1,9 @@
-//! The tutorial of three hosts, Kafka 2.0.0 and ZooKeeper 3.4.12, with Kedge in the place of Kafka: its three files word for
-//! word but for paths, its tools those of 2.0.0. The same steps on Apache 2.0.0 are the control run: both transcripts are the same.
-//! Then the cluster leaves ZooKeeper, and the last steps are repeated.
+//! A typical tutorial for Kafka 2.0.0 and ZooKeeper 3.4.12 on three hosts, with Kedge in place of Kafka. Only the paths in its three files
+//! are changed, and the tools are those of Kafka 2.0.0. The control run on Apache Kafka 2.0.0 must give the same transcript. Then the
+//! cluster migrates to KRaft, and the last steps are repeated.
 //!
-//! Hosts are network namespaces with the tutorial's own addresses; where those are not permitted, ports of 127.0.0.1, and what
-//! needs hosts is skipped aloud. One broker is started by the tutorial's `start.sh`, the others by their command.
+//! Hosts are network namespaces with the tutorial's addresses. Where those are not permitted, the test uses ports of 127.0.0.1, and reports
+//! the steps that it skips. The tutorial's `start.sh` starts one broker, and the others are started directly.
 
 mod away;
 mod tutorial;

@@ -1,5 +1,5 @@
-//! Kedge's evaluator of ACLs beside Apache's: a generated set of rules and requests is judged alike by both. And a node of which Apache's
-//! tools ask what their users may not have.
+//! Kedge's authorizer makes the same decisions as Apache Kafka's on generated ACLs and requests. Another test checks that a node denies
+//! Apache Kafka's tools what their user is not permitted to do.
 
 use std::{fmt::Write, path::Path, time::Duration};
 

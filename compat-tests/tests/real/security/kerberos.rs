@@ -1,5 +1,5 @@
-//! A cluster as it stands beside Hadoop: clients, nodes and ZooKeeper know each other by Kerberos alone, from one JAAS file. An Apache broker
-//! works beside Kedge, and the cluster moves after the first tickets have ended. `KEDGE_BIN` must be built with the feature `kerberos`.
+//! Clients, nodes and ZooKeeper authenticate only with Kerberos, from one JAAS file, as is usual beside Hadoop. One broker runs Apache
+//! Kafka, and the cluster migrates after the first tickets have expired. `KEDGE_BIN` must be built with the feature `kerberos`.
 
 use std::process::Command;
 

@@ -1,5 +1,5 @@
-//! Real consumers are served by the kernel's TLS and `sendfile`. Where this machine's kernel has no TLS, the node runs on Debian's, in an
-//! emulated machine.
+//! Real consumers are served through kernel TLS and `sendfile`. If this machine's kernel has no TLS support, the node runs on Debian's
+//! kernel in an emulated machine.
 
 use std::{path::Path, process::Command};
 

@@ -1,7 +1,7 @@
-//! A secured cluster moves from ZooKeeper to a quorum, back, and again, under load: whoever is denied never gets in, whoever is allowed never
-//! loses its right, and a rule that is added or taken away on the way holds everywhere and survives the next step.
+//! A secured cluster migrates to KRaft under load, rolls back and migrates again. A denied user is never allowed, and an allowed user is
+//! never denied. An ACL that is added or removed meanwhile takes effect on every broker, and survives the next step.
 //!
-//! No listener is open: nodes call brokers by SCRAM over TLS and controllers by certificates, and ZooKeeper by DIGEST-MD5 over TLS.
+//! Every connection is authenticated and uses TLS. Nodes use SCRAM to brokers, certificates to controllers, and DIGEST-MD5 to ZooKeeper.
 
 use std::{path::Path, time::Duration};
 

@@ -1,4 +1,4 @@
-//! A secured node names what is wrong, outlasts those who never log in, and tells no secret on the way.
+//! A secured node explains its failures, keeps serving while other connections never authenticate, and never prints a secret.
 
 use std::{
     fmt::Write,

@@ -1,5 +1,5 @@
-//! A broker of Apache Kafka 3.9 and one of Kedge in one secured cluster, with the same files: they replicate, take over from each other, and
-//! agree on users, rights, quotas and tokens, through whichever of them these are changed.
+//! An Apache Kafka 3.9 broker and a Kedge broker in one secured cluster, with the same files. They replicate, take over from each other,
+//! and agree on users, ACLs, quotas and delegation tokens, whichever broker these are changed through.
 
 mod decisions;
 

@@ -1,4 +1,4 @@
-//! What Apache's tools wrote about who may do what, and how much, goes along with a move in both directions.
+//! ACLs, SCRAM users, quotas and delegation tokens that Apache Kafka's tools created survive a migration and a rollback.
 
 use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{

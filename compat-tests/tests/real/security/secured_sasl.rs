@@ -1,4 +1,4 @@
-//! Real clients log in by SASL and do their daily work; so do the nodes among themselves.
+//! Real clients authenticate with each SASL mechanism and then work normally. The nodes also use SASL among themselves.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! Nodes and clients that know each other by their certificates alone.
+//! Nodes and clients that authenticate only with TLS certificates.
 
 use std::process::Command;
 

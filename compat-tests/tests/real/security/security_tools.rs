@@ -1,4 +1,4 @@
-//! What Apache 3.9.2's own tools print of ACLs, quotas, SCRAM users and delegation tokens on Kedge is what they print on Apache.
+//! For ACLs, quotas, SCRAM users and delegation tokens, the tools of Apache Kafka 3.9.2 print the same on Kedge as on Apache Kafka.
 
 use std::{path::Path, time::Duration};
 

@@ -1,5 +1,5 @@
-//! Requests as applications send them, right and wrong, and a line for each answer. Topics: `a` with three partitions, `b` with a codec,
-//! `c` compacted.
+//! Valid and invalid requests as applications send them, with a transcript line for each response. The topic `a` has three partitions, `b`
+//! has a compression codec, and `c` is compacted.
 
 use kedge_harness::{SOON, recorder::now_ms, wire};
 use kedge_protocol::{

@@ -1,5 +1,5 @@
-//! Heartbeats of the consumer protocol, right and wrong, with classic members among them, and a line for each answer. The topic `t` has
-//! four partitions. Who gets which is the assignor's choice, so answers tell how many.
+//! Valid and invalid heartbeats of the consumer protocol, mixed with classic members, with a transcript line for each response. The topic
+//! `t` has four partitions. The assignor chooses which member gets which, so the transcript has only their numbers.
 
 use kedge_harness::{SOON, wire};
 use kedge_protocol::{

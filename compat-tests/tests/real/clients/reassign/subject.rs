@@ -1,4 +1,4 @@
-//! Brokers of either product, on ZooKeeper or on a quorum, with two log directories each.
+//! Kedge or Apache Kafka brokers, in ZooKeeper mode or KRaft mode, with two log directories each.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! What a tool prints to an operator who moves partitions, command by command.
+//! The transcript of a reassignment tool: each command and its output.
 
 use kedge_harness::{SOON, cluster::CHROOT};
 use kedge_real_parts::{ClassPath, JavaTool, ToolOutput, eventually};

@@ -1,4 +1,4 @@
-//! Stops and starts of brokers at moments when a controller does not know the whole truth.
+//! Brokers stop and start while the controller's view of them is out of date.
 
 use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{

@@ -1,4 +1,4 @@
-//! The whole page, other versions and settings, and failures while Apache Kafka brokers follow the quorum.
+//! All of `docs/apache-brokers.md`, other versions and settings, and failures while Apache Kafka brokers follow the quorum.
 
 use std::fs;
 

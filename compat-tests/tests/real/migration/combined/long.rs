@@ -1,4 +1,4 @@
-//! Controllers on the brokers, under faults, with security, at scale, and on the way to Apache Kafka 4. `kill_matrix.rs` has the kills.
+//! Controllers on the brokers: faults, security, scale, and the handover to Apache Kafka 4. `faults/kill_matrix.rs` has the crash points.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! The three load tools. Their figures vary, so their output is compared with that of Apache's by its form.
+//! The three load tools. Their numbers vary, so only the format of their output is compared with Apache Kafka's.
 
 use kedge_real_parts::{JavaTool, TestSite};
 

@@ -1,5 +1,5 @@
-//! The Debian package of `scripts/deb.sh`: what is in it, that it runs, and that an upgrade and a removal leave the operator's own
-//! alone. It is installed for good in a throw-away copy of this system: an overlay that lives in a mount namespace.
+//! The Debian package of `scripts/deb.sh`: it has the right contents, it runs, and an upgrade or removal keeps the operator's own files.
+//! The test really installs it, in a disposable copy of this system: an overlay in a mount namespace.
 
 use std::{
     path::{Path, PathBuf},

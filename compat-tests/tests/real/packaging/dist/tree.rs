@@ -1,4 +1,4 @@
-//! A drop-in tree under test. Its node is no child of the test: dropping the tree kills it, by the pid that its script noted.
+//! A drop-in distribution under test. Its node is not a child of the test, so `Drop` kills it by the PID that its script recorded.
 
 use std::{
     io::Write,

@@ -1,5 +1,5 @@
-//! Pods as the manifests describe them: the image's root file system, read-only, under a user that nobody knows, in a network namespace
-//! with an address of its own. The volume stays, the address changes.
+//! Pods as the manifests describe them: the image's root file system, read-only, an arbitrary user ID, and a network namespace with its own
+//! address. When a pod is recreated, it keeps its volume and gets a new address.
 
 use std::{
     collections::BTreeMap,

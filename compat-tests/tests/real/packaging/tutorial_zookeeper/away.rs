@@ -1,4 +1,4 @@
-//! The tutorial's cluster leaves ZooKeeper 3.4.12 for a quorum of its own hosts, while a tool of 2.0.0 still writes the tree.
+//! The tutorial's cluster migrates from ZooKeeper 3.4.12 to a quorum on the same hosts, while a Kafka 2.0.0 tool still writes znodes.
 
 use kedge_harness::SOON;
 use kedge_real_parts::{JavaTool, ManagedProcess, eventually};

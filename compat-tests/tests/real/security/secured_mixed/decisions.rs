@@ -1,4 +1,4 @@
-//! What is changed through one broker is asked of both. A client library chooses the broker itself, so these are single requests.
+//! Makes a change through one broker, and checks it on both. It sends requests directly, because a client library would choose the broker.
 
 use std::fmt::Debug;
 

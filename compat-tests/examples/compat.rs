@@ -13,10 +13,12 @@ use kedge_compat_tests::matrix::{
     axes::{CLIENTS, FRAMEWORKS, Tour, tours},
     differences, page, reference_of,
 };
-use kedge_harness::cluster::with_all;
-use kedge_harness::matrix::{
-    probe::Probe,
-    tour::{NEWEST, build, once, properties, side_by_side, walk},
+use kedge_harness::{
+    cluster::with_all,
+    matrix::{
+        probe::Probe,
+        tour::{NEWEST, build, once, properties, side_by_side, walk},
+    },
 };
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 use parking_lot::Mutex;

@@ -5,14 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::node_api::NoAnswer;
-use kedge_metadata_state::image::is_true;
-use kedge_metadata_state::{BrokerId, MetadataVersion, oldest_peer_version::Release};
+use kedge_metadata_state::{BrokerId, MetadataVersion, image::is_true, oldest_peer_version::Release};
 
 use crate::{
     codes,
     files::{FileSecurity, Files, SHARED_SECRETS},
     fleet::BrokerKind,
+    fleet::NoAnswer,
     readiness::Problem,
 };
 

@@ -4,12 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::node_api::NoAnswer;
-use kedge_metadata_state::hosts;
-use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
+use kedge_metadata_state::{BrokerId, Image, hosts, sidecar::MigrationPhase};
 use serde::{Deserialize, Serialize};
 
-use crate::{codes, node_api::NodeDescription, readiness::Problem};
+use crate::{
+    codes,
+    node_api::{NoAnswer, NodeDescription},
+    readiness::Problem,
+};
 
 /// `host:port` by node ID.
 pub type Addresses = BTreeMap<BrokerId, String>;

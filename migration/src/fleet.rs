@@ -25,6 +25,18 @@ pub enum BrokerKind {
     Unknown,
 }
 
+/// Why a node or ZooKeeper gave no usable answer. The text is for the operator.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[error("{0}")]
+pub struct NoAnswer(pub String);
+
+impl NoAnswer {
+    /// Takes the text of an error.
+    pub fn new(why: impl ToString) -> NoAnswer {
+        NoAnswer(why.to_string())
+    }
+}
+
 /// What the active controller knows about the process at a broker's address.
 #[derive(Clone, Copy, Debug)]
 pub enum BrokerProcess {

@@ -7,7 +7,6 @@ pub mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     BrokerId, Image,
     apache_4::{self, READ_ONLY_RETENTION, SEGMENT_SIZE_KEYS},
@@ -20,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codes::{self, Code},
     dynamic_configs,
-    node_api::{OldClient, ProblemView},
+    node_api::{NoAnswer, OldClient, ProblemView},
     readiness::Problem,
     state::is_created_in_kraft,
     topic_checks::{OTHER_REMOVED_KEYS, TIMESTAMP_DIFFERENCE_KEYS, TopicFindings},

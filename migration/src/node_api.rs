@@ -14,6 +14,7 @@ use kedge_metadata_state::{
 };
 use serde::{Deserialize, Serialize};
 
+pub use crate::fleet::NoAnswer;
 use crate::{
     canary::CanaryView,
     codes,
@@ -264,18 +265,6 @@ pub struct ProblemView {
     pub count: usize,
     /// Which ones: all of them, or one text where things are only counted.
     pub places: Vec<String>,
-}
-
-/// Why a node or ZooKeeper gave no usable answer. The text is for the operator.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-#[error("{0}")]
-pub struct NoAnswer(pub String);
-
-impl NoAnswer {
-    /// Takes the text of an error.
-    pub fn new(why: impl ToString) -> NoAnswer {
-        NoAnswer(why.to_string())
-    }
 }
 
 impl ProblemView {

@@ -4,8 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::image::is_true;
-use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
+use kedge_metadata_state::{
+    BrokerId, Image,
+    image::{ConfigResourceType, is_true},
+};
 
 use crate::{
     codes,

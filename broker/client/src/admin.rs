@@ -20,8 +20,10 @@ use kedge_protocol::{
 use tokio::time::{Instant, sleep, timeout};
 
 use super::peer::{Peer, PeerError, REQUEST_DEADLINE};
-use crate::Error;
-use crate::servers::{self, address};
+use crate::{
+    Error,
+    servers::{self, address},
+};
 
 /// `default.api.timeout.ms` of Kafka's clients.
 const CALL_DEADLINE: Duration = Duration::from_secs(60);

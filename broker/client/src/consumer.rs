@@ -34,8 +34,8 @@ use self::{
     positions::{Positions, TopicPartition},
     settings::{Begin, ConsumerOptions, Subscription},
 };
-use crate::Error;
 use crate::{
+    Error,
     admin::{ANY_VERSION, AdminClient, Target},
     peer::{Peer, PeerError, REQUEST_DEADLINE},
     topic_filter::is_internal,

@@ -36,8 +36,8 @@ use self::{
     settings::ProducerSettings,
     transactions::{Transaction, init_producer_id},
 };
-use crate::Error;
 use crate::{
+    Error,
     admin::{AdminClient, RETRY_PAUSE},
     peer::PeerError,
 };

@@ -1,9 +1,8 @@
 //! Random valid values of every message, for tests. Deterministic: all randomness comes from the caller's function.
 
-use crate::split_mix;
-use crate::uuid::Uuid;
-use crate::wire::Records;
 use bytes::Bytes;
+
+use crate::{split_mix, uuid::Uuid, wire::Records};
 
 /// The caller's source of randomness.
 pub type Random<'a> = &'a mut dyn FnMut() -> u64;

@@ -3,8 +3,7 @@
 //! Kedge can read only the local segments. As a leader it would hide the older records, and report a log start offset below which a later
 //! Apache Kafka leader deletes the remote segments.
 
-use kedge_metadata_state::image::is_true;
-use kedge_metadata_state::{BrokerId, Image};
+use kedge_metadata_state::{BrokerId, Image, image::is_true};
 
 use crate::dynamic_configs::broker_config;
 

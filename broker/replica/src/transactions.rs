@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use kedge_log::{Guard, ProducerEntry};
-use kedge_metadata_state::TopicIdPartition;
-use kedge_metadata_state::image::is_true;
+use kedge_metadata_state::{TopicIdPartition, image::is_true};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 

@@ -20,9 +20,11 @@ use kedge_replica::{ImageCell, Published, ReplicaManager, SourceStamp};
 use tokio::sync::watch;
 use tracing::{error, info};
 
-use crate::authorizer::AclAuthorizer;
-use crate::membership::SharedMembership;
-use crate::metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits};
+use crate::{
+    authorizer::AclAuthorizer,
+    membership::SharedMembership,
+    metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits},
+};
 
 /// Who hears of metadata.
 #[derive(Debug)]

@@ -14,8 +14,10 @@ use std::{
 
 use kedge_config::{KafkaConfig, Properties};
 use kedge_controller::Random;
-use kedge_log::ManualClock;
-use kedge_log::faulty_files::{FaultyFileSystem, PageCache};
+use kedge_log::{
+    ManualClock,
+    faulty_files::{FaultyFileSystem, PageCache},
+};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
     connection::FrameBudget,

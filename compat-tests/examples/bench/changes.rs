@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use kedge_harness::wire;
+use kedge_harness::{partitions::CREATE_TOPICS_VERSION, wire};
 use kedge_protocol::messages::{
     CreateTopicsRequest, IncrementalAlterConfigsRequest,
     create_topics_request::CreatableTopic,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
-
-use kedge_harness::partitions::CREATE_TOPICS_VERSION;
 
 const INCREMENTAL_ALTER_CONFIGS_VERSION: i16 = 1;
 const TOPIC_RESOURCE: i8 = 2;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::System;
-use kedge_harness::partitions::{metadata, poll};
 use kedge_harness::{
     SOON,
     node::{Node, Program},
+    partitions::{metadata, poll},
     wire,
 };
 use kedge_protocol::messages::{

@@ -2,9 +2,11 @@
 
 use std::fmt;
 
-use kedge_harness::combined_configs;
-use kedge_harness::node::Node;
-use kedge_harness::partitions::{metadata, poll};
+use kedge_harness::{
+    combined_configs,
+    node::Node,
+    partitions::{metadata, poll},
+};
 use kedge_real_parts::{KafkaConfig, Properties, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use crate::{

@@ -7,9 +7,9 @@
 use std::{process::ExitCode, time::Instant};
 
 use kedge_compat_tests::report::Scenario;
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::Shape,
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,

@@ -6,9 +6,9 @@
 use std::process::ExitCode;
 
 use kedge_compat_tests::report::Scenario;
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape},
     handover::Handover,
     many_topics::create_topics,

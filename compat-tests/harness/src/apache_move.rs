@@ -1,6 +1,5 @@
 //! A migration in which the brokers stay on Apache Kafka, and the restarts that it takes.
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, eventually};
 use serde_json::Value;
 
@@ -12,6 +11,7 @@ use super::{
     node::Node,
     topics::all_in_sync,
 };
+use crate::builder::{ClusterBuilder, Route};
 
 /// How a broker is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

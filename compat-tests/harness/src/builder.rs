@@ -280,13 +280,6 @@ impl From<Nodes> for MigrationCluster {
         let mode = if zookeeper.is_some() { Mode::ZooKeeper } else { Mode::KRaft };
         let [controllers, brokers] = [controllers, brokers].map(|it| it.into_iter().map(Node::into_kedge).collect());
         let cluster = Cluster { site, mode, zookeeper, controllers, brokers };
-        MigrationCluster {
-            cluster,
-            cluster_id,
-            controllers: voter_addresses.join(","),
-            connect,
-            login,
-            refused: 0.into(),
-        }
+        MigrationCluster { cluster, cluster_id, controllers: voter_addresses.join(","), connect, login }
     }
 }

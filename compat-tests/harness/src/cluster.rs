@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_protocol::Request;
 use kedge_real_parts::{KafkaConfig, PartsError, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
 use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wire};
+use crate::builder::{ClusterBuilder, Route};
 
 /// Where the cluster keeps its metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use crate::node::Node;
 use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput, eventually};
 use serde_json::Value;
 
@@ -11,6 +10,7 @@ use super::{
     cluster::{Cluster, node_id},
     metadata_watch::{MetadataWatch, Watched},
 };
+use crate::node::Node;
 
 /// A cluster in a handover. Its methods identify nodes by ID.
 pub struct Handover {

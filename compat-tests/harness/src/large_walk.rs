@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant};
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{
     cluster::Shape, controller_watch::ControllerWatch, load::Load, many_topics::create_topics,
     migration::MigrationCluster, topics::create_topic,
 };
+use crate::builder::{ClusterBuilder, Route};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TIMEOUT: Duration = Duration::from_secs(240);

@@ -187,17 +187,14 @@ pub fn combined_configs(site: &TestSite, extra: &Properties) -> Vec<KafkaConfig>
         node_ids.iter().zip(&addresses).map(|(node_id, address)| format!("{node_id}@{address}")).collect();
     let configs = node_ids.iter().zip(&addresses).map(|(node_id, controller)| {
         let broker_port = site.next_port();
-        let mut config = KafkaConfig::kraft_combined(site, *node_id)
+        let config = KafkaConfig::kraft_combined(site, *node_id)
             .unwrap()
             .with("controller.quorum.voters", voters.join(","))
             .with("listeners", format!("PLAINTEXT://127.0.0.1:{broker_port},CONTROLLER://{controller}"))
             .with("offsets.topic.replication.factor", 3)
             .with("offsets.topic.num.partitions", 3)
             .without("controlled.shutdown.enable");
-        for (key, value) in extra.iter() {
-            config = config.with(key, value);
-        }
-        config
+        cluster::with_all(config, extra)
     });
     configs.collect()
 }

@@ -1,8 +1,7 @@
 //! A cluster that is set up for a migration, and the operator's commands for it.
 
-use std::{cell::Cell, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_real_parts::{
     KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
@@ -12,6 +11,7 @@ use super::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, Shape},
 };
+use crate::builder::{ClusterBuilder, Route};
 
 const COMMAND_DEADLINE: Duration = Duration::from_secs(60);
 
@@ -92,8 +92,6 @@ pub struct MigrationCluster {
     pub connect: String,
     /// `--command-config` of every command, if it has to authenticate.
     pub(crate) login: Option<String>,
-    /// The number of `status` commands that failed.
-    pub(crate) refused: Cell<usize>,
 }
 
 impl MigrationCluster {
@@ -209,13 +207,9 @@ impl MigrationCluster {
     /// Runs `kedge migrate status --json`.
     pub fn status(&self) -> Result<Status, String> {
         let output = self.command("status", &["--json"]);
-        let status = output.success().map_err(|error| error.to_string()).and_then(|text| {
+        output.success().map_err(|error| error.to_string()).and_then(|text| {
             serde_json::from_str(&text).map(Status).map_err(|error| format!("status is not JSON ({error}): {text}"))
-        });
-        if status.is_err() {
-            self.refused.set(self.refused.get() + 1);
-        }
-        status
+        })
     }
 
     /// Waits until the status document satisfies `is_right`.

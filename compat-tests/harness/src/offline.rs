@@ -6,15 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{
-    builder::{ClusterBuilder, Route},
-    cluster::Shape,
-    node::{Node, Program},
-};
-use kedge_real_parts::Properties;
 use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Python, TestSite, ToolOutput, ZooKeeperEnsemble,
-    ZooKeeperVersion,
+    ClassPath, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ToolOutput,
+    ZooKeeperEnsemble, ZooKeeperVersion,
 };
 use serde_json::{Value, json};
 
@@ -23,6 +17,11 @@ use super::{
     load::client_source,
     page::Page,
     topics::{create_on_the_wire, wait_for_full_isr},
+};
+use crate::{
+    builder::{ClusterBuilder, Route},
+    cluster::Shape,
+    node::{Node, Program},
 };
 
 /// The topic in the current record format, and those in the formats v0 and v1.

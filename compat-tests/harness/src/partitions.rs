@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use kedge_protocol::{
@@ -18,7 +18,7 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use crate::wire;
+use crate::{recorder::now_ms, wire};
 
 /// API versions that both Kedge and Apache Kafka support.
 pub const CREATE_TOPICS_VERSION: i16 = 7;
@@ -172,11 +172,6 @@ impl Producer {
         let topic = TopicProduceData { name: topic.to_owned(), partition_data: partitions.iter().map(data).collect() };
         ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data: vec![topic] }
     }
-}
-
-/// Milliseconds since 1970.
-pub fn now_ms() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
 /// Checks that no partition in the response has an error, and returns the first one otherwise.

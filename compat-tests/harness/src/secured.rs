@@ -2,14 +2,12 @@
 
 use std::process::Command;
 
-use crate::cluster::with_all;
-use crate::load::client_source;
-use kedge_real_parts::KafkaConfig;
 use kedge_real_parts::{
-    ClassPath, GoClient, JavaProgram, KedgeProcess, Parts, Properties, Python, TestSite, ToolOutput,
+    ClassPath, GoClient, JavaProgram, KafkaConfig, KedgeProcess, Parts, Properties, Python, TestSite, ToolOutput,
 };
 
 use super::SOON;
+use crate::{cluster::with_all, load::client_source};
 
 pub const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";

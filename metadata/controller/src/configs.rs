@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
-    image::{ConfigMap, ConfigResource, ConfigResourceType},
+    image::{ConfigMap, ConfigResource, ConfigResourceType, is_true},
     records::ConfigRecord,
     undo,
 };

@@ -1,6 +1,6 @@
 //! Host names and addresses, as listeners and voters have them. Pure.
 
-use std::{fmt::Display, net::IpAddr};
+use core::{fmt::Display, net::IpAddr};
 
 /// `host:port`, with an IPv6 address in brackets.
 pub fn address(host: &str, port: impl Display) -> String {

@@ -20,8 +20,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState},
     sidecar::ReassignmentRequest,
 };
-use kedge_metadata_store::BadContent;
-use kedge_metadata_store::{ControllerZnode, Progress, Registration};
+use kedge_metadata_store::{BadContent, ControllerZnode, Progress, Registration};
 use serde_json::{Map, Value};
 
 use self::json::{array, int, ints, joined, object, string, table_order, text};

@@ -11,8 +11,7 @@ use kedge_client::servers;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::node_api::call;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -105,11 +104,11 @@ pub fn main(command: &BalanceCommand) -> ExitCode {
     let mut out = std::io::stdout().lock();
     let done = kedge_tools::block_on(run(command, &mut out));
     match (done, out.flush()) {
-        (Ok(code), Ok(())) => ExitCode::from(code),
+        (Ok(code), Ok(())) => ExitCode::from(code.code()),
         (Ok(_), Err(_)) => ExitCode::FAILURE,
         (Err(error), _) => {
             eprintln!("{error}");
-            ExitCode::from(Exit::NoAnswer)
+            ExitCode::from(Exit::NoAnswer.code())
         }
     }
 }

@@ -4,8 +4,7 @@ use std::io::{self, Write};
 
 use clap::Args;
 use kedge_migration::node_api::ProblemView;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 

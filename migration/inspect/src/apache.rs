@@ -6,10 +6,10 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, image::ConfigResourceType, oldest_peer_version::Release};
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings, ApacheSettings},
     decide::BrokerKind,
+    node_api::NoAnswer,
 };
 use kedge_net::{
     apache_probes,

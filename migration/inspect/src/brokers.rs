@@ -3,11 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::ApacheFindings,
     decide::BrokerKind,
-    node_api::{ARMED_ALREADY, ArmCommand, NodeDescription, NodeReply, NodeRequest, ProblemView},
+    node_api::{ARMED_ALREADY, ArmCommand, NoAnswer, NodeDescription, NodeReply, NodeRequest, ProblemView},
     runtime::ports::Silence,
 };
 use kedge_net::{

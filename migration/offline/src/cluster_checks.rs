@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 use kedge_config::kraft::ZooKeeperBroker;
 use kedge_controller::config_schema::{topic_config, validate_topic_config};
 use kedge_inspect::tree::findings;
-use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{
     BrokerId, Image,
-    image::{ConfigResource, ConfigResourceType},
+    image::{ConfigResource, ConfigResourceType, is_true},
 };
 use kedge_migration::{
     codes,

@@ -6,8 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::OfflineError;
 use kedge_config::create_private_file;
+
+use crate::OfflineError;
 
 /// Turns "not found" into None.
 pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_config::kraft::ControllerListener;
-use kedge_config::{address, host_and_port};
+use kedge_config::{address, host_and_port, kraft::ControllerListener};
 use kedge_metadata_state::BrokerId;
 
 use super::{

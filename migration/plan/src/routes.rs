@@ -10,8 +10,7 @@ use kedge_migration::{
     node_api::ProblemView,
     readiness::Problem,
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::format::thousands;
+use kedge_report::{exit_code::Exit, format::thousands};
 use serde::Serialize;
 
 use super::{cluster::Cluster, controller_listener};

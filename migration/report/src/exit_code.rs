@@ -1,6 +1,6 @@
 //! The exit codes of `kedge migrate`, `kedge handover` and `kedge balance`, and the report of a command that checks something. Pure.
 
-use std::{fmt, process::ExitCode};
+use std::fmt;
 
 use kedge_migration::node_api::ProblemView;
 use serde::Serialize;
@@ -50,12 +50,6 @@ impl Exit {
 impl From<Exit> for u8 {
     fn from(exit: Exit) -> u8 {
         exit.code()
-    }
-}
-
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> ExitCode {
-        ExitCode::from(exit.code())
     }
 }
 

@@ -4,12 +4,12 @@
 //! No clock says how long a freeze may last: the work grows with the cluster. It goes on for as long as ZooKeeper answers and
 //! nothing has to be begun anew again and again.
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::MonotonicTime;
 
 use super::{Driver, Fleet, Listing, Work};
 use crate::{
     codes,
+    fleet::NoAnswer,
     readiness::Problem,
     reconcile,
     state::DriverState::{self, *},

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::{BrokerId, Image, Record, history::Monitoring, sidecar::ForeignWrite};
 use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
@@ -12,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     fleet::Fleet,
+    fleet::NoAnswer,
     readiness::{Findings, MigrationZnode, Problem, UncarriedCounts},
     reconcile::{CanHold, LogPosition},
     rollback::RollbackCommand,

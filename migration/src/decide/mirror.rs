@@ -1,6 +1,5 @@
 //! The claim, Fwd4, and the tree that follows the log. Pure.
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     SidecarRecord,
     records::{MetadataRecord, ProducerIdsRecord},
@@ -14,6 +13,7 @@ use kedge_metadata_store::{
 use super::{Driver, Inspection, Listing, LogWork, Work};
 use crate::{
     codes::{self, Code},
+    fleet::NoAnswer,
     readiness::{MigrationZnode, Problem, is_our_progress},
     state::DriverState,
     undo::ClusterIdZnode,

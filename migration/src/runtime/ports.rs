@@ -6,7 +6,6 @@ use std::{
     sync::Arc,
 };
 
-use crate::node_api::NoAnswer;
 use async_trait::async_trait;
 use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState, undo::UndoFacts};
 use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
@@ -15,7 +14,7 @@ use tokio::sync::watch;
 use crate::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     files::Files,
-    node_api::NodeDescription,
+    node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
     verify::{TreeSummary, ZooKeeperClient},

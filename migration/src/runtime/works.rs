@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
 use parking_lot::{Mutex, MutexGuard};
@@ -18,6 +17,7 @@ use super::{
 };
 use crate::{
     decide::{Inspection, Listing, Loaded, Reply, Staged, Work},
+    node_api::NoAnswer,
     readiness::Findings,
     undo::ClusterIdZnode,
     verify::{self, Proof, Verdict},

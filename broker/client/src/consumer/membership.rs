@@ -5,7 +5,6 @@ use std::{
     time::Duration,
 };
 
-use crate::admin::RETRY_PAUSE;
 use bytes::Bytes;
 use kedge_protocol::{
     ErrorCode, Message,
@@ -34,7 +33,7 @@ use super::{
     positions::TopicPartition,
     settings::GroupSettings,
 };
-use crate::Error;
+use crate::{Error, admin::RETRY_PAUSE};
 
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";

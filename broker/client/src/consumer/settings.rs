@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use kedge_net::connector::SharedConnector;
 
-use crate::Error;
-use crate::{key_values::KeyValues, topic_filter::TopicFilter};
+use crate::{Error, key_values::KeyValues, topic_filter::TopicFilter};
 
 /// The default of `max.partition.fetch.bytes`.
 pub const PARTITION_MAX_BYTES: i32 = 1024 * 1024;

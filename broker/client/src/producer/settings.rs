@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use kedge_protocol::batch::Compression;
 
-use crate::Error;
-use crate::key_values::KeyValues;
+use crate::{Error, key_values::KeyValues};
 
 /// A leader recognizes only this many batches of a producer as duplicates.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;

@@ -12,8 +12,10 @@ use kedge_protocol::{
 use tokio::time::{Instant, sleep};
 
 use super::settings::ProducerSettings;
-use crate::Error;
-use crate::admin::{AdminClient, Target};
+use crate::{
+    Error,
+    admin::{AdminClient, Target},
+};
 
 /// The last version of each request before KIP-890.
 const VERSION_MAX: i16 = 3;

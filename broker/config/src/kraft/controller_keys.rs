@@ -1,4 +1,4 @@
-//! Which keys of a broker's file belong into the file of a dedicated controller. Pure.
+//! Which keys of a broker's file belong into the file of a dedicated controller.
 //!
 //! A Kedge controller beside live brokers gets only the keys that it needs, because it would refuse some keys of an Apache Kafka broker.
 //! The controller of an offline conversion may be Apache Kafka, with plugins whose keys nobody can list. So it gets all keys except

@@ -1,5 +1,5 @@
 //! The controller listener that a ZooKeeper-mode broker's settings imply. `kedge migrate plan`, `kedge migrate prepare` and the
-//! converters all derive it here, so that the nodes of a quorum agree on it. Pure.
+//! converters all derive it here, so that the nodes of a quorum agree on it.
 
 use crate::{ConfigError, SecurityProtocol, key_spec::list};
 

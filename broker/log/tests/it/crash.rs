@@ -4,13 +4,11 @@
 
 use std::sync::Arc;
 
-use crate::support::fault_file_system;
-use crate::support::lose_power;
 use bytes::Bytes;
 use kedge_log::{AppendOptions, AppendOrigin, Clock, FileCache, LogConfig, ManualClock, PartitionLog};
 use kedge_protocol::batch::{BatchHeader, BatchIter};
 
-use crate::support::{FaultFileSystem, Random, batch, fast_directory, open_log};
+use crate::support::{FaultFileSystem, Random, batch, fast_directory, fault_file_system, lose_power, open_log};
 
 const START_MS: i64 = 1_700_000_000_000;
 

@@ -2,10 +2,9 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use crate::support::fault_file_system;
 use kedge_log::{AppendOptions, AppendOrigin, FileCache, LogConfig, ManualClock, PartitionLog};
 
-use crate::support::{batch, fast_directory, open_log};
+use crate::support::{batch, fast_directory, fault_file_system, open_log};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 

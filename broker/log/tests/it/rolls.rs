@@ -2,10 +2,9 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use crate::support::fault_file_system;
 use kedge_log::{CleanerMemory, FileCache, LogConfig, ManualClock, PartitionLog};
 
-use crate::support::{FaultFileSystem, batch, fast_directory, open_log};
+use crate::support::{FaultFileSystem, batch, fast_directory, fault_file_system, open_log};
 
 struct Fixture {
     directory: tempfile::TempDir,

@@ -2,11 +2,10 @@
 
 use std::fmt::Write as _;
 
-use crate::split_mix::Random;
 use bytes::{Bytes, BytesMut};
 
 use super::*;
-use crate::ErrorCode;
+use crate::{ErrorCode, split_mix::Random};
 
 fn sample() -> BatchBuilder {
     let mut builder = BatchBuilder::new(0).producer(7, 1, 40);

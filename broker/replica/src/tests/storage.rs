@@ -11,8 +11,10 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::OsFileSystem;
-use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
+use kedge_log::{
+    OsFileSystem,
+    faulty_files::{Faults, FaultyFileSystem, Operation},
+};
 use kedge_metadata_state::{
     Dialect, Record,
     records::{MetadataRecord, RemoveTopicRecord},

@@ -5,9 +5,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use kedge_inspect::tree::{self, FollowedTree, Place};
 use kedge_metadata_state::BrokerId;
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
-    node_api::NodeDescription,
+    node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     runtime::ports::SecondReader,
     verify::{TreeSummary, ZooKeeperClient},

@@ -6,8 +6,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_log::{FileSystem as _, LogError};
-use kedge_log::{MetaProperties, OsFileSystem};
+use kedge_log::{FileSystem as _, LogError, MetaProperties, OsFileSystem};
 use kedge_net::random::random_uuid;
 use kedge_protocol::Uuid;
 use tracing::{info, warn};

@@ -7,10 +7,10 @@ use std::{collections::BTreeMap, time::Duration};
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
 use kedge_metadata_state::BrokerId;
-use kedge_net::dispatch::InvalidRequest;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
+    dispatch::InvalidRequest,
     rights::RAFT_RPC_API,
 };
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};

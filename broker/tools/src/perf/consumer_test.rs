@@ -18,8 +18,7 @@ use kedge_protocol::batch::{RecordView, TimestampType};
 use tokio::time::Instant;
 
 use super::{date_format, print_metrics, statistics::MB};
-use crate::client_properties;
-use crate::{ToolError, block_on, usage};
+use crate::{ToolError, block_on, client_properties, usage};
 
 const TOOL: &str = "consumer-perf-test";
 const COLUMNS: &str = "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, \

@@ -23,8 +23,7 @@ use kedge_protocol::{
 };
 
 use super::{payloads::Payloads, statistics::Histogram};
-use crate::client_properties;
-use crate::{ToolError, block_on, refusal};
+use crate::{ToolError, block_on, client_properties, refusal};
 
 const CLIENT_ID: &str = "e2e-latency";
 /// The leader answers a fetch as soon as the record is committed.

@@ -18,8 +18,7 @@ use super::{
     print_metrics,
     statistics::Statistics,
 };
-use crate::client_properties;
-use crate::{ToolError, block_on, read_text, usage};
+use crate::{ToolError, block_on, client_properties, read_text, usage};
 
 const TOOL: &str = "producer-perf-test";
 /// After making this many records, or bytes, the tool attends to its connections.

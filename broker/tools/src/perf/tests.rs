@@ -18,8 +18,7 @@ use super::{
     producer_test::ProducerPerfTestArgs,
     statistics::Statistics,
 };
-use crate::client_properties;
-use crate::{answers, parsed};
+use crate::{answers, client_properties, parsed};
 
 fn ms(count: u64) -> Duration {
     Duration::from_millis(count)

@@ -1,13 +1,12 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{SOON, wire};
+use kedge_harness::{SOON, partitions::Topics, wire};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
 use kedge_real_parts::{KafkaConfig, eventually};
 
 use super::{Case, Measure, Subject, Turn};
-use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case = Case { name: "acls", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

@@ -4,11 +4,12 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms, poll};
 use kedge_harness::{
     apache_move::{ApacheMove, Start},
     load::{Library, Load},
     node_calls,
+    partitions::{Producer, TIMEOUT, Topics, poll},
+    recorder::now_ms,
 };
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties};
 

@@ -3,8 +3,10 @@
 use std::{io, net::SocketAddr, sync::Arc};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::node::Node;
-use kedge_harness::partitions::{TIMEOUT, seconds};
+use kedge_harness::{
+    node::Node,
+    partitions::{TIMEOUT, seconds},
+};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::KafkaConfig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

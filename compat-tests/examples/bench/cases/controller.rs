@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds};
-use kedge_harness::wire;
+use kedge_harness::{
+    partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
+    wire,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},

@@ -3,8 +3,7 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::node::Node;
-use kedge_harness::{SOON, topics::all_in_sync, wire};
+use kedge_harness::{SOON, node::Node, topics::all_in_sync, wire};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use kedge_real_parts::eventually;
 

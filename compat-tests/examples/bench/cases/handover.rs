@@ -4,11 +4,11 @@ use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::{
     cluster::{Cluster, Mode, Shape},
     handover::Handover,
+    partitions::Topics,
 };
 use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID};
 
 use super::{Case, Measure, Subject};
-use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "handover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

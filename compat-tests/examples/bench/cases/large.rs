@@ -1,9 +1,11 @@
 //! Three nodes with more partitions than Apache Kafka has descriptors for.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::combined_configs;
-use kedge_harness::node::Node;
-use kedge_harness::partitions::{Producer, Topics, seconds};
+use kedge_harness::{
+    combined_configs,
+    node::Node,
+    partitions::{Producer, Topics, seconds},
+};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};

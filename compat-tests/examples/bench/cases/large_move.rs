@@ -7,13 +7,14 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds};
 use kedge_harness::{
     Kedge,
     cluster::Shape,
     load::{Library, Load},
     migration::MigrationCluster,
     node_calls::{self, ASK_TIMEOUT},
+    partitions::{Producer, TIMEOUT, Topics, poll, seconds},
+    recorder::now_ms,
 };
 use kedge_real_parts::{Properties, TestSite};
 

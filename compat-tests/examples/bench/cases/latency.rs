@@ -3,8 +3,11 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll};
-use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
+use kedge_harness::{
+    SOON, combined_configs,
+    partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
+    topics::wait_for_full_isr,
+};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};

@@ -1,8 +1,10 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{TIMEOUT, Topics, poll, seconds};
-use kedge_harness::wire;
+use kedge_harness::{
+    partitions::{TIMEOUT, Topics, poll, seconds},
+    wire,
+};
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};

@@ -4,12 +4,12 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::Topics;
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, broker_properties, cluster_id, with_all},
     load::{Library, Load},
     migration::MigrationCluster,
+    partitions::Topics,
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};

@@ -6,10 +6,10 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{TIMEOUT, Topics};
 use kedge_harness::{
     Kedge,
     cluster::{CHROOT, cluster_id},
+    partitions::{TIMEOUT, Topics},
 };
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 

@@ -1,8 +1,7 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::Topics;
-use kedge_harness::{SOON, wire};
+use kedge_harness::{SOON, partitions::Topics, wire};
 use kedge_protocol::{
     batch::BatchIter,
     messages::{

@@ -3,8 +3,11 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::{PRODUCE_VERSION, Producer, Topics, all_written};
-use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
+use kedge_harness::{
+    SOON, combined_configs,
+    partitions::{PRODUCE_VERSION, Producer, Topics, all_written},
+    topics::wait_for_full_isr,
+};
 use kedge_protocol::messages::ProduceRequest;
 use kedge_real_parts::Properties;
 

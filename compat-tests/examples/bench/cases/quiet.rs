@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms};
 use kedge_harness::{
     load::{Library, Load},
     migration::MigrationCluster,
+    partitions::{Producer, TIMEOUT, Topics},
+    recorder::now_ms,
 };
 
 use super::{

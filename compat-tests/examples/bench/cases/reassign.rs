@@ -4,8 +4,12 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{Topics, poll};
-use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr, wire};
+use kedge_harness::{
+    SOON, combined_configs,
+    partitions::{Topics, poll},
+    topics::wait_for_full_isr,
+    wire,
+};
 use kedge_protocol::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},

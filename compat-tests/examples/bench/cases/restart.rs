@@ -2,8 +2,10 @@
 //! is away when it stops and starts.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::node::Node;
-use kedge_harness::partitions::{Producer, Topics, seconds};
+use kedge_harness::{
+    node::Node,
+    partitions::{Producer, Topics, seconds},
+};
 
 use super::{Case, Measure, Subject};
 use crate::nodes::idle_percents;

@@ -1,9 +1,9 @@
 //! How fast topics are there on ZooKeeper: from the request until every partition answers.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject};
-use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "topics", rounds: 3, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };

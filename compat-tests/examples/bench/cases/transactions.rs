@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
+use kedge_harness::{SOON, combined_configs, partitions::Topics, topics::wait_for_full_isr};
 use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};
-use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "transactions", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };

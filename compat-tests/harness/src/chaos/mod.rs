@@ -17,18 +17,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{
-    conductor::Way,
-    network::{CLIENTS, Network},
-    recorder::now_ms,
-};
-use clients::Clients;
 use kedge_compat_tests::chaos::{
     checks::Anomaly,
     schedule::{Action, ROUND_TIME, Schedule, Step},
     summary::Summary,
 };
 use kedge_real_parts::TestSite;
+
+use crate::{
+    conductor::Way,
+    network::{CLIENTS, Network},
+    recorder::now_ms,
+};
+use clients::Clients;
 use nodes::Nodes;
 use operator::Operator;
 pub use plant::Plant;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_compat_tests::chaos::{
     checks::Anomaly,
     schedule::{Action, Cut, Node},
@@ -13,6 +12,7 @@ use kedge_real_parts::{
 
 use crate::{
     Kedge,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, node_id, started},
     conductor::Conductor,
     disk::disk_or_skip,

@@ -5,7 +5,6 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use crate::builder::{ClusterBuilder, Route};
 use kedge_compat_tests::matrix::{
     Cell, Outcome, Phase, Reference, Seen,
     axes::{Client, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
@@ -24,6 +23,7 @@ use super::{
 };
 use crate::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
     handover::Handover,
     migration::unarmed,

@@ -3,9 +3,9 @@
 
 use std::{collections::BTreeMap, thread::sleep, time::Duration};
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, Mode, ask_each, controller_id},
     load::{Library, Load},
     network::{BROKERS, CLIENTS, Network, SHAPE, VOTERS, ZOOKEEPER},

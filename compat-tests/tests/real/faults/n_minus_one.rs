@@ -19,7 +19,7 @@ const TOPIC: &str = "load";
 const RECORDS_PER_STEP: usize = 300;
 /// A dead broker is noticed after its session (6 s); its partitions then need new leaders, its clients new metadata.
 const FAILOVER: Duration = Duration::from_secs(90);
-/// What the acceptance allows for the ISR, and for leaders beside `leader.imbalance.check.interval.seconds` (5 here).
+/// What this test allows for the ISR, and for leaders beside `leader.imbalance.check.interval.seconds` (5 here).
 const ISR_RETURNS: Duration = Duration::from_secs(30);
 const LEADERS_RETURN: Duration = Duration::from_secs(5 + 10);
 /// The least part of the log that goes to its reader by `sendfile`.

@@ -8,9 +8,9 @@ mod restarts;
 
 use std::{cell::RefCell, collections::BTreeMap, fs};
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, Shape, controller_id, node_id},
     conductor::{Deed, Trap},
     disk::disk_or_skip,

@@ -5,9 +5,9 @@ mod long;
 
 use std::path::Path;
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::Shape,
     load::Load,
     migration::MigrationCluster,

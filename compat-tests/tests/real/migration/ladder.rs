@@ -2,9 +2,9 @@
 //! broker in turn, one replacement is reverted, and the cluster migrates. It runs only with `--long`; `plan.rs` has a shorter test.
 
 use kedge_compat_tests::oracle::Fault;
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, ask_each, wait_for_controller},
     load::{Library, Load},
     migration::{MigrationCluster, unarmed},

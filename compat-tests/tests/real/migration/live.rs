@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::Shape,
     load::Load,
     migration::MigrationCluster,

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Shape, with_two_log_dirs},
     load::{Library, Load},
     migration::{MigrationCluster, unarmed},

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use kedge_harness::cluster::short_sessions;
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{CHROOT, Shape},
+    cluster::{CHROOT, Shape, short_sessions},
     conductor::{Conductor, Deed, Trap},
     load::{Library, Load},
     migration::{MigrationCluster, unarmed},

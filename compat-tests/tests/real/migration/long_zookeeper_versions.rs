@@ -1,7 +1,10 @@
 //! The demo's scenario on a small scale, on each ZooKeeper version from 3.4.12 to 3.8. `live.rs` runs it on 3.4.14 and 3.9.
 
-use kedge_harness::builder::{ClusterBuilder, Route};
-use kedge_harness::{cluster::Shape, small_walk::small_walk};
+use kedge_harness::{
+    builder::{ClusterBuilder, Route},
+    cluster::Shape,
+    small_walk::small_walk,
+};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };

@@ -3,9 +3,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, controller_id, started, with_two_log_dirs, znode},
     load::Load,
     migration::{MigrationCluster, Status},

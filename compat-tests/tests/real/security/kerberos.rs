@@ -3,9 +3,9 @@
 
 use std::process::Command;
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, with_all},
     secured::Credentials,
 };

@@ -5,9 +5,9 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, with_all},
     guard::{Guard, Login, wait_for_right},
     load::{Library, Load},

@@ -5,11 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_harness::builder::{ClusterBuilder, Route};
-use kedge_harness::load::client_source;
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, started, with_all},
+    load::client_source,
     secured::{Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
 };
 use kedge_real_parts::{

@@ -1,8 +1,8 @@
 //! ACLs, SCRAM users, quotas and delegation tokens that Apache Kafka's tools created survive a migration and a rollback.
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape},
     guard::{Guard, Login, wait_for_right},
     migration::MigrationCluster,

@@ -2,8 +2,10 @@
 //!
 //! That the controllers still reach the old endpoint is no reason to keep it: brokers use it too, and may not reach it.
 
-use kedge_metadata_state::hosts::is_loopback;
-use kedge_metadata_state::voters::{Voter, VoterEndpoint};
+use kedge_metadata_state::{
+    hosts::is_loopback,
+    voters::{Voter, VoterEndpoint},
+};
 use kedge_metadata_store::voter_change::VoterChangeError;
 use tokio::time::{Instant, sleep};
 

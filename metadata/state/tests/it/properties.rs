@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::some_of;
 use imbl::OrdMap;
 use kedge_metadata_state::{
     Delta, Image, Record, TopicIdPartition,
@@ -15,7 +14,7 @@ use kedge_protocol::metadata_records::{
     RemoveAccessControlEntryRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord, ZkMigrationStateRecord,
 };
 
-use crate::common::{Random, random_image};
+use crate::common::{Random, random_image, some_of};
 
 const SEEDS: u64 = 400;
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_state::split_mix::Random;
 use kedge_metadata_state::{
     Delta, Image, Record, SidecarRecord, TopicId,
     diff::{DiffScope, diff},
@@ -11,6 +10,7 @@ use kedge_metadata_state::{
         ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RemoveTopicRecord,
         TopicRecord,
     },
+    split_mix::Random,
 };
 use kedge_zookeeper::{
     plan::{MULTI_BYTES_MAX, OPS_MAX, Plan, PlanError, PlanInput, PlanMode, Step, plan, steps_for_zookeeper_3_4},

@@ -6,14 +6,15 @@ use clap::Args;
 use futures_util::future::join_all;
 use kedge_inspect::brokers::Connectors;
 use kedge_metadata_state::BrokerId;
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     handover::{self, BrokerFacts, ClusterFacts, RegisteredBroker},
-    node_api::{NodeReply, NodeRequest, ProblemView},
+    node_api::{NoAnswer, NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::{connector::SharedConnector, node_api};
-use kedge_report::exit_code::{CheckReport, Exit};
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{CheckReport, Exit},
+    view,
+};
 use kedge_tools::ToolError;
 use serde::Serialize;
 

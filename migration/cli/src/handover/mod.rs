@@ -85,10 +85,10 @@ pub fn main(command: &HandoverCommand) -> ExitCode {
     let output = change.map(|change| change.output).unwrap_or_default();
     let stdout = &mut std::io::stdout().lock();
     match kedge_tools::block_on(output.run(!executes, stdout, async |out| dispatch(command, out).await)) {
-        Ok(code) => ExitCode::from(code),
+        Ok(code) => ExitCode::from(code.code()),
         Err(error) => {
             eprintln!("{error}");
-            ExitCode::from(Exit::NoAnswer)
+            ExitCode::from(Exit::NoAnswer.code())
         }
     }
 }

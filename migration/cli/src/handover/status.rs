@@ -6,8 +6,7 @@ use clap::Args;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::handover::voters::{Leader, Voter};
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 

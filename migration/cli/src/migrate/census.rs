@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
-use super::TREE_TIMEOUT;
 use clap::Args;
 use futures_util::future::join_all;
 use kedge_client::servers;
@@ -15,12 +14,11 @@ use kedge_net::{
     node_api,
 };
 use kedge_protocol::messages::MetadataRequest;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::Places;
+use super::{Places, TREE_TIMEOUT};
 use crate::logins::{LoginArgs, Logins};
 
 /// How long a broker may take to answer.

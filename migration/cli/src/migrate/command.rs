@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
-use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_config::zookeeper_connect;
 use kedge_inspect::{
@@ -18,12 +17,11 @@ use kedge_migration::{
     rollback::RollbackCommand,
     state::MigrationState,
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
 use super::{
-    ConnectionArgs,
+    ConnectionArgs, TREE_TIMEOUT,
     controllers::{self, Active, Controllers, unexpected},
     preflight,
     wait::{Target, follow},

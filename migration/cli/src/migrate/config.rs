@@ -12,8 +12,7 @@ use kedge_migration::{
     readiness::Problem,
     state::MigrationState,
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
 use super::{ConnectionArgs, controllers::unexpected, kraft_properties};

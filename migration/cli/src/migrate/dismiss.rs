@@ -7,8 +7,7 @@ use kedge_migration::{
     controller_role::{self, RoleChange},
     node_api::NodeDescription,
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
 use super::role_commands::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};

@@ -3,8 +3,7 @@
 use std::{future::ready, path::Path, sync::Arc};
 
 use clap::{CommandFactory, Parser};
-use kedge_migration::node_api::NoAnswer;
-use kedge_migration::node_api::{NodeReply, NodeRequest};
+use kedge_migration::node_api::{NoAnswer, NodeReply, NodeRequest};
 use kedge_net::{
     connection::SaslListener,
     dispatch::ApiTable,

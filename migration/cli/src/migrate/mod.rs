@@ -359,12 +359,13 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     };
     let done = runtime.block_on(run(command, crash_point, &mut out));
     match (done, out.flush()) {
-        (Ok(code), Ok(())) => ExitCode::from(code),
+        (Ok(code), Ok(())) => ExitCode::from(code.code()),
         (Ok(_), Err(_)) => ExitCode::FAILURE,
         (Err(error), _) => {
             eprintln!("{error}");
             // Verify has a code of its own for "could not be compared".
-            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { Exit::Answer(2) } else { Exit::NoAnswer })
+            let exit = if matches!(command, MigrateCommand::Verify(_)) { Exit::Answer(2) } else { Exit::NoAnswer };
+            ExitCode::from(exit.code())
         }
     }
 }

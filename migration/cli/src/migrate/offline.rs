@@ -14,8 +14,10 @@ use kedge_net::{
 use kedge_offline::{
     Action, AdoptOptions, DedicatedController, ExportOptions, Observer, Offline, Report, Source, Target,
 };
-use kedge_report::exit_code::{CheckReport, Exit};
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{CheckReport, Exit},
+    view,
+};
 use kedge_tools::{ToolError, in_file, read_properties};
 
 use super::jvm_options;

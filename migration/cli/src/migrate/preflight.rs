@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_inspect::{
     brokers::{self, AskedBroker},
@@ -21,15 +20,17 @@ use kedge_migration::{
     state::MigrationState,
 };
 use kedge_net::connector::SharedConnector;
-use kedge_report::exit_code::{CheckReport, Exit};
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{CheckReport, Exit},
+    view,
+};
 use kedge_tools::ToolError;
 use kedge_tree_reader::Summary;
 use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    ConnectionArgs, Places, command,
+    ConnectionArgs, Places, TREE_TIMEOUT, command,
     controllers::{self, Active, Controllers},
     jvm_options,
 };

@@ -12,8 +12,7 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::node_api::call;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 

@@ -13,8 +13,11 @@ use kedge_rehearsal::{
     Input,
     outcome::{Estimate, Outcome, Znode},
 };
-use kedge_report::exit_code::{CheckReport, Exit};
-use kedge_report::{format::millis, view};
+use kedge_report::{
+    exit_code::{CheckReport, Exit},
+    format::millis,
+    view,
+};
 use kedge_security::password_encoder::{PasswordEncoder, PasswordEncoderConfig};
 use kedge_tools::ToolError;
 use kedge_zookeeper::follow::Follow as _;

@@ -14,8 +14,7 @@ use kedge_net::{
     clock::{Clock as _, SystemClock},
     node_api::KEDGE_VERSION,
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::{document::Report, view};
+use kedge_report::{document::Report, exit_code::Exit, view};
 use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
 

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, io::Write as _, path::PathBuf, time::Duration};
 
-use super::TREE_TIMEOUT;
 use clap::Args;
 use kedge_inspect::{brokers::AskedBroker, tree};
 use kedge_metadata_state::BrokerId;
@@ -11,11 +10,10 @@ use kedge_migration::{
     node_api::{NodeDescription, NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::node_api::call;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
-use super::Places;
+use super::{Places, TREE_TIMEOUT};
 use crate::{
     execute::ExecuteArgs,
     logins::LoginArgs,

@@ -13,8 +13,7 @@ use std::{io::Write, time::Duration};
 use clap::Args;
 use kedge_client::servers;
 use kedge_metadata_state::BrokerId;
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 

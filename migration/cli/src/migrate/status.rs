@@ -15,8 +15,7 @@ use kedge_migration::{
     state::{CREATED_IN_KRAFT, MigrationState},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::exit_code::Exit;
-use kedge_report::{summary, view};
+use kedge_report::{exit_code::Exit, summary, view};
 use kedge_tools::ToolError;
 
 use super::ConnectionArgs;

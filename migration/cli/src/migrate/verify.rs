@@ -7,8 +7,7 @@ use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
     verify::{Proof, Verdict, ZooKeeperClient},
 };
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
 

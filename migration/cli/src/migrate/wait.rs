@@ -4,8 +4,7 @@ use std::{io::Write as _, time::Duration};
 
 use kedge_migration::{codes, node_api::MigrationStatus, state::MigrationState};
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::exit_code::Exit;
-use kedge_report::view;
+use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 

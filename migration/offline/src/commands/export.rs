@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use kedge_metadata_state::Image;
-use kedge_metadata_state::image::is_true;
+use kedge_metadata_state::{Image, image::is_true};
 use kedge_migration::{codes, readiness::Problem, reconcile::assigned_brokers};
 use kedge_raft::initial_log;
 use kedge_zookeeper::offline::ClusterState;

@@ -4,9 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 
 use kedge_metadata_state::{Authority, BrokerId, Image, MonotonicTime, Uuid};
 use kedge_metadata_store::{CommitReply, KRaftEpoch};
-use kedge_migration::decide::BrokerProcess;
 use kedge_migration::{
-    decide::{Action, BrokerStatus, Command, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
+    decide::{
+        Action, BrokerProcess, BrokerStatus, Command, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work,
+    },
     rollback::RollbackCommand,
 };
 

@@ -5,9 +5,9 @@ use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, ControllerZnode, KRaftEpoch, LoadError, MigrationZnode, Outcome,
     PartitionPad, Position, Progress,
 };
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     decide::{Fleet, Inspection, Listing, Reply, Staged, Work},
+    node_api::NoAnswer,
     readiness::Findings,
     reconcile::repair,
     undo::{ClusterIdZnode, Destination},

@@ -10,8 +10,10 @@ use kedge_metadata_store::{
     IsrMemberships, LeaderAndIsr, Registration,
     membership::{self, Membership, QuorumStep, Step},
 };
-use kedge_migration::decide::BrokerProcess;
-use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
+use kedge_migration::{
+    decide::BrokerProcess,
+    switch::{self, Boot, BootEvidence, TreeRule},
+};
 
 use super::*;
 use crate::check::is_in_sync_with_others;

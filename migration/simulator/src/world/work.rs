@@ -1,7 +1,9 @@
 //! What a controller's work does to the quorum and to the tree.
 
-use kedge_migration::node_api::NoAnswer;
-use kedge_migration::undo::{ClusterIdZnode, Destination};
+use kedge_migration::{
+    node_api::NoAnswer,
+    undo::{ClusterIdZnode, Destination},
+};
 
 use super::*;
 use crate::findings::{broker_findings, undo_findings};

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     BrokerId, Delta, Dialect, MetadataVersion,
     loader::{CommittedBatch, TransactionBuffer},
@@ -12,6 +11,7 @@ use kedge_metadata_store::{ClaimError, CommitError, ControllerZnode, Outcome, Po
 
 use super::super::*;
 use crate::{
+    fleet::NoAnswer,
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     reconcile::tests::{config, image, partition, topic},
     rollback::RollbackCommand,

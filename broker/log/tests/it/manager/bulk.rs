@@ -1,11 +1,9 @@
 //! Many logs that are made and closed together: what that costs, and that it leaves what one by one would.
 
-use crate::support::fault_file_system;
-use crate::support::lose_power;
 use kedge_log::WantedLog;
 
 use super::*;
-use crate::support::{FaultFileSystem, Random, fast_directory};
+use crate::support::{FaultFileSystem, Random, fast_directory, fault_file_system, lose_power};
 
 const MANY: i32 = 400;
 

@@ -1,11 +1,10 @@
 //! Too few file descriptors: refused, done again later, and never taken for a failing disk.
 
-use crate::support::fault_file_system;
 use kedge_log::{AppendOptions, AppendOrigin};
 use kedge_protocol::Uuid;
 
 use super::{Bench, START_MS, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, batch};
+use crate::support::{CreateWithDefaults, batch, fault_file_system};
 
 /// `ulimit -n`, or connections, may leave the logs with fewer descriptors than the cache may hold.
 #[test]

@@ -11,8 +11,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, ConfigResource, Endpoint, LeaderRecoveryState},
     records::MetadataRecord,
 };
-use kedge_metadata_store::{EntityConfigs, LeaderAndIsr};
-use kedge_metadata_store::{Outcome, Position, Unit, memory::MemoryCluster};
+use kedge_metadata_store::{EntityConfigs, LeaderAndIsr, Outcome, Position, Unit, memory::MemoryCluster};
 use kedge_net::{
     clock::SystemClock,
     connector,

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, thread::sleep, time::Duration};
 
 use kedge_compat_tests::oracle::{Fault, RecordName};
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, Shape},
     load::{Library, Load},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},

@@ -1,8 +1,8 @@
 //! Brokers stop and start while the controller's view of them is out of date.
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{Cluster, controller_id},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
     topics::all_in_sync,

@@ -4,9 +4,9 @@ use std::{
     cell::RefCell, collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration,
 };
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge,
+    builder::{ClusterBuilder, Route},
     cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
     combined_configs,
     disk::disk_or_skip,

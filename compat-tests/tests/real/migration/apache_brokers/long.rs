@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use kedge_harness::cluster::short_sessions;
 use kedge_harness::{
     Kedge,
-    cluster::{node_id, with_all, with_two_log_dirs},
+    cluster::{node_id, short_sessions, with_all, with_two_log_dirs},
     migration::unarmed,
     recovery::segment,
     secured::{Credentials, Login, PLAIN, SCRAM},

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
+    builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, broker_properties, with_all},
     conductor::{Conductor, Deed, Trap, Way},
     handover::Handover,

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::verify::ZooKeeperClient;
 use kedge_offline::{Counts, Report, Target};
-use kedge_report::exit_code::Exit;
-use kedge_report::view::{self, thousands, wrapped};
+use kedge_report::{
+    exit_code::Exit,
+    view::{self, thousands, wrapped},
+};
 
 use super::OfflineCommand;
 

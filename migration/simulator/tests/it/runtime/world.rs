@@ -18,12 +18,11 @@ use kedge_metadata_state::{
     undo::UndoFacts,
 };
 use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
-use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     decide::{Command, Settings},
     files::Files,
-    node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
+    node_api::{MetadataAuthority, NoAnswer, NodeDescription, NodeReply, NodeRequest},
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     rollback::RollbackCommand,
     runtime::{

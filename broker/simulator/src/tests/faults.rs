@@ -31,7 +31,7 @@ fn partial_partitions_and_refused_connections_cost_no_record() {
 
 #[test]
 fn failed_file_operations_cost_no_record() {
-    let waypoints = ["Emfile in open", "Enospc in", "Eio in", "exits: storage lost", "exits: start failed"];
+    let waypoints = ["Emfile in Open", "Enospc in", "Eio in", "exits: storage lost", "exits: start failed"];
     all_end_well(with_file_faults(), 0..seed_count(6, SEEDS / 2), &waypoints);
 }
 

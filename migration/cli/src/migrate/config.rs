@@ -40,13 +40,13 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit,
         eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
         Ok(Exit::Blocked)
     };
-    if !is_final && status.state != MigrationState::Dual {
-        return too_early();
-    }
     let cluster = match controllers.ask(&NodeRequest::HandoverCluster).await? {
         NodeReply::HandoverCluster(cluster) => cluster,
         other => return Err(unexpected(&other)),
     };
+    if !is_final && !cluster.brokers.values().any(|broker| broker.is_apache_kafka) {
+        return too_early();
+    }
     let node = kraft_properties::convert(from, &cluster)?;
     if !is_final && !node.is_apache_kafka {
         return too_early();
@@ -57,6 +57,7 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit,
         // The node may stay on Kedge, so problems with Apache Kafka 4 do not block writing the file.
         problems.iter_mut().for_each(|problem| problem.is_blocking = false);
     } else {
+        // They include a blocking one unless the quorum is in control.
         problems.extend(cluster.problems);
     }
     if !problems.is_empty() {

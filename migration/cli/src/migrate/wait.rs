@@ -140,7 +140,7 @@ pub(super) async fn follow(
         if Instant::now() >= deadline {
             if status.state_without_hold() == target.arrived {
                 out.failure(format!(
-                    "Timed out after {timeout:?}: the state is reached, but the operation is not complete. See the line above."
+                    "Timed out after {timeout:?}: the operation is not complete. See the line above."
                 ))?;
             } else {
                 out.failure(format!(

@@ -417,7 +417,7 @@ codes! {
         "Run the command on a host that can reach the brokers, with a --command-config for one of their listeners. If \
          a broker is down, start it or exclude it with --without-broker ID.";
     pub(crate) HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
-        "Apache Kafka 4 cannot use ZooKeeper, so it can neither take part in dual-write nor be rolled back.",
+        "An Apache Kafka 4 controller cannot use ZooKeeper, so it can neither dual-write nor roll back.",
         "Complete the migration with kedge migrate finalize.";
     pub(crate) HANDOVER_SILENT_VOTERS 802 Block, "controllers that do not answer",
         "A handover restarts every node, so the quorum must be complete before it begins.",

@@ -314,7 +314,11 @@ impl Producer {
             } else if code.is_retriable() {
                 self.fail(batch, Error::refused(code.0, message).to_string())?;
             } else {
-                self.give_up(vec![batch], &Error::refused(code.0, message).to_string())?;
+                let mut failure = Error::refused(code.0, message).to_string();
+                if code == ErrorCode::MESSAGE_TOO_LARGE && batch.records.len() > 1 {
+                    failure.push_str(" The broker refused the whole batch. Set batch.size below max.message.bytes.");
+                }
+                self.give_up(vec![batch], &failure)?;
             }
         }
         Ok(())

@@ -110,9 +110,9 @@ pub enum StartupError {
     /// A config value is invalid, or names something that is missing or unreachable.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A setting or stored format is unsupported, or cannot be used. The text says why.
+    /// A cause that has no variant of its own, such as a setting that cannot be used. The text names it.
     #[error("{0}")]
-    Unsupported(String),
+    CannotStart(String),
 }
 
 /// Why the metadata directory of a controller on a ZooKeeper-mode broker cannot be used.

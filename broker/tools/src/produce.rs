@@ -274,6 +274,7 @@ async fn send_all(
     match (next, failed_count) {
         (Some(Err(bad_line)), _) => Err(bad_line),
         (_, 0) => Ok(()),
+        (_, 1) => Err(ToolError::new("1 record was not acknowledged")),
         (_, failed) => Err(ToolError(format!("{failed} records were not acknowledged"))),
     }
 }

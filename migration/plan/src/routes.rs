@@ -227,7 +227,8 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
             "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each broker can go \
              to Apache Kafka 4.",
             restarted + apache,
-            "kedge migrate rollback, until you finalize. A broker that has restarted twice must restart again first.",
+            "kedge migrate rollback. A broker that has restarted twice must restart again first. After you finalize, \
+             kedge migrate undo comes first.",
         ),
         Route::Combined | Route::Kedge => (
             match route {

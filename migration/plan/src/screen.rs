@@ -59,6 +59,7 @@ fn route(plan: &Plan, it: &Comparison) -> String {
     }
     let machines = match it.new_machines {
         0 => "no new machines".to_owned(),
+        1 => "1 new machine or container".to_owned(),
         count => format!("{count} new machines or containers"),
     };
     text.push_str(&view::wrapped("  needs     ", &format!("{} broker restarts · {machines}", it.restarts)));

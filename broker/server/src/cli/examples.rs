@@ -61,7 +61,9 @@ pub(super) const PRODUCE: &str = r"Examples:
   # Send each line of a file as a record
   kedge produce --bootstrap-server localhost:9092 --topic orders < orders.txt
   # Type records in the form KEY:VALUE
-  kedge produce --bootstrap-server localhost:9092 --topic orders --property parse.key=true --property key.separator=:";
+  kedge produce --bootstrap-server localhost:9092 --topic orders --property parse.key=true --property key.separator=:
+
+A record that fails is reported on standard error, and the others are still sent. The exit code is then 1.";
 
 pub(super) const CONSUME: &str = r"Examples:
   # Print all records of a topic, with their keys, and wait for more

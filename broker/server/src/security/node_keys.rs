@@ -64,9 +64,9 @@ impl ZooKeeperKeys {
                 .and_then(|access| Place::read(ensemble(access), &keys, &options)),
             None => Ok(ensemble(Access::default()).into()),
         };
-        let place = place.map_err(|error| StartupError::Unsupported(error.to_string()))?;
+        let place = place.map_err(|error| StartupError::CannotStart(error.to_string()))?;
         let encoder =
-            PasswordEncoderConfig::read(&keys).map_err(|error| StartupError::Unsupported(error.to_string()))?;
+            PasswordEncoderConfig::read(&keys).map_err(|error| StartupError::CannotStart(error.to_string()))?;
         Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
     }
 

@@ -72,7 +72,7 @@ impl Refusal {
 
 impl From<Refusal> for StartupError {
     fn from(refusal: Refusal) -> StartupError {
-        StartupError::Unsupported(refusal.to_string())
+        StartupError::CannotStart(refusal.to_string())
     }
 }
 

@@ -121,7 +121,7 @@ impl AddedController {
         let identity =
             VoterIdentity { directory_id: directory_id(&self.config)?, may_form_quorum: directory.may_form_quorum };
         let start_threads = |name| {
-            OwnThreads::start(name).map_err(|error| StartupError::Unsupported(format!("cannot start threads: {error}")))
+            OwnThreads::start(name).map_err(|error| StartupError::CannotStart(format!("cannot start threads: {error}")))
         };
         let quorum_threads = start_threads("quorum")?;
         let migration_threads = start_threads("migration")?;

@@ -50,7 +50,7 @@ impl OnDisk {
         for (dir, properties) in dirs {
             let Some(properties) = properties else { continue };
             if properties.format_version != 0 {
-                return Err(StartupError::Unsupported(format!(
+                return Err(StartupError::CannotStart(format!(
                     "{}: meta.properties has version {}, but a broker without process.roles needs version 0",
                     dir.display(),
                     properties.format_version

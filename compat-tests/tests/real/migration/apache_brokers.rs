@@ -54,6 +54,13 @@ impl Journey {
         self.page.phase(phase).iter().for_each(|block| self.page.run(block));
     }
 
+    fn assert_conversion_asks_for_the_start(&self) {
+        let file = self.subject.config(1).write().unwrap().display().to_string();
+        let refused = self.subject.operator.command("config", &["--from", &file]);
+        let text = refused.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(refused.exit_code() == Some(3) && text.contains("until kedge migrate start"), "{text}");
+    }
+
     fn write_kraft_files(&mut self) {
         let usual = self.page.names.clone();
         for config in &self.subject.configs {
@@ -120,6 +127,7 @@ impl Journey {
 fn apache_brokers_migrate_roll_back_and_end_as_kafka_4() {
     let mut journey = Journey::new("apache_brokers", 1, &[Start::MigrationMode; 2], &Properties::new());
     journey.run("ready");
+    journey.assert_conversion_asks_for_the_start();
     journey.run("start");
     journey.assert_healthy();
     journey.roll_back();

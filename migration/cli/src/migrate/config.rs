@@ -1,6 +1,6 @@
 //! `kedge migrate config`: converts a node's properties file for KRaft mode.
 //!
-//! A Kedge node gets them once the migration is finalized. An Apache Kafka broker needs them before that, because it must restart in
+//! A Kedge node gets its file once the migration is finalized. An Apache Kafka broker needs it before that, because it must restart in
 //! KRaft mode first.
 
 use std::{io::Write, path::PathBuf};
@@ -29,27 +29,38 @@ pub struct ConfigArgs {
     write: Option<PathBuf>,
 }
 
+fn is_before_dual(state: &MigrationState) -> bool {
+    use MigrationState::{Copying, Joining, Prepared, RollingBack, Zk};
+    matches!(state, Zk | Prepared | Joining | Copying | RollingBack)
+}
+
 /// Refusals go to standard error, because standard output may be redirected to the new file.
 pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let from = args.places.node_file().expect("--from is required");
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
     let is_final = status.state == MigrationState::Final || status.is_created_in_kraft;
-    let too_early = || {
-        let place = format!("the state is {}; run kedge migrate finalize first", status.state);
+    let too_early = |next_step: &str| {
+        let place = format!("the state is {}; {next_step}", status.state);
         eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
         Ok(Exit::Blocked)
     };
+    if !is_final && is_before_dual(&status.state) {
+        return too_early("no file can be converted until kedge migrate start has reached the state dual");
+    }
     let cluster = match controllers.ask(&NodeRequest::HandoverCluster).await? {
         NodeReply::HandoverCluster(cluster) => cluster,
         other => return Err(unexpected(&other)),
     };
     if !is_final && !cluster.brokers.values().any(|broker| broker.is_apache_kafka) {
-        return too_early();
+        return too_early("run kedge migrate finalize first");
     }
     let node = kraft_properties::convert(from, &cluster)?;
     if !is_final && !node.is_apache_kafka {
-        return too_early();
+        return too_early(&format!(
+            "node {} is not a registered Apache Kafka broker. If it runs Kedge, run kedge migrate finalize first",
+            node.id
+        ));
     }
     let converted = node.converted;
     let mut problems = kraft_properties::problems(&converted);

@@ -68,10 +68,10 @@ pub(super) const CONFIG: &str = "Examples:
 
 Run it on the node's own host. Settings from --override or from environment variables are not included.
 
-For a Kedge node, the migration must be finalized. For an Apache Kafka broker, the state dual is enough, but the command
-then refuses if Apache Kafka 4 would reject the new file or the cluster's configs.
+For a Kedge node, run it after kedge migrate finalize. For an Apache Kafka broker, run it after kedge migrate start.
+Before the finalization, it writes no file if Apache Kafka 4 would reject that file or the cluster's configs.
 
-Exit codes: 0 success, 3 refused, 4 no answer or a file could not be read or written.";
+Exit codes: 0 success, 3 refused, 4 no answer, or a file could not be read, converted or written.";
 
 pub(super) const START: &str = r"Examples:
   kedge migrate start --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka

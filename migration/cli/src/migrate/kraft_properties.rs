@@ -32,6 +32,7 @@ impl WrittenFile {
 }
 
 pub(crate) struct ConvertedNode {
+    pub(crate) id: i32,
     pub(crate) converted: Converted,
     /// The node is registered as an Apache Kafka broker.
     pub(crate) is_apache_kafka: bool,
@@ -42,7 +43,12 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNo
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
-    let node_id = node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
+    let stored_id = stored_node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
+    let is_node_file = file.is_kraft || properties.get("zookeeper.connect").is_some();
+    let (node_id, warning) = choose_node_id(stored_id, file.node_id, is_node_file).map_err(in_file(from))?;
+    if let Some(warning) = warning {
+        eprintln!("WARNING: {warning}");
+    }
     let is_apache_kafka = cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka);
     // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
     let converted = if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
@@ -59,7 +65,7 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNo
     for (key, value) in cluster.startup_configs.get(&node_id).into_iter().flatten() {
         converted.set(key, value);
     }
-    Ok(ConvertedNode { converted, is_apache_kafka })
+    Ok(ConvertedNode { id: node_id, converted, is_apache_kafka })
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
@@ -91,21 +97,47 @@ fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
-fn node_id(file: &NodeFile, cluster_id: &str) -> Result<i32, ToolError> {
+fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
     for dir in &file.log_dirs {
         let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
         if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {
             return Err(ToolError(format!("{} belongs to cluster {other}, not {cluster_id}", dir.display())));
         }
-        if let Some(node_id) = stored.node_id {
-            return Ok(node_id);
+        if stored.node_id.is_some() {
+            return Ok(stored.node_id);
         }
     }
-    file.node_id.ok_or_else(|| {
-        ToolError::new(
+    Ok(None)
+}
+
+/// Returns the node's ID, with a warning unless the log directories confirm the file. Neither doubt is an error: the node may get its
+/// ID from `--override`, and a node that has lost its disks needs a file too.
+fn choose_node_id(
+    stored_id: Option<i32>,
+    configured_id: Option<i32>,
+    is_node_file: bool,
+) -> Result<(i32, Option<String>), &'static str> {
+    match (stored_id, configured_id) {
+        (Some(stored), Some(configured)) if stored != configured => {
+            let warning = format!(
+                "the file has the ID {configured}, but its log directories belong to node {stored}, whose ID is used"
+            );
+            Ok((stored, Some(warning)))
+        }
+        (Some(stored), _) => Ok((stored, None)),
+        (None, _) if !is_node_file => {
+            Err("this is not a node's complete properties file: it sets neither zookeeper.connect nor process.roles")
+        }
+        (None, Some(configured)) => {
+            let warning = format!(
+                "no log directory of the file has a meta.properties on this host. Check that it is the file of node {configured}"
+            );
+            Ok((configured, Some(warning)))
+        }
+        (None, None) => Err(
             "broker.id is not set, and no log directory has a meta.properties; run the command on the broker's host",
-        )
-    })
+        ),
+    }
 }
 
 #[cfg(test)]
@@ -197,11 +229,32 @@ mod tests {
     }
 
     #[test]
+    fn the_additions_that_plan_writes_are_not_taken_for_a_brokers_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let from = dir.path().join("broker-1-additions.properties");
+        let lines = "broker.id=1\ncontroller.quorum.voters=3001@ctl:9093\ncontroller.listener.names=CONTROLLER";
+        std::fs::write(&from, format!("{lines}\nlog.dirs={}", dir.path().display())).unwrap();
+        let refusal = convert(&from, &cluster_with(&[3001])).err().unwrap();
+        assert!(refusal.0.contains("not a node's complete properties file"), "{}", refusal.0);
+    }
+
+    #[test]
+    fn an_id_that_the_log_directories_do_not_confirm_gets_a_warning() {
+        let chosen = |stored, configured| {
+            choose_node_id(stored, configured, true).map(|(id, warning)| (id, warning.is_some())).unwrap()
+        };
+        assert_eq!(chosen(Some(1), Some(1)), (1, false));
+        assert_eq!(chosen(Some(1001), None), (1001, false));
+        assert_eq!(chosen(Some(1), Some(2)), (1, true));
+        assert_eq!(chosen(None, Some(2)), (2, true));
+    }
+
+    #[test]
     fn a_dynamic_retention_is_written_into_the_file_of_its_broker() {
         let dir = tempfile::tempdir().unwrap();
         let from = dir.path().join("server.properties");
-        std::fs::write(&from, format!("broker.id=1\nlog.dirs={}\nlog.retention.hours=1", dir.path().display()))
-            .unwrap();
+        let lines = "broker.id=1\nzookeeper.connect=zk:2181\nlog.retention.hours=1";
+        std::fs::write(&from, format!("{lines}\nlog.dirs={}", dir.path().display())).unwrap();
         let retention = |value: &str| [("log.retention.ms".to_owned(), value.to_owned())].into();
         let startup_configs = [(1, retention("-1")), (2, retention("5"))].into();
         let converted = convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap().converted;

@@ -13,7 +13,7 @@ fn produce_goes_on_after_a_batch_that_the_broker_refuses() {
     let mut producer = Command::new(env!("CARGO_BIN_EXE_kedge"));
     producer.args(["produce", "--bootstrap-server", &address, "--topic", "t", "--batch-size", "1"]);
     let produced = producer.stdin(fs::File::open(&input).unwrap()).output().unwrap();
-    assert!(text(&produced.stderr).ends_with("\n1 records were not acknowledged\n"), "{}", text(&produced.stderr));
+    assert!(text(&produced.stderr).ends_with("\n1 record was not acknowledged\n"), "{}", text(&produced.stderr));
     let consume = ["consume", "--bootstrap-server", &address, "--topic", "t", "--partition", "0", "--offset", "0"];
     assert_eq!(text(&kedge(&[&consume[..], &["--max-messages", "2"]].concat()).stdout), "first\nlast\n");
 }

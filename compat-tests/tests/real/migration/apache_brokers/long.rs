@@ -92,6 +92,7 @@ fn the_page_does_what_it_says() {
         journey.roll(id, Start::MigrationMode);
     }
     journey.run("ready");
+    journey.assert_conversion_asks_for_the_start();
     journey.subject.operator.command("hold", &["not yet"]).success().unwrap();
     journey.subject.operator.order("start");
     journey.subject.operator.wait_for_state(&["holding(not yet)"], SOON, |_| ());

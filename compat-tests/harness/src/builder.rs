@@ -2,7 +2,7 @@
 //! options.
 //!
 //! ```no_run
-//! # use kedge_harness::{builder::*, cluster::Shape, node::Program};
+//! # use kedge_harness::{builder::*, cluster::Shape, node::Program, secured::Security};
 //! # use kedge_real_parts::{ClassPath, TestSite};
 //! let site = TestSite::new("example").unwrap();
 //! let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };

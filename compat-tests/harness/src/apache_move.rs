@@ -100,9 +100,9 @@ impl ApacheMove {
         all_in_sync(&address);
     }
 
-    /// Converts every broker's file for KRaft mode.
+    /// Converts the file of every Apache Kafka broker for KRaft mode. A Kedge broker keeps its file until the finalization.
     pub fn write_kraft_files(&self) {
-        for config in &self.configs {
+        for (config, _) in self.configs.iter().zip(&self.brokers).filter(|(_, node)| !matches!(node, Node::Kedge(_))) {
             let [from, to] =
                 [config.write().unwrap(), kraft_file(self.site(), config)].map(|it| it.display().to_string());
             self.operator.command("config", &["--from", &from, "--write", &to]).success().unwrap();

@@ -231,6 +231,10 @@ fn a_restarted_broker_gets_no_role_of_its_predecessor_and_the_quorum_survives_op
         .wait_for_status("the reason", |status| contains(&status["waiting"], "new process is not registered"));
     assert_eq!(segment(journey.subject.config(2), "pending", 0), None);
     let refusal = journey.subject.operator.try_order("rollback").unwrap_err().to_string();
+    assert!(refusal.contains("KM601"), "{refusal}");
+    // The controller reads /brokers/ids periodically. Until it has seen the new znode, it gives the missing znode as the reason.
+    journey.subject.wait_for_status("the new znode", |status| status["brokers"]["2"]["has_ephemeral"] == true);
+    let refusal = journey.subject.operator.try_order("rollback").unwrap_err().to_string();
     assert!(refusal.contains("KM601") && refusal.contains("it has restarted"), "{refusal}");
     journey.subject.wait_until_in_sync(2);
     journey.assert_healthy();

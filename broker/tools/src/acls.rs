@@ -7,10 +7,7 @@ mod words;
 use std::io::{BufRead, Write};
 
 use clap::Args;
-use kedge_client::{
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
-    java_class,
-};
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_metadata_state::acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kedge_protocol::{
     ErrorCode,
@@ -24,7 +21,7 @@ use kedge_protocol::{
 
 pub(crate) use self::words::principal_parts;
 use self::words::{Entry, Pattern, operation, operations_text, principal, supported_operations};
-use super::{Connection, ToolError, block_on, first_conflict, usage};
+use super::{Connection, ToolError, block_on, exception, first_conflict, usage};
 
 const TOOL: &str = "acls";
 /// In requests: every value of a field.
@@ -138,9 +135,7 @@ pub fn run(args: &AclsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     for word in &args.ignored {
         eprintln!("WARN Ignoring the argument '{word}', which does not belong to any option");
     }
-    let Some(mut client) = args.connection.client("kedge-acls")? else {
-        return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
-    };
+    let mut client = args.connection.required_client(TOOL)?;
     let rules = if args.add { args.rules_to_add()? } else { Rules::new() };
     let done = block_on(async {
         match args {
@@ -297,14 +292,8 @@ fn lines(entries: &[Entry]) -> String {
 
 /// An error, as Java's `ExecutionException` tells it.
 fn check(error_code: i16, message: Option<String>) -> Result<(), ToolError> {
-    let code = ErrorCode(error_code);
-    match code {
-        ErrorCode::NONE => Ok(()),
-        _ => {
-            let message = message.filter(|message| !message.is_empty()).unwrap_or_else(|| code.message().to_owned());
-            Err(ToolError(format!("{}: {message}", java_class(code))))
-        }
-    }
+    let message = message.filter(|message| !message.is_empty());
+    if ErrorCode(error_code).is_none() { Ok(()) } else { Err(exception(error_code, message)) }
 }
 
 impl AclsArgs {

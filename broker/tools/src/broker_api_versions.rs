@@ -8,7 +8,7 @@ use clap::Args;
 use kedge_client::peer::Peer;
 use kedge_protocol::{ApiInfo, ApiKey, api::API_INFO};
 
-use super::{Connection, ToolError, block_on, usage};
+use super::{Connection, ToolError, block_on};
 
 const TOOL: &str = "broker-api-versions";
 const CLIENT_ID: &str = "kedge-broker-api-versions";
@@ -37,10 +37,7 @@ pub struct BrokerApiVersionsArgs {
 
 /// Asks every broker, and prints the versions that each speaks.
 pub fn run(args: &BrokerApiVersionsArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let Some(client) = args.connection.client(CLIENT_ID)? else {
-        return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
-    };
-    let mut client = client.with_timeout(TIMEOUT);
+    let mut client = args.connection.required_client(TOOL)?.with_timeout(TIMEOUT);
     let text = block_on(async {
         let mut brokers = client.metadata(Some(&[])).await?.brokers;
         brokers.sort_by_key(|broker| broker.node_id);

@@ -12,14 +12,11 @@ use std::{io::Write, path::PathBuf};
 use clap::Args;
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_config::is_sensitive;
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-        describe_configs_request::DescribeConfigsResource,
-        describe_configs_response::DescribeConfigsResourceResult,
-        incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
-    },
+use kedge_protocol::messages::{
+    DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    describe_configs_request::DescribeConfigsResource,
+    describe_configs_response::DescribeConfigsResourceResult,
+    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 
 use self::{
@@ -27,9 +24,8 @@ use self::{
     entities::EntityNames,
     zookeeper::InTree,
 };
-use super::{Connection, ToolError, block_on, first_conflict, groups::list::listed, usage};
+use super::{Connection, ToolError, block_on, check, first_conflict, groups::list::listed, usage};
 use crate::client_properties;
-use crate::refusal;
 
 const TOOL: &str = "configs";
 /// A topic among config resources.
@@ -501,10 +497,8 @@ async fn configs_of(
     let answer = client.call(entity.target(), ANY_VERSION, make, |_| false).await?;
     let result =
         answer.results.into_iter().next().ok_or_else(|| ToolError::new("the response contains no resource"))?;
-    match ErrorCode(result.error_code) {
-        ErrorCode::NONE => Ok(result.configs),
-        _ => Err(refusal(result.error_code, result.error_message)),
-    }
+    check(result.error_code, result.error_message)?;
+    Ok(result.configs)
 }
 
 async fn alter(client: &mut AdminClient, entity: &Entity, changes: &Changes) -> Result<String, ToolError> {
@@ -559,10 +553,7 @@ pub(crate) async fn alter_resources(
         answer.responses.iter().any(|resource| is_not_controller(resource.error_code))
     };
     let answer = client.call(target, ANY_VERSION, make, is_stale).await?;
-    match answer.responses.into_iter().find(|resource| resource.error_code != ErrorCode::NONE.0) {
-        Some(refused) => Err(refusal(refused.error_code, refused.error_message)),
-        None => Ok(()),
-    }
+    answer.responses.into_iter().try_for_each(|result| check(result.error_code, result.error_message))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use kedge_client::{
 };
 use kedge_net::random::random_seed;
 
-use super::{ToolError, usage};
+use super::{ToolError, missing_argument, usage};
 use crate::client_properties;
 use format::Formatter;
 use printer::Printer;
@@ -135,7 +135,7 @@ impl ConsumeArgs {
     fn options(&self) -> Result<(ConsumerOptions, Formatter), ToolError> {
         let subscription = self.subscription()?;
         let Some(servers) = &self.bootstrap_server else {
-            return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
+            return Err(missing_argument(TOOL, "bootstrap-server"));
         };
         let consumer = client_properties::read(self.consumer_config.as_deref(), &self.consumer_property)?;
         let group = self.group_settings(&consumer)?;

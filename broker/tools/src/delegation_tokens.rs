@@ -7,10 +7,7 @@ use std::io::Write;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use chrono::{DateTime, Local};
 use clap::Args;
-use kedge_client::{
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
-    java_class,
-};
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -20,7 +17,9 @@ use kedge_protocol::{
     },
 };
 
-use super::{Connection, ToolError, acls::principal_parts, block_on, first_conflict, usage};
+use super::{
+    Connection, ToolError, acls::principal_parts, block_on, exception, first_conflict, missing_argument, usage,
+};
 
 const TOOL: &str = "delegation-tokens";
 
@@ -76,9 +75,7 @@ struct Row {
 /// Does the one thing that the flags ask for.
 pub fn run(args: &DelegationTokensArgs, out: &mut impl Write) -> Result<(), ToolError> {
     args.check()?;
-    let Some(mut client) = args.connection.client("kedge-delegation-tokens")? else {
-        return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
-    };
+    let mut client = args.connection.required_client(TOOL)?;
     block_on(async {
         if args.create {
             create(args, &mut client, out).await
@@ -212,10 +209,7 @@ fn date(timestamp_ms: i64) -> String {
 }
 
 fn check(error_code: i16) -> Result<(), ToolError> {
-    match ErrorCode(error_code) {
-        ErrorCode::NONE => Ok(()),
-        code => Err(ToolError(format!("{}: {}", java_class(code), code.message()))),
-    }
+    if ErrorCode(error_code).is_none() { Ok(()) } else { Err(exception(error_code, None)) }
 }
 
 type Principal = (String, String);
@@ -252,7 +246,7 @@ impl DelegationTokensArgs {
             _ => Vec::new(),
         });
         if let Some((flag, _)) = required.into_iter().find(|(_, is_given)| !is_given) {
-            return Err(usage(TOOL, format!("Missing required argument \"[{flag}]\"")));
+            return Err(missing_argument(TOOL, flag));
         }
         let conflict = first_conflict(&[
             ("create", self.create, &[hmac, renew, expiry]),

@@ -14,7 +14,7 @@ use kedge_protocol::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Connection, ToolError, block_on, in_file, json_file, read_text, usage};
+use super::{Connection, ToolError, block_on, in_file, json_file, read_text};
 use crate::exception;
 
 /// How long a leader may wait for its followers: less than a request may take.
@@ -48,9 +48,7 @@ struct Start {
 /// Deletes, and prints where each partition starts now.
 pub fn run(args: &DeleteRecordsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let starts = parse(&read_text(&args.offset_json_file)?).map_err(in_file(&args.offset_json_file))?;
-    let client = args.connection.client("kedge-delete-records")?;
-    let mut client =
-        client.ok_or_else(|| usage("delete-records", "Missing required argument \"[bootstrap-server]\""))?;
+    let mut client = args.connection.required_client("delete-records")?;
     writeln!(out, "Executing records delete operation\nRecords delete operation completed:")?;
     block_on(async {
         client.metadata(Some(&[])).await?;

@@ -13,8 +13,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{Connection, ToolError, block_on, usage};
-use crate::refusal;
+use super::{Connection, ToolError, block_on, check};
 
 /// UpdateFeatures' `UpgradeType`.
 const UPGRADE: i8 = 1;
@@ -67,8 +66,7 @@ fn release(text: &str) -> Result<(String, i16), String> {
 
 /// Prints the levels, or changes them.
 pub fn run(args: &FeaturesArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let client = args.connection.client("kedge-features")?;
-    let mut client = client.ok_or_else(|| usage("features", "Missing required argument \"[bootstrap-server]\""))?;
+    let mut client = args.connection.required_client("features")?;
     block_on(async {
         match &args.command {
             Command::Upgrade(levels) => update(&mut client, levels, (UPGRADE, "upgrade"), out).await,
@@ -116,9 +114,7 @@ async fn update(
         };
         let is_stale = |answer: &UpdateFeaturesResponse| is_not_controller(answer.error_code);
         let answer = client.call(Target::Controller, ANY_VERSION, |_| request.clone(), is_stale).await?;
-        if answer.error_code != ErrorCode::NONE.0 {
-            return Err(refusal(answer.error_code, answer.error_message));
-        }
+        check(answer.error_code, answer.error_message)?;
         match answer.results.into_iter().find(|result| result.error_code != ErrorCode::NONE.0) {
             None => writeln!(out, "{name} {} {verb}d to {level}.", if levels.dry_run { "can be" } else { "was" })?,
             Some(result) => {

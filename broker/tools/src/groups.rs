@@ -19,7 +19,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{Connection, ToolError, block_on, first_conflict, usage};
+use super::{Connection, ToolError, block_on, check, first_conflict, missing_argument, usage};
 use crate::refusal;
 use describe::{GroupView, MemberView};
 use list::{Columns, listed};
@@ -153,10 +153,7 @@ enum Action {
 /// Does the one thing that the flags ask for.
 pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let action = args.action()?;
-    let Some(client) = args.connection.client("kedge-groups")? else {
-        return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
-    };
-    let mut client = client.with_timeout(Duration::from_millis(args.timeout));
+    let mut client = args.connection.required_client(TOOL)?.with_timeout(Duration::from_millis(args.timeout));
     let done = block_on(async {
         match action {
             Action::List(columns) => Ok(columns.table(&listed(&mut client).await?)),
@@ -182,7 +179,7 @@ impl GroupsArgs {
             return Err(usage(TOOL, "Option(s) [type] are unavailable given other options on the command line"));
         }
         if self.connection.bootstrap_server.is_none() {
-            return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
+            return Err(missing_argument(TOOL, "bootstrap-server"));
         }
         let group = ("group", !self.group.is_empty());
         let (list, describe) = (("list", self.list), ("describe", self.describe));
@@ -387,9 +384,7 @@ async fn committed(client: &mut AdminClient, group: &str) -> Result<Offsets, Too
     let is_stale = |answer: &kedge_protocol::messages::OffsetFetchResponse| is_coordinator_elsewhere(answer.error_code);
     // Version 8 and later ask for several groups at once.
     let answer = client.call(Target::CoordinatorOf(group), 7, make, is_stale).await?;
-    if answer.error_code != ErrorCode::NONE.0 {
-        return Err(refusal(answer.error_code, None));
-    }
+    check(answer.error_code, None)?;
     let mut offsets = Offsets::new();
     for topic in answer.topics {
         for partition in topic.partitions.into_iter().filter(|partition| partition.committed_offset >= 0) {

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, io::Write, path::PathBuf};
 
 use clap::{Args, ValueEnum};
-use kedge_client::{
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
-    java_class,
-};
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_protocol::{
     ErrorCode,
     messages::{ElectLeadersRequest, ElectLeadersResponse, elect_leaders_request::TopicPartitions},
@@ -14,8 +11,7 @@ use kedge_protocol::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{ToolError, block_on, connector_by, in_file, json_file, read_text};
-use crate::refusal;
+use super::{ToolError, block_on, check, connector_by, exception, in_file, json_file, read_text};
 
 const TIMEOUT_MS: i32 = 30_000;
 
@@ -79,9 +75,7 @@ pub fn run(args: &LeaderElectionArgs, out: &mut impl Write) -> Result<(), ToolEr
     };
     let is_stale = |answer: &ElectLeadersResponse| is_not_controller(answer.error_code);
     let answer = block_on(async { Ok(client.call(Target::Controller, ANY_VERSION, make, is_stale).await?) })?;
-    if answer.error_code != ErrorCode::NONE.0 {
-        return Err(refusal(answer.error_code, None));
-    }
+    check(answer.error_code, None)?;
     // Done, needed by none, failed.
     let (mut elected, mut kept, mut failed) = (Vec::new(), Vec::new(), Vec::new());
     for topic in answer.replica_election_results {
@@ -90,10 +84,7 @@ pub fn run(args: &LeaderElectionArgs, out: &mut impl Write) -> Result<(), ToolEr
             match ErrorCode(result.error_code) {
                 ErrorCode::NONE => elected.push(partition),
                 ErrorCode::ELECTION_NOT_NEEDED => kept.push(partition),
-                code => {
-                    let text = result.error_message.unwrap_or_else(|| code.message().to_owned());
-                    failed.push(format!("{partition}: {}: {text}", java_class(code)));
-                }
+                code => failed.push(format!("{partition}: {}", exception(code.0, result.error_message))),
             }
         }
     }

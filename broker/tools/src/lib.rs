@@ -75,7 +75,12 @@ pub fn refusal(error_code: i16, message: Option<String>) -> ToolError {
     kedge_client::Error::refused(error_code, message).into()
 }
 
-/// The same as Apache's tools print it when a future of their client fails: the exception's class and its text.
+/// Fails with [`refusal`] unless the code is NONE.
+fn check(error_code: i16, message: Option<String>) -> Result<(), ToolError> {
+    if ErrorCode(error_code).is_none() { Ok(()) } else { Err(refusal(error_code, message)) }
+}
+
+/// A refusal as Apache's tools print it when a future of their client fails: the exception's class and its text.
 fn exception(error_code: i16, message: Option<String>) -> ToolError {
     ToolError(kedge_client::exception_text(ErrorCode(error_code), message.as_deref()))
 }
@@ -102,6 +107,11 @@ struct Connection {
 }
 
 impl Connection {
+    /// The client of a tool that needs `--bootstrap-server`.
+    fn required_client(&self, tool: &str) -> Result<AdminClient, ToolError> {
+        self.client(&format!("kedge-{tool}"))?.ok_or_else(|| missing_argument(tool, "bootstrap-server"))
+    }
+
     /// The client, or nothing when no server is named.
     fn client(&self, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
         self.client_or(None, client_id)
@@ -153,6 +163,10 @@ pub fn block_on<T>(work: impl Future<Output = Result<T, ToolError>>) -> Result<T
 /// A wrong combination of flags: the text, and where the flags are explained. Kafka's tools print their whole table here.
 fn usage(tool: &str, text: impl std::fmt::Display) -> ToolError {
     ToolError(format!("{text}\nTry 'kedge {tool} --help'."))
+}
+
+fn missing_argument(tool: &str, flag: &str) -> ToolError {
+    usage(tool, format!("Missing required argument \"[{flag}]\""))
 }
 
 /// A flag, and whether it is given.

@@ -13,8 +13,7 @@ use kedge_protocol::{
 };
 use serde_json::{Value, json};
 
-use super::{Connection, ToolError, block_on, usage};
-use crate::refusal;
+use super::{Connection, ToolError, block_on, check, missing_argument};
 
 const TOOL: &str = "log-dirs";
 
@@ -37,11 +36,9 @@ pub struct LogDirsArgs {
 
 /// Prints the brokers' directories as one JSON document.
 pub fn run(args: &LogDirsArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let missing = |flag: &str| usage(TOOL, format!("Missing required argument \"[{flag}]\""));
-    let client = args.connection.client("kedge-log-dirs")?;
-    let mut client = client.ok_or_else(|| missing("bootstrap-server"))?;
+    let mut client = args.connection.required_client(TOOL)?;
     if !args.describe {
-        return Err(missing("describe"));
+        return Err(missing_argument(TOOL, "describe"));
     }
     block_on(async {
         client.metadata(Some(&[])).await?;
@@ -60,9 +57,7 @@ pub fn run(args: &LogDirsArgs, out: &mut impl Write) -> Result<(), ToolError> {
         for broker in &asked {
             let make = |_| DescribeLogDirsRequest { topics: None };
             let answer = client.call(Target::Broker(*broker), ANY_VERSION, make, |_| false).await?;
-            if answer.error_code != ErrorCode::NONE.0 {
-                return Err(refusal(answer.error_code, None));
-            }
+            check(answer.error_code, None)?;
             let directories: Vec<Value> = answer.results.iter().map(|directory| args.described(directory)).collect();
             brokers.push(json!({ "broker": broker, "logDirs": directories }));
         }

@@ -16,14 +16,14 @@ use kedge_net::{
     connector::SharedConnector,
 };
 use kedge_protocol::{
-    ErrorCode, Uuid,
+    Uuid,
     messages::{DescribeClusterRequest, DescribeQuorumResponse, describe_quorum_response as response},
 };
 use serde_json::Value;
 
 use self::voters::{AddArgs, RemoveArgs};
-use super::ToolError;
-use crate::{connector_by, refusal};
+use super::{ToolError, block_on};
+use crate::{check, connector_by};
 
 /// How this tool names itself.
 const CLIENT_ID: &str = "kedge-metadata-quorum";
@@ -82,16 +82,15 @@ pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolEr
     let for_controllers = args.controller_config.as_deref().filter(|_| endpoint_type == CONTROLLERS);
     let connector = connector_by(for_controllers.or(args.command_config.as_deref()))?;
     let addresses = servers::resolve(&addresses.join(","))?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let cluster = voters::Cluster { connector: &connector, addresses: &addresses, endpoint_type };
     let describe = match &args.command {
         QuorumCommand::Describe(describe) => describe,
         QuorumCommand::AddController(add) => {
-            return runtime.block_on(voters::add(&cluster, add, args.command_config.as_deref(), out));
+            return block_on(voters::add(&cluster, add, args.command_config.as_deref(), out));
         }
-        QuorumCommand::RemoveController(remove) => return runtime.block_on(voters::remove(&cluster, remove, out)),
+        QuorumCommand::RemoveController(remove) => return block_on(voters::remove(&cluster, remove, out)),
     };
-    let (cluster_id, described) = runtime.block_on(ask(&connector, &addresses, endpoint_type))?;
+    let (cluster_id, described) = block_on(ask(&connector, &addresses, endpoint_type))?;
     let quorum = Quorum::read(cluster_id, described)?;
     let text = if describe.status {
         quorum.status()
@@ -150,10 +149,6 @@ pub(crate) async fn reach(
         node = Peer::connect(connector, &kedge_client::servers::address(&leader.host, leader.port), client_id).await?;
     }
     Ok((cluster.cluster_id, node))
-}
-
-fn check(error_code: i16, message: Option<String>) -> Result<(), ToolError> {
-    if ErrorCode(error_code) == ErrorCode::NONE { Ok(()) } else { Err(refusal(error_code, message)) }
 }
 
 /// A quorum as its leader described it.
@@ -274,8 +269,9 @@ mod tests {
         dispatch::ApiTable,
         listener::{self, ListenerShared, RunningListener},
     };
-    use kedge_protocol::messages::{
-        DescribeClusterResponse, DescribeQuorumRequest, describe_cluster_response::DescribeClusterBroker,
+    use kedge_protocol::{
+        ErrorCode,
+        messages::{DescribeClusterResponse, DescribeQuorumRequest, describe_cluster_response::DescribeClusterBroker},
     };
     use tokio::net::TcpListener;
 

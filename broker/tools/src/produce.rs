@@ -24,7 +24,7 @@ use kedge_net::{connector::SharedConnector, random::random_seed};
 use kedge_protocol::{batch::HEADER_SIZE_BYTES, messages::InitProducerIdRequest};
 use tokio::sync::mpsc;
 
-use super::{ToolError, block_on, usage};
+use super::{ToolError, block_on, missing_argument, usage};
 use crate::client_properties;
 use line_reader::{LineReader, Record};
 
@@ -151,7 +151,7 @@ impl ProduceArgs {
             return Err(usage(TOOL, "Missing required option(s) [bootstrap-server]"));
         };
         let Some(topic) = &self.topic else {
-            return Err(usage(TOOL, "Missing required argument \"[topic]\""));
+            return Err(missing_argument(TOOL, "topic"));
         };
         if let Some(class) = self.line_reader.as_deref().filter(|class| !class.ends_with("LineMessageReader")) {
             return Err(ToolError(format!("--line-reader {class} is a Java class, which this tool cannot load")));

@@ -19,7 +19,7 @@ use kedge_protocol::{
     messages::{MetadataResponse, metadata_response::MetadataResponseTopic},
 };
 
-use super::{Connection, ToolError, block_on, configs, usage};
+use super::{Connection, ToolError, block_on, configs, missing_argument, usage};
 use crate::exception;
 use plan::{Assignment, Plan, joined, names};
 
@@ -202,7 +202,7 @@ impl ReassignArgs {
             ("disallow-replication-factor-change", self.disallow_replication_factor_change),
         ];
         if let Some(missing) = required.iter().find(|flag| !flags.contains(&(**flag, true))) {
-            return Err(usage(TOOL, format!("Missing required argument \"[{missing}]\"")));
+            return Err(missing_argument(TOOL, missing));
         }
         let is_wrong = |(flag, is_given): &&(&str, bool)| *is_given && ![required, permitted].concat().contains(flag);
         match flags.iter().find(is_wrong) {
@@ -334,7 +334,7 @@ impl<O: Write> Work<'_, O> {
         if !refused.is_empty() {
             return Err(Failure::Own(format!("Error reassigning partition(s):\n{}", reasons(&refused))));
         }
-        let plural = if targets.len() == 1 { "" } else { "s" };
+        let plural = plural(targets.len());
         writeln!(self.out, "Successfully started partition reassignment{plural} for {}", names(targets.keys()))?;
         self.move_to_log_dirs(plan.log_dirs).await
     }
@@ -350,11 +350,11 @@ impl<O: Write> Work<'_, O> {
             let orders = moving.keys().map(|partition| (partition.clone(), None));
             let refused = cluster::reassign(&mut self.client, orders).await?;
             if !refused.is_empty() {
-                let plural = if refused.len() == 1 { "" } else { "s" };
+                let plural = plural(refused.len());
                 let text = format!("Error cancelling partition reassignment{plural} for:\n{}", reasons(&refused));
                 return Err(Failure::Own(text));
             }
-            let plural = if moving.len() == 1 { "" } else { "s" };
+            let plural = plural(moving.len());
             writeln!(self.out, "Successfully cancelled partition reassignment{plural} for: {}", names(moving.keys()))?;
         }
         let lies = cluster::log_dirs(&mut self.client, plan.log_dirs.keys()).await?;
@@ -428,7 +428,6 @@ impl<O: Write> Work<'_, O> {
             false => self.client.brokers().keys().copied().collect(),
         };
         let brokers: BTreeSet<i32> = targets.values().flatten().copied().chain(live.clone()).collect();
-        let plural = |count: usize| if count == 1 { "" } else { "s" };
         writeln!(self.out, "Clearing broker-level throttles on broker{} {}", plural(brokers.len()), joined(&brokers))?;
         let (here, away): (Vec<i32>, Vec<i32>) =
             brokers.into_iter().partition(|id| is_of_controllers || live.contains(id));
@@ -519,6 +518,11 @@ fn check_replication_factors(
         true => Ok(()),
         false => Err(Failure::Own(format!("Error reassigning partition(s):\n{}", reasons(&changed)))),
     }
+}
+
+/// The ending of a noun for this count.
+fn plural(count: usize) -> &'static str {
+    if count == 1 { "" } else { "s" }
 }
 
 #[cfg(test)]

@@ -30,9 +30,9 @@ use kedge_protocol::{
 };
 
 use super::{
-    Connection, ToolError, block_on,
+    Connection, ToolError, block_on, check,
     configs::TOPIC_RESOURCE,
-    first_conflict,
+    first_conflict, missing_argument,
     reassign::{self, Reassignments},
     usage,
 };
@@ -209,7 +209,7 @@ impl TopicsArgs {
                 return Err(ToolError::new("Only one of --bootstrap-server or --zookeeper must be specified"));
             }
         };
-        let missing = |flag: &str| Err(usage(TOOL, format!("Missing required argument \"[{flag}]\"")));
+        let missing = |flag: &str| Err(missing_argument(TOOL, flag));
         match action {
             Action::Describe if self.if_exists && self.topic.is_none() && self.topic_id.is_none() => {
                 return Err(usage(TOOL, "--topic or --topic-id is required to describe a topic"));
@@ -401,9 +401,7 @@ async fn alter(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) -
         answer.results.iter().any(|topic| is_not_controller(topic.error_code))
     };
     let answer = client.call(Target::Controller, ANY_VERSION, make, is_stale).await?;
-    if let Some(refused) = answer.results.into_iter().find(|result| result.error_code != ErrorCode::NONE.0) {
-        return Err(refusal(refused.error_code, refused.error_message));
-    }
+    answer.results.into_iter().try_for_each(|result| check(result.error_code, result.error_message))?;
     if args.zookeeper.is_some() {
         changes.iter().for_each(|_| text.push_str(zookeeper::EXTENDED));
     }
@@ -428,9 +426,7 @@ async fn delete(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) 
         answer.responses.iter().any(|topic| is_not_controller(topic.error_code))
     };
     let answer = client.call(Target::Controller, ANY_VERSION, make, is_stale).await?;
-    if let Some(refused) = answer.responses.into_iter().find(|result| result.error_code != ErrorCode::NONE.0) {
-        return Err(refusal(refused.error_code, refused.error_message));
-    }
+    answer.responses.into_iter().try_for_each(|result| check(result.error_code, result.error_message))?;
     if args.zookeeper.is_some() {
         text.extend(topics.iter().map(|topic| zookeeper::deleted(topic)));
     }
@@ -493,9 +489,7 @@ async fn topic_configs(
     let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
     let mut by_topic = BTreeMap::new();
     for mut result in answer.results {
-        if result.error_code != ErrorCode::NONE.0 {
-            return Err(refusal(result.error_code, result.error_message));
-        }
+        check(result.error_code, result.error_message)?;
         result.configs.sort_by(|a, b| a.name.cmp(&b.name));
         by_topic.insert(result.resource_name, result.configs);
     }

@@ -22,7 +22,7 @@ use kedge_protocol::{
 use kedge_security::{Secret, sasl::ScramHash};
 
 use super::Changes;
-use crate::{ToolError, refusal};
+use crate::{ToolError, check};
 
 /// Iterations of a password for which none are asked.
 const ITERATIONS: u32 = 4096;
@@ -105,10 +105,8 @@ async fn quotas_of(client: &mut AdminClient, entity: &ClientEntity) -> Result<Qu
     let components: Vec<ComponentData> = components.collect();
     let make = |_| DescribeClientQuotasRequest { components: components.clone(), strict: true };
     let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
-    match ErrorCode(answer.error_code) {
-        ErrorCode::NONE => Ok(answer.entries.unwrap_or_default()),
-        _ => Err(refusal(answer.error_code, answer.error_message)),
-    }
+    check(answer.error_code, answer.error_message)?;
+    Ok(answer.entries.unwrap_or_default())
 }
 
 pub(super) async fn describe(client: &mut AdminClient, entity: &ClientEntity) -> Result<String, ToolError> {
@@ -118,9 +116,7 @@ pub(super) async fn describe(client: &mut AdminClient, entity: &ClientEntity) ->
         let users: Vec<UserName> = entity.names().map(|name| UserName { name: name.to_owned() }).collect();
         let make = |_| DescribeUserScramCredentialsRequest { users: Some(users.clone()) };
         let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
-        if answer.error_code != ErrorCode::NONE.0 {
-            return Err(refusal(answer.error_code, answer.error_message));
-        }
+        check(answer.error_code, answer.error_message)?;
         for result in answer.results {
             let (user, code) = (result.user, ErrorCode(result.error_code));
             let infos = result.credential_infos.iter().map(|info| {
@@ -254,8 +250,7 @@ async fn alter_quotas(client: &mut AdminClient, entity: &ClientEntity, changes: 
     let answer = client.call(Target::Controller, ANY_VERSION, make, |answer| {
         answer.entries.iter().any(|entry| is_not_controller(entry.error_code))
     });
-    let refused = answer.await?.entries.into_iter().find(|entry| entry.error_code != ErrorCode::NONE.0);
-    refused.map_or(Ok(()), |entry| Err(refusal(entry.error_code, entry.error_message)))
+    answer.await?.entries.into_iter().try_for_each(|entry| check(entry.error_code, entry.error_message))
 }
 
 /// `[iterations=8192,]password=…`
@@ -302,8 +297,7 @@ async fn alter_scram(client: &mut AdminClient, user: &str, changes: &Changes) ->
     let answer = client.call(Target::Controller, ANY_VERSION, make, |answer| {
         answer.results.iter().any(|result| is_not_controller(result.error_code))
     });
-    let refused = answer.await?.results.into_iter().find(|result| result.error_code != ErrorCode::NONE.0);
-    refused.map_or(Ok(()), |result| Err(refusal(result.error_code, result.error_message)))
+    answer.await?.results.into_iter().try_for_each(|result| check(result.error_code, result.error_message))
 }
 
 #[cfg(test)]

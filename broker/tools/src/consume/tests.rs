@@ -3,7 +3,7 @@
 use kedge_protocol::batch::{BatchBuilder, BatchIter, TimestampType};
 
 use super::{super::parsed, *};
-use crate::client_properties;
+use crate::{answers, client_properties};
 
 fn options(line: &str) -> Result<ConsumerOptions, ToolError> {
     parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).options().map(|(options, _)| options)
@@ -28,14 +28,7 @@ fn wrong_combinations_are_refused_in_kafkas_words() {
         "--topic t --value-deserializer my.Deserializer",
         "--include (",
     ];
-    let told: Vec<String> = lines
-        .iter()
-        .map(|line| {
-            let error = options(line).map_or_else(|error| error.to_string(), |_| "taken".to_owned());
-            format!("{line}\n    {}", error.lines().next().unwrap_or_default())
-        })
-        .collect();
-    insta::assert_snapshot!(told.join("\n"));
+    insta::assert_snapshot!(answers(&lines, |line| options(line).map(drop)));
 }
 
 #[test]

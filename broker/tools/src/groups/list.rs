@@ -9,7 +9,7 @@ use kedge_protocol::{
 };
 
 use super::super::ToolError;
-use crate::refusal;
+use crate::check;
 
 /// Types and states that Kafka knows, in its order.
 const TYPES: [&str; 2] = ["Consumer", "Classic"];
@@ -90,9 +90,7 @@ pub(crate) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, Tool
             |answer: &ListGroupsResponse| ErrorCode(answer.error_code) == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
         let answer =
             client.call(Target::Broker(broker), ANY_VERSION, |_| ListGroupsRequest::default(), is_stale).await?;
-        if answer.error_code != ErrorCode::NONE.0 {
-            return Err(refusal(answer.error_code, None));
-        }
+        check(answer.error_code, None)?;
         // The same that Apache calls a consumer group: no protocol type means offsets alone.
         let groups_of =
             answer.groups.into_iter().filter(|group| matches!(group.protocol_type.as_str(), "consumer" | ""));

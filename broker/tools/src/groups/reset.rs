@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_protocol::{
-    ErrorCode,
     messages::{
         MetadataResponse, OffsetCommitRequest,
         offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
@@ -17,7 +16,7 @@ use super::{
     EARLIEST, GroupsArgs, LATEST, Offsets, TopicPartition, committed, described, is_coordinator_elsewhere, log_offsets,
     named_topic, partitions_of,
 };
-use crate::refusal;
+use crate::check;
 
 /// Where offsets are to go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -199,10 +198,7 @@ async fn commit(client: &mut AdminClient, group: &str, offsets: &Offsets) -> Res
     };
     let is_stale = |answer: &_| codes(answer).into_iter().any(is_coordinator_elsewhere);
     let answer = client.call(Target::CoordinatorOf(group), ANY_VERSION, make, is_stale).await?;
-    match codes(&answer).into_iter().find(|code| *code != ErrorCode::NONE.0) {
-        Some(code) => Err(refusal(code, None)),
-        None => Ok(()),
-    }
+    codes(&answer).into_iter().try_for_each(|code| check(code, None))
 }
 
 /// The table of new offsets.

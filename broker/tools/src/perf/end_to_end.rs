@@ -23,7 +23,7 @@ use kedge_protocol::{
 };
 
 use super::{payloads::Payloads, statistics::Histogram};
-use crate::{ToolError, block_on, client_properties, refusal};
+use crate::{ToolError, block_on, check, client_properties, refusal};
 
 const CLIENT_ID: &str = "e2e-latency";
 /// The leader answers a fetch as soon as the record is committed.
@@ -135,9 +135,7 @@ async fn fetch(client: &mut AdminClient, topic: &str, (partition, offset): (i32,
     };
     let response = client.call(Target::LeaderOf(topic, partition), FETCH_FROM_LEADER, make, is_stale).await?;
     let data = only_partition(&response);
-    if !ErrorCode(data.error_code).is_none() {
-        return Err(refusal(data.error_code, None));
-    }
+    check(data.error_code, None)?;
     let mut value = None;
     if let Some(Records::Bytes(bytes)) = &data.records {
         let visited = visit_records(bytes, offset, &[], true, |record, _| {

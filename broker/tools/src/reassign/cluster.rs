@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     Failure,
     plan::{Partition, Replica, joined, replica_name},
+    plural,
 };
 use crate::{ToolError, exception};
 
@@ -146,7 +147,7 @@ pub(super) async fn move_to_log_dirs(
             return Ok(());
         }
         if Instant::now() >= give_up_at {
-            let plural = if replicas.len() == 1 { "" } else { "s" };
+            let plural = plural(replicas.len());
             let names = joined(replicas.keys().map(replica_name));
             return Err(Failure::Own(format!(
                 "Timed out before log directory move{plural} could be started for: {names}"

@@ -467,6 +467,17 @@ pub(crate) mod tests {
         image
     }
 
+    /// The image once these entries are committed.
+    pub(super) fn after(raft: &Image, batches: &[Vec<Record>]) -> Image {
+        let mut delta = Delta::new(raft);
+        let is_marker = |record: &&Record| {
+            use MetadataRecord::{BeginTransaction, EndTransaction};
+            matches!(record, Record::Metadata(BeginTransaction(_) | EndTransaction(_)))
+        };
+        delta.replay_all(batches.iter().flatten().filter(|record| !is_marker(record))).expect("it fits");
+        delta.apply().0
+    }
+
     fn shown(batches: &[Vec<Record>]) -> String {
         let batch = |batch: &Vec<Record>| batch.iter().map(|record| format!("  {record}\n")).collect::<String>();
         batches.iter().map(batch).collect::<Vec<_>>().join("--\n")
@@ -513,13 +524,7 @@ pub(crate) mod tests {
         let tree = image(Dialect::ZOOKEEPER, &tree);
         let before = raft(&[]);
         let plan = copy(&before, &tree, facts(MigrationPhase::Dual)).expect("can be copied");
-        let mut delta = Delta::new(&before);
-        let is_mark = |record: &&Record| {
-            use MetadataRecord::{BeginTransaction, EndTransaction};
-            matches!(record, Record::Metadata(BeginTransaction(_) | EndTransaction(_)))
-        };
-        delta.replay_all(plan.batches.iter().flatten().filter(|record| !is_mark(record))).expect("it fits");
-        let copied = delta.apply().0;
+        let copied = after(&before, &plan.batches);
         let partition = copied.topics.partition(&topic_id(1), 0).expect("copied");
         assert_eq!((partition.target(), partition.origin()), (vec![4, 2, 3], vec![2, 3, 1]));
         assert_eq!(copied.sidecar.reassignment_requests, tree.sidecar.reassignment_requests);

@@ -13,7 +13,7 @@ use kedge_metadata_store::{
     CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
     Observed, Outcome, Position, StoreFence, Unit,
 };
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 use crate::quorum::Quorum;
@@ -59,7 +59,7 @@ impl QuorumCluster {
 
     /// The store of one voter's process. What an earlier process of it had is gone, a term included.
     pub fn open(&self, node_id: BrokerId) -> QuorumStore {
-        let mut shared = self.lock();
+        let mut shared = self.shared.lock();
         shared.streams.retain(|(owner, _)| *owner != node_id);
         shared.faults.remove(&node_id);
         let lost_leader = shared.has_active_controller && shared.quorum.leader == node_id;
@@ -72,7 +72,7 @@ impl QuorumCluster {
 
     /// The voters elect this one. The active controller loses its role, and hears of it.
     pub fn elect(&self, node_id: BrokerId) {
-        let mut shared = self.lock();
+        let mut shared = self.shared.lock();
         let deposed = std::mem::take(&mut shared.has_active_controller).then_some(shared.quorum.leader);
         shared.quorum.elect(node_id);
         let controller_epoch = shared.quorum.leader_epoch();
@@ -83,16 +83,12 @@ impl QuorumCluster {
 
     /// Hits a voter's next commit.
     pub fn fail_commit(&self, node_id: BrokerId, fault: CommitFault) {
-        self.lock().faults.insert(node_id, fault);
+        self.shared.lock().faults.insert(node_id, fault);
     }
 
     /// The log as it stands.
     pub fn log(&self) -> Quorum {
-        self.lock().quorum.clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock()
+        self.shared.lock().quorum.clone()
     }
 }
 
@@ -136,12 +132,12 @@ pub struct QuorumStore {
 #[async_trait]
 impl MetadataStore for QuorumStore {
     fn can_hold(&self, record: &Record) -> Held {
-        self.cluster.lock().held(record)
+        self.cluster.shared.lock().held(record)
     }
 
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {
         let (events, observations) = Observations::channel();
-        let mut shared = self.cluster.lock();
+        let mut shared = self.cluster.shared.lock();
         shared.streams.push((self.node_id, events));
         let (image, at) = (Arc::new(shared.quorum.image.clone()), Position(shared.quorum.visible_offset));
         Ok((image, at, observations))
@@ -153,7 +149,7 @@ impl MetadataStore for QuorumStore {
         loop {
             elected.mark_unchanged();
             {
-                let mut shared = self.cluster.lock();
+                let mut shared = self.cluster.shared.lock();
                 let leader_epoch = shared.quorum.leader_epoch();
                 let may_activate = !shared.has_active_controller && shared.resigned_epoch != Some(leader_epoch);
                 if shared.quorum.leader == self.node_id && may_activate {
@@ -179,7 +175,7 @@ impl MetadataStore for QuorumStore {
         let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
             return Err(CommitError::Unavailable("a quorum takes writes from its active controller only".to_owned()));
         };
-        let mut shared = self.cluster.lock();
+        let mut shared = self.cluster.shared.lock();
         if !shared.is_active(self.node_id, *leader_epoch) {
             return Err(CommitError::Fenced);
         }
@@ -199,7 +195,7 @@ impl MetadataStore for QuorumStore {
 
     /// Nobody is the active controller until the voters have elected somebody.
     async fn resign(&self, term: ControllerTerm) {
-        let mut shared = self.cluster.lock();
+        let mut shared = self.cluster.shared.lock();
         if shared.is_active(self.node_id, term.controller_epoch) {
             shared.has_active_controller = false;
             shared.resigned_epoch = Some(term.controller_epoch);

@@ -19,10 +19,25 @@ use self::world::World;
 use super::*;
 use crate::{readiness::MigrationZnode, rollback::RollbackCommand, state::MigrationState, verify::Verdict};
 
+/// `/migration` of another quorum.
+const FOREIGN_PROGRESS: Progress = Progress {
+    kraft_controller_id: 200,
+    kraft_controller_epoch: 9,
+    kraft_metadata_offset: 812,
+    kraft_metadata_epoch: 9,
+};
+
+fn start() -> Command {
+    Command::Start { without_brokers: BTreeSet::new() }
+}
+
+fn rollback() -> Command {
+    Command::Rollback(RollbackCommand::default())
+}
+
 #[test]
 fn forward_to_dual() {
-    let mut world = World::new();
-    world.elect();
+    let mut world = World::elected();
     world.start();
     assert_eq!(world.driver.state(), DriverState::Dual);
     world.assert_agreed();
@@ -31,10 +46,7 @@ fn forward_to_dual() {
 
 #[test]
 fn back_from_dual_and_forward_again_and_finalized() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    world.transcript.clear();
+    let mut world = World::dual();
     world.rollback();
     assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Prepared, Some(1)));
     world.assert_agreed();
@@ -42,8 +54,7 @@ fn back_from_dual_and_forward_again_and_finalized() {
     world.start();
     assert_eq!(world.driver.status().generation, 2);
     world.transcript.clear();
-    world.command(Command::Finalize);
-    world.run();
+    world.carry_out(Command::Finalize);
     assert_eq!(world.driver.state(), DriverState::Final);
     assert_eq!(world.raft.features.zk_migration_state, ZkMigrationState::PostMigration);
     assert_eq!(world.driver.status().word.exit_code(), 20);
@@ -73,12 +84,11 @@ fn a_crash_at_any_point_changes_nothing_but_the_time() {
         assert_eq!(world.driver.state(), DriverState::Prepared, "{}", world.transcript);
         assert!(world.controller.kraft_controller_epoch < 0 && world.migration == MigrationZnode::Absent);
         world.assert_agreed();
-        for command in [Command::Start { without_brokers: BTreeSet::new() }, Command::Finalize] {
+        for command in [start(), Command::Finalize] {
             for _ in 0..2 {
                 let wanted = if command == Command::Finalize { DriverState::Dual } else { DriverState::Prepared };
                 if world.driver.state() == wanted {
-                    world.command(command.clone());
-                    world.run();
+                    world.carry_out(command.clone());
                 }
             }
         }
@@ -100,9 +110,8 @@ fn rollback_from_every_state_before_final() {
     let mut works = 0;
     loop {
         // So many works forward, then the command to go back.
-        let mut world = World::new();
-        world.elect();
-        world.command(Command::Start { without_brokers: BTreeSet::new() });
+        let mut world = World::elected();
+        world.command(start());
         for _ in 0..works {
             if world.works.is_empty() {
                 break;
@@ -126,46 +135,33 @@ fn rollback_from_every_state_before_final() {
 #[test]
 fn a_foreign_migration_znode_blocks_and_the_tree_stays_untouched() {
     let mut world = World::new();
-    let progress = Progress {
-        kraft_controller_id: 200,
-        kraft_controller_epoch: 9,
-        kraft_metadata_offset: 812,
-        kraft_metadata_epoch: 9,
-    };
-    world.findings.migration = MigrationZnode::Content { progress, zk_version: 4 };
+    world.findings.migration = MigrationZnode::Content { progress: FOREIGN_PROGRESS, zk_version: 4 };
     let tree = world.tree.clone();
     world.elect();
     world.start();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM103)");
+    assert_eq!(world.word(), "blocked(KM103)");
     assert_eq!(world.driver.status().word.exit_code(), 11);
     assert!(world.tree == tree && world.controller.controller_id == Some(1));
     world.findings.migration = MigrationZnode::Absent;
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     assert_eq!(world.driver.state(), DriverState::Dual);
     // The same after a claim of ours: a later leader finds content that is not in its log.
-    world.migration = MigrationZnode::Content { progress, zk_version: 40 };
-    world.elect();
-    world.run();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM103)");
+    world.migration = MigrationZnode::Content { progress: FOREIGN_PROGRESS, zk_version: 40 };
+    world.fail_over();
+    assert_eq!(world.word(), "blocked(KM103)");
 }
 
 #[test]
 fn a_hold_stops_at_the_gate_and_resume_passes_it() {
-    let mut world = World::new();
-    world.elect();
-    world.command(Command::Hold { reason: "change freeze".to_owned() });
-    world.run();
+    let mut world = World::elected();
+    world.carry_out(Command::Hold { reason: "change freeze".to_owned() });
     world.start();
-    assert_eq!(world.driver.status().word.to_string(), "holding(change freeze)");
+    assert_eq!(world.word(), "holding(change freeze)");
     assert_eq!(world.controller.controller_id, Some(1));
-    world.command(Command::Resume);
-    world.run();
+    world.carry_out(Command::Resume);
     assert_eq!(world.driver.state(), DriverState::Dual);
-    world.command(Command::Hold { reason: "soak".to_owned() });
-    world.run();
-    world.command(Command::Finalize);
-    world.run();
+    world.carry_out(Command::Hold { reason: "soak".to_owned() });
+    world.carry_out(Command::Finalize);
     assert!(world.answers.last().is_some_and(|answer| answer.contains("KM607")), "{:?}", world.answers);
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
@@ -193,8 +189,7 @@ fn joining_waits_for_every_broker_and_controller_and_names_who_is_missing() {
     ];
     let mut shown = String::new();
     for make_unready in cases {
-        let mut world = World::new();
-        world.elect();
+        let mut world = World::elected();
         let ready = world.driver.fleet.clone();
         let mut fleet = ready.clone();
         make_unready(&mut fleet);
@@ -203,29 +198,20 @@ fn joining_waits_for_every_broker_and_controller_and_names_who_is_missing() {
         assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Joining, Some(1)));
         assert!(!world.transcript.contains("stage"), "{}", world.transcript);
         shown.push_str(&format!("{}\n", world.driver.status().waiting.expect("it says what it waits for")));
-        world.tell(Event::Fleet(ready));
-        world.run();
+        world.run_after(Event::Fleet(ready));
         assert_eq!((world.driver.state(), world.driver.status().waiting), (DriverState::Dual, None));
     }
     insta::assert_snapshot!(shown);
     // Whom the command leaves out by name is not waited for.
-    let mut world = World::new();
-    world.elect();
-    let mut fleet = world.driver.fleet.clone();
-    fleet.brokers.get_mut(&2).expect("broker 2 is there").is_alive = false;
-    world.tell(Event::Fleet(fleet));
-    world.command(Command::Start { without_brokers: BTreeSet::from([2]) });
-    world.run();
+    let mut world = World::elected();
+    world.change_fleet(|fleet| fleet.brokers.get_mut(&2).expect("broker 2 is there").is_alive = false);
+    world.carry_out(Command::Start { without_brokers: BTreeSet::from([2]) });
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
 
 fn deletion_queued_at_the_claim() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.command(Command::Start { without_brokers: BTreeSet::new() });
-    while world.driver.state() != DriverState::Seizing {
-        world.work();
-    }
+    let mut world = World::elected();
+    world.command_until(start(), DriverState::Seizing);
     world.findings.uncarried.deletions = 1;
     world
 }
@@ -234,12 +220,10 @@ fn deletion_queued_at_the_claim() -> World {
 fn a_rollback_or_a_failover_during_a_hand_back_ends_the_migration_with_a_reason() {
     for fails_over in [false, true] {
         let mut world = deletion_queued_at_the_claim();
-        while world.driver.state() != DriverState::Transferring {
-            world.work();
-        }
+        world.work_until(DriverState::Transferring);
         match fails_over {
             true => world.elect(),
-            false => world.command(Command::Rollback(RollbackCommand::default())),
+            false => world.command(rollback()),
         }
         world.run();
         let status = world.driver.status();
@@ -253,43 +237,35 @@ fn a_rollback_or_a_failover_during_a_hand_back_ends_the_migration_with_a_reason(
 fn a_deletion_at_the_claim_gives_the_cluster_back_until_it_is_done() {
     let mut world = deletion_queued_at_the_claim();
     world.run();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM406)");
+    assert_eq!(world.word(), "blocked(KM406)");
     assert_eq!(world.controller.controller_id, Some(1));
     // What went ahead of the claim stays in the log, which does not rule.
     assert_eq!(world.raft.features.zk_migration_state, ZkMigrationState::PreMigration);
     world.findings.uncarried.deletions = 0;
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
 
 #[test]
 fn finalize_lists_what_is_missing() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
+    let mut world = World::dual();
     let mut fleet = world.driver.fleet.clone();
     fleet.brokers.get_mut(&2).expect("there").follows_log = false;
     fleet.controllers.insert(101, false);
     world.tell(Event::Fleet(fleet));
-    world.command(Command::Finalize);
-    world.run();
+    world.carry_out(Command::Finalize);
     insta::assert_snapshot!(world.answers.last().expect("answered"), @"KM606 brokers that have not switched to the metadata log (1): broker 2; KM302 controllers that are not ready for a migration (1): controller 101");
 }
 
 #[test]
 fn with_zookeeper_down_a_new_leader_rules_and_the_rollback_is_refused() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
+    let mut world = World::dual();
     world.zookeeper_is_down = true;
-    world.elect();
-    world.run();
+    world.fail_over();
     // Dual and not frozen: the controller decides, the mirror waits.
     assert_eq!(world.driver.state(), DriverState::Dual);
     assert!(!world.driver.is_frozen && world.driver.status().mirror_lag.is_none());
-    world.command(Command::Rollback(RollbackCommand::default()));
-    world.run();
+    world.carry_out(rollback());
     assert!(world.answers.last().is_some_and(|answer| answer.contains("KM602")), "{:?}", world.answers);
     assert!(world.driver.status().waiting.is_some());
     world.zookeeper_is_down = false;
@@ -307,9 +283,7 @@ fn given_up(world: &World) -> (Option<String>, String) {
 
 #[test]
 fn a_rollback_whose_sides_never_agree_is_given_up_and_says_why() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
+    let mut world = World::dual();
     world.verdict = Verdict::Different;
     world.rollback();
     assert_eq!((world.driver.state(), world.driver.is_frozen), (DriverState::Dual, false));
@@ -319,8 +293,7 @@ fn a_rollback_whose_sides_never_agree_is_given_up_and_says_why() {
         (Some("KM603"), "KM603 the metadata in ZooKeeper and in the quorum differs (1): partitions a-0")
     );
     // A new leader knows the code, and the next command forgets it.
-    world.elect();
-    world.run();
+    world.fail_over();
     assert!(given_up(&world).1.starts_with("KM603 "), "{:?}", given_up(&world));
     world.verdict = Verdict::Equal;
     world.rollback();
@@ -329,9 +302,7 @@ fn a_rollback_whose_sides_never_agree_is_given_up_and_says_why() {
 
 #[test]
 fn a_successor_that_dies_as_it_takes_over_is_not_said_to_rule() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
+    let mut world = World::dual();
     world.successor_dies = true;
     world.rollback();
     assert_eq!(world.driver.state(), DriverState::Prepared);
@@ -347,10 +318,8 @@ fn a_successor_that_dies_as_it_takes_over_is_not_said_to_rule() {
 #[test]
 fn a_freeze_lasts_as_long_as_zookeeper_answers() {
     let frozen = || {
-        let mut world = World::new();
-        world.elect();
-        world.start();
-        world.command(Command::Rollback(RollbackCommand::default()));
+        let mut world = World::dual();
+        world.command(rollback());
         while world.driver.state() != DriverState::Proving {
             world.now += 60_000;
             world.work();
@@ -360,8 +329,7 @@ fn a_freeze_lasts_as_long_as_zookeeper_answers() {
     };
     let mut world = frozen();
     world.now += 600_000;
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     assert_eq!((world.driver.state(), given_up(&world).0), (DriverState::Prepared, None));
 
     let mut world = frozen();
@@ -372,8 +340,7 @@ fn a_freeze_lasts_as_long_as_zookeeper_answers() {
     let given_up_at = world.driver.wake_at().expect("it waits for an answer");
     assert!(given_up_at <= world.now + 5_000, "nobody decides meanwhile");
     world.now = given_up_at;
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     let why = "KM609 ZooKeeper stopped answering while metadata changes were paused (1): connection refused";
     assert_eq!((world.driver.state(), given_up(&world).1.as_str()), (DriverState::Dual, why));
 }
@@ -381,8 +348,7 @@ fn a_freeze_lasts_as_long_as_zookeeper_answers() {
 /// Everything that is read, compared or written in proportion to the cluster comes before the controller stops deciding.
 #[test]
 fn only_what_changed_is_left_for_the_freeze() {
-    let mut world = World::new();
-    world.elect();
+    let mut world = World::elected();
     world.start();
     let frozen = |transcript: &str| {
         let (before, after) = transcript.split_once("    freeze\n").expect("there was a freeze");
@@ -398,9 +364,8 @@ fn only_what_changed_is_left_for_the_freeze() {
 
 #[test]
 fn a_late_reply_of_another_term_is_not_heard() {
-    let mut world = World::new();
-    world.elect();
-    world.command(Command::Start { without_brokers: BTreeSet::new() });
+    let mut world = World::elected();
+    world.command(start());
     let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
     world.tell(Event::Deposed);
     let before = world.driver.state();
@@ -425,18 +390,16 @@ fn facts_that_contradict_the_state_block() {
     let mut world = World::new();
     world.raft.features.zk_migration_state = ZkMigrationState::Migration;
     world.elect();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM502)");
+    assert_eq!(world.word(), "blocked(KM502)");
     assert!(world.works.is_empty());
 }
 
 #[test]
 fn an_apache_broker_in_zookeeper_mode_is_reported_in_dual() {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    let mut fleet = world.driver.fleet.clone();
-    fleet.brokers.insert(4, BrokerStatus { is_foreign: true, has_ephemeral: true, ..BrokerStatus::default() });
-    world.tell(Event::Fleet(fleet));
+    let mut world = World::dual();
+    world.change_fleet(|fleet| {
+        fleet.brokers.insert(4, BrokerStatus { is_foreign: true, has_ephemeral: true, ..BrokerStatus::default() });
+    });
     let status = world.driver.status();
     assert_eq!(status.word, MigrationState::Dual);
     assert_eq!(

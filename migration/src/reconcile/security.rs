@@ -19,14 +19,14 @@ pub(super) fn target(raft: &Image, tree: &Image) -> SecurityImage {
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{
-        Delta, Dialect, Record, SidecarRecord, Uuid,
+        Dialect, Record, SidecarRecord, Uuid,
         records::{AccessControlEntryRecord, MetadataRecord},
         sidecar::{MigrationFacts, MigrationPhase},
     };
 
     use crate::reconcile::{
         copy, copy_ahead,
-        tests::{facts, image, raft, topic},
+        tests::{after, facts, image, raft, topic},
     };
 
     use super::*;
@@ -51,18 +51,6 @@ mod tests {
 
     fn users(image: &Image) -> Vec<&str> {
         image.security.acls.values().map(|acl| acl.principal.as_str()).collect()
-    }
-
-    fn after(raft: &Image, batches: &[Vec<Record>]) -> Image {
-        let mut delta = Delta::new(raft);
-        let is_marker = |record: &&Record| {
-            use MetadataRecord::{BeginTransaction, EndTransaction};
-            matches!(record, Record::Metadata(BeginTransaction(_) | EndTransaction(_)))
-        };
-        for record in batches.iter().flatten().filter(|record| !is_marker(record)) {
-            delta.replay(record).expect("fits");
-        }
-        delta.apply().0
     }
 
     #[test]

@@ -142,10 +142,8 @@ impl World {
         Fleet {
             brokers: self.brokers.iter().map(|(broker_id, broker)| (*broker_id, status(*broker_id, broker))).collect(),
             controllers: CONTROLLERS.map(|controller_id| (controller_id, true)).into(),
-            unregistered_controllers: BTreeSet::new(),
-            zookeeper_controller: None,
-            other_cluster_id: None,
             zookeeper_silence: (!sees_tree).then(|| "it does not answer".to_owned()),
+            ..Fleet::default()
         }
     }
 

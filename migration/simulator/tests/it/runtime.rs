@@ -9,24 +9,21 @@ use kedge_metadata_state::MetadataVersion;
 use kedge_migration::{
     decide::Command,
     node_api::{NodeReply, NodeRequest, ProblemView},
-    rollback::RollbackCommand,
     runtime,
     state::MigrationState,
     verify::Verdict,
 };
 use kedge_zookeeper::{zk::Op, znodes};
 
-use self::world::{CLUSTER, CONTROLLERS, World};
+use self::world::{CLUSTER, CONTROLLERS, World, assert_done, rollback};
 
 #[tokio::test(start_paused = true)]
 async fn forward_back_forward_to_the_end_and_undone() {
     let world = World::dual().await;
     assert!(world.shared.controller().kraft_controller_epoch >= 0);
     world.make_topic(1);
-    world.until("dual").await;
-    world.check_equal();
-    let reply = world.rollback().await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    world.until_equal_in("dual").await;
+    assert_done(world.rollback().await);
     world.until("prepared").await;
     assert_eq!(world.shared.controller().kraft_controller_epoch, -1);
     assert!(!world.shared.raw_tree().contains(znodes::MIGRATION));
@@ -36,10 +33,8 @@ async fn forward_back_forward_to_the_end_and_undone() {
     world.make_topic(2);
     world.until("dual").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let reply = world.command(Command::Finalize).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
-    world.until("final").await;
-    world.check_equal();
+    assert_done(world.command(Command::Finalize).await);
+    world.until_equal_in("final").await;
     assert!(!world.shared.is_frozen.load(Ordering::SeqCst));
     let status = world.leader().status();
     assert_eq!(status.generation, 2);
@@ -50,10 +45,8 @@ async fn forward_back_forward_to_the_end_and_undone() {
     assert!(status.timeline.iter().any(|line| line.text.contains("joining -> copying")), "{:#?}", status.timeline);
     world.make_topic(3);
     world.empty_zookeeper();
-    let reply = world.command(undo()).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
-    world.until("dual").await;
-    world.check_equal();
+    assert_done(world.command(undo()).await);
+    world.until_equal_in("dual").await;
 
     // Every place of the move was passed, but those inside the controller runtime.
     let hits = world.shared.hits.lock();
@@ -69,7 +62,7 @@ async fn finalized() -> World {
     let world = World::dual().await;
     world.make_topic(1);
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(matches!(world.command(Command::Finalize).await, NodeReply::Done { .. }));
+    assert_done(world.command(Command::Finalize).await);
     world
 }
 
@@ -84,9 +77,8 @@ async fn an_undo_reports_only_those_differences_as_external_that_the_log_does_no
     )]);
     world.elect(CONTROLLERS[1]);
     world.until("final").await;
-    assert!(matches!(world.command(undo()).await, NodeReply::Done { .. }));
-    world.until("dual").await;
-    world.check_equal();
+    assert_done(world.command(undo()).await);
+    world.until_equal_in("dual").await;
     let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
     assert_eq!(found, ["/config/topics/topic-1 changed"]);
 }
@@ -107,7 +99,7 @@ async fn an_undo_leaves_the_metadata_of_others_untouched() {
         let before = znodes();
         for execute in [false, true] {
             let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute, command: undo() };
-            let reply = world.leader().answer(request, Default::default()).await.unwrap();
+            let reply = world.ask(request).await;
             let (NodeReply::Preview { problems, .. } | NodeReply::Refused { problems }) = reply else {
                 panic!("{reply:?}")
             };
@@ -134,8 +126,7 @@ async fn a_finalization_is_answered_however_long_the_tree_takes_to_read() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     *world.shared.next_pass.lock() = Some(Duration::from_secs(300));
-    let reply = world.command(Command::Finalize).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_done(world.command(Command::Finalize).await);
 }
 
 /// F18: at every level that a quorum may be formatted with, the controllers are seen to be ready and the move begins.
@@ -145,16 +136,13 @@ async fn a_move_starts_at_every_metadata_version() {
     assert!((17..=20).all(|level| levels.contains(&level)));
     for level in 17..=MetadataVersion::LATEST.feature_level() {
         let world = World::at_level(MetadataVersion::from_level(level).unwrap()).await;
-        world.until("prepared").await;
         world.start().await;
         world.until("dual").await;
         assert_eq!(world.shared.quorum().image.features.metadata_version.unwrap().feature_level(), level);
         world.make_topic(1);
-        world.until("dual").await;
-        world.check_equal();
-        assert!(matches!(world.rollback().await, NodeReply::Done { .. }));
-        world.until("prepared").await;
-        world.check_equal();
+        world.until_equal_in("dual").await;
+        assert_done(world.rollback().await);
+        world.until_equal_in("prepared").await;
     }
 }
 
@@ -171,11 +159,9 @@ async fn zookeeper_may_go_and_come_while_the_quorum_rules() {
     assert!(status.waiting.is_some(), "{status:#?}");
     assert!(matches!(world.rollback().await, NodeReply::Refused { .. }));
     world.shared.zookeeper.set_available(true);
-    world.until("dual").await;
-    world.check_equal();
-    assert!(matches!(world.rollback().await, NodeReply::Done { .. }));
-    world.until("prepared").await;
-    world.check_equal();
+    world.until_equal_in("dual").await;
+    assert_done(world.rollback().await);
+    world.until_equal_in("prepared").await;
 }
 
 /// `kill -9` of ZooKeeper in `dual`, and a command half a minute before the mirror would have noticed: the controller was frozen for as
@@ -188,8 +174,7 @@ async fn a_command_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
     world.shared.zookeeper.set_available(false);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(world.leader().status().zookeeper_silence.is_some());
-    let rollback = Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() });
-    for command in [rollback, Command::Finalize] {
+    for command in [rollback(), Command::Finalize] {
         let reply = world.command(command).await;
         let NodeReply::Refused { problems } = reply else { panic!("{reply:?}") };
         assert_eq!(problems.iter().map(|problem| problem.code.as_str()).collect::<Vec<_>>(), ["KM611"]);
@@ -198,30 +183,27 @@ async fn a_command_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
     world.shared.zookeeper.set_available(true);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(world.leader().status().zookeeper_silence, None);
-    assert!(matches!(world.command(Command::Finalize).await, NodeReply::Done { .. }));
+    assert_done(world.command(Command::Finalize).await);
 }
 
 /// The look of a second before counted, though the whole copy had been made since.
 #[tokio::test(start_paused = true)]
 async fn a_zookeeper_that_has_answered_since_is_not_called_silent() {
     let world = World::at_level(MetadataVersion::LATEST).await;
-    world.until("prepared").await;
     world.shared.zookeeper.set_available(false);
     while world.leader().status().zookeeper_silence.is_none() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     world.shared.zookeeper.set_available(true);
-    let reply = world.command(Command::Start { without_brokers: [].into() }).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_done(world.command(Command::Start { without_brokers: [].into() }).await);
     world.until("dual").await;
-    let reply = world.command(Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() })).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_done(world.command(rollback()).await);
 }
 
 /// It goes right after the command: nobody waits for it long, and the command is answered by what became of it.
 #[tokio::test(start_paused = true)]
 async fn a_freeze_is_short_when_zookeeper_goes_in_it() {
-    for command in [Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() }), Command::Finalize] {
+    for command in [rollback(), Command::Finalize] {
         let world = World::dual().await;
         tokio::time::sleep(Duration::from_secs(3)).await;
         world.shared.zookeeper.set_available(false);
@@ -273,7 +255,6 @@ async fn a_deposed_controller_shows_no_lag_and_no_claim() {
 async fn a_leader_may_go_in_every_state() {
     for delay_ms in [0, 1, 2, 4, 7, 15, 40] {
         let world = World::new().await;
-        world.until("prepared").await;
         world.start().await;
         let mut next = 1;
         for _ in 0..6 {
@@ -284,8 +265,7 @@ async fn a_leader_may_go_in_every_state() {
         world.until("dual").await;
         world.make_topic(1);
         world.until("dual").await;
-        let reply = world.rollback().await;
-        assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+        assert_done(world.rollback().await);
         for _ in 0..6 {
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
             world.elect(CONTROLLERS[next]);
@@ -303,7 +283,6 @@ async fn a_leader_may_go_in_every_state() {
 async fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let rollback = || Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() });
     let (reply, ()) = tokio::join!(world.command(rollback()), async {
         // The commit takes three milliseconds.
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -312,18 +291,16 @@ async fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     assert!(matches!(reply, NodeReply::Unknown { .. }), "{reply:?}");
     world.until("dual").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(matches!(world.command(rollback()).await, NodeReply::Done { .. }));
+    assert_done(world.command(rollback()).await);
     assert_eq!(world.leader().status().state, MigrationState::RollingBack);
     world.elect(CONTROLLERS[0]);
-    world.until("prepared").await;
-    world.check_equal();
+    world.until_equal_in("prepared").await;
 }
 
 /// F66, F83: the status names the broker that the controllers cannot reach, where and why, and the move waits for it.
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_cannot_be_reached_is_named_with_its_address() {
     let world = World::new().await;
-    world.until("prepared").await;
     *world.shared.silent_broker.lock() = Some(2);
     world.start().await;
     tokio::time::sleep(Duration::from_secs(10)).await;
@@ -382,8 +359,7 @@ async fn what_an_old_tool_writes_is_found_named_and_put_right() {
     ");
     let status = world.leader().status();
     assert!(status.blocked.iter().any(|problem| problem.code == "KM508" && !problem.is_blocking), "{status:#?}");
-    world.until("dual").await;
-    world.check_equal();
+    world.until_equal_in("dual").await;
     assert!(!world.shared.raw_tree().contains("/brokers/topics/made-by-hand"));
     assert!(!world.shared.raw_tree().contains("/config/topics/made-by-hand"));
     assert!(world.shared.raw_tree().contains(znodes::PREFERRED_ELECTION), "a request is nobody's metadata");
@@ -398,14 +374,13 @@ async fn what_an_old_tool_writes_is_found_named_and_put_right() {
     world.until("dual").await;
     assert_eq!(world.leader().status().foreign_writes.unacknowledged, 3 + found.len() as u64);
     world.check_equal();
-    assert!(matches!(world.command(Command::Acknowledge).await, NodeReply::Done { .. }));
+    assert_done(world.command(Command::Acknowledge).await);
     let status = world.leader().status();
     assert!(status.foreign_writes.listed.is_empty() && status.blocked.is_empty(), "{status:#?}");
     tokio::time::sleep(Duration::from_secs(120)).await;
     assert_eq!(world.unacknowledged(), [""; 0]);
-    assert!(matches!(world.rollback().await, NodeReply::Done { .. }));
-    world.until("prepared").await;
-    world.check_equal();
+    assert_done(world.rollback().await);
+    world.until_equal_in("prepared").await;
 }
 
 /// The mirror meets it with its next write, long before the full diff.
@@ -419,8 +394,7 @@ async fn a_conflict_names_what_others_wrote_at_once() {
     tokio::time::sleep(Duration::from_secs(3)).await;
     let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
     assert_eq!(found, ["/brokers/topics/topic-2 created"]);
-    world.until("dual").await;
-    world.check_equal();
+    world.until_equal_in("dual").await;
 }
 
 fn without_zxid(line: &str) -> String {
@@ -430,7 +404,6 @@ fn without_zxid(line: &str) -> String {
 #[tokio::test(start_paused = true)]
 async fn commands_are_previewed_and_checked() {
     let world = World::new().await;
-    world.until("prepared").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     let ask = |cluster_id: &str, execute, command| NodeRequest::Command {
         cluster_id: cluster_id.to_owned(),
@@ -438,12 +411,12 @@ async fn commands_are_previewed_and_checked() {
         command,
     };
     let start = Command::Start { without_brokers: [].into() };
-    let reply = world.leader().answer(ask("another", true, start.clone()), Default::default()).await.unwrap();
+    let reply = world.ask(ask("another", true, start.clone())).await;
     assert!(matches!(reply, NodeReply::Refused { .. }), "{reply:?}");
-    let reply = world.leader().answer(ask(CLUSTER, false, start.clone()), Default::default()).await.unwrap();
+    let reply = world.ask(ask(CLUSTER, false, start.clone())).await;
     let NodeReply::Preview { steps, problems } = reply else { panic!("{reply:?}") };
     assert!(steps.len() > 3 && problems.is_empty(), "{problems:?}");
-    let reply = world.leader().answer(ask(CLUSTER, false, Command::Finalize), Default::default()).await.unwrap();
+    let reply = world.ask(ask(CLUSTER, false, Command::Finalize)).await;
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert_eq!(world.leader().status().state, MigrationState::Prepared, "nothing was done");
@@ -451,24 +424,24 @@ async fn commands_are_previewed_and_checked() {
     let reply = other.answer(ask(CLUSTER, true, start), Default::default()).await.unwrap();
     assert_eq!(reply, NodeReply::NotActive { leader: Some((100, "c100:9093".to_owned())) });
     // Nothing was copied yet: that is no difference.
-    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
+    let reply = world.ask(NodeRequest::Verify).await;
     let NodeReply::Refused { problems } = reply else { panic!("{reply:?}") };
     assert_eq!(problems[0].code, "KM610");
-    assert!(matches!(world.command(Command::Hold { reason: "lunch".to_owned() }).await, NodeReply::Done { .. }));
+    assert_done(world.command(Command::Hold { reason: "lunch".to_owned() }).await);
     world.until("holding(lunch)").await;
     world.start().await;
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(world.leader().status().state, MigrationState::Holding("lunch".to_owned()));
-    assert!(matches!(world.command(Command::Resume).await, NodeReply::Done { .. }));
+    assert_done(world.command(Command::Resume).await);
     world.until("dual").await;
-    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
+    let reply = world.ask(NodeRequest::Verify).await;
     assert!(matches!(reply, NodeReply::Verified { .. }), "{reply:?}");
 }
 
 async fn problems_of_start(world: &World) -> Vec<ProblemView> {
     let command = Command::Start { without_brokers: [].into() };
     let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute: false, command };
-    let reply = world.leader().answer(request, Default::default()).await.unwrap();
+    let reply = world.ask(request).await;
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     problems
 }
@@ -476,7 +449,6 @@ async fn problems_of_start(world: &World) -> Vec<ProblemView> {
 #[tokio::test(start_paused = true)]
 async fn an_unanswered_check_warns_and_does_not_block_the_migration() {
     let world = World::new().await;
-    world.until("prepared").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     for (node_id, place) in [(2, "broker 2 (connections)"), (101, "controller 101 (settings and connections)")] {
         *world.shared.silent_in_checks.lock() = Some(node_id);
@@ -492,7 +464,6 @@ async fn an_unanswered_check_warns_and_does_not_block_the_migration() {
 #[tokio::test(start_paused = true)]
 async fn an_unanswered_listing_of_brokers_blocks_the_start() {
     let world = World::new().await;
-    world.until("prepared").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     // The second reader has a session of its own, and still answers.
     world.shared.zookeeper.set_available(false);
@@ -501,7 +472,7 @@ async fn an_unanswered_listing_of_brokers_blocks_the_start() {
 }
 
 async fn verdict(world: &World) -> Verdict {
-    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
+    let reply = world.ask(NodeRequest::Verify).await;
     let NodeReply::Verified { proof } = reply else { panic!("{reply:?}") };
     proof.verdict
 }
@@ -543,14 +514,12 @@ async fn an_undo_fills_a_zookeeper_that_has_lost_its_data_in_dual() {
         world.empty_zookeeper();
         world.make_topic(number);
         world.until("blocked(KM631)").await;
-        assert!(matches!(world.command(undo()).await, NodeReply::Done { .. }));
-        world.until("dual").await;
-        world.check_equal();
+        assert_done(world.command(undo()).await);
+        world.until_equal_in("dual").await;
     }
     // The controller has to see that the brokers have switched.
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let reply = world.command(Command::Finalize).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_done(world.command(Command::Finalize).await);
 }
 
 /// As an Apache Kafka 2.8 broker does when it starts. Returns the first ID after the block.
@@ -569,7 +538,6 @@ async fn the_quorum_skips_producer_ids_that_an_old_broker_has_taken() {
     assert_eq!(verdict(&world).await, Verdict::Equal);
     assert_eq!(world.shared.quorum().image.next_producer_id, next);
     let next = take_producer_ids(&world);
-    let reply = world.command(Command::Finalize).await;
-    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_done(world.command(Command::Finalize).await);
     assert_eq!(world.shared.quorum().image.next_producer_id, next);
 }

@@ -43,8 +43,7 @@ fn each_leader_pushes_in_a_higher_epoch_without_zookeeper() {
     let mut world = migrated();
     world.zookeeper_is_down = true;
     for _ in 0..3 {
-        world.elect();
-        world.run();
+        world.fail_over();
     }
     assert_eq!((push_epochs(&world), world.zk_controller_epoch), (vec![1008, 1009, 1010, 1011], 8));
     world.zookeeper_is_down = false;
@@ -86,8 +85,7 @@ fn a_broker_that_takes_a_deleted_controller_znode_is_deposed_at_once() {
     let (ticket, work) = world.works.pop_front().unwrap();
     assert!(matches!(work, Work::Relist { .. }), "{work:?}");
     let fenced = kedge_metadata_store::LoadError::Unavailable("bad version".to_owned());
-    world.tell(Event::Reply { ticket, reply: Reply::Listed(Err(fenced)) });
-    world.run();
+    world.run_after(Event::Reply { ticket, reply: Reply::Listed(Err(fenced)) });
     assert_eq!((world.controller.controller_id, push_epochs(&world)), (Some(100), vec![1008]));
 }
 
@@ -95,8 +93,7 @@ fn a_broker_that_takes_a_deleted_controller_znode_is_deposed_at_once() {
 fn the_pushes_stay_ahead_of_a_controller_epoch_that_was_raised() {
     let mut world = migrated();
     world.zk_controller_epoch = 5_000;
-    world.elect();
-    world.run();
+    world.fail_over();
     assert_eq!(push_epochs(&world).last(), Some(&(world.zk_controller_epoch + 1_000)));
 }
 
@@ -107,19 +104,16 @@ fn finalize_waits_for_a_broker_in_migration_mode_even_if_the_fleet_does_not_show
     let mut outdated = world.driver.fleet.clone();
     outdated.brokers.values_mut().for_each(|broker| broker.follows_log = true);
     world.tell(Event::Fleet(outdated));
-    world.command(Command::Finalize);
-    world.run();
+    world.carry_out(Command::Finalize);
     let refusal = "KM606 brokers that have not switched to the metadata log (3): broker 1, broker 2, broker 3";
     assert_eq!(world.answers[1..], [refusal, refusal]);
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
 
 fn create_topic(world: &mut World) {
-    world.append(vec![topic("b", 2), partition(2, 0, 1, 1), config("b", "-1")]);
-    world.tell(Event::Committed { image: Arc::new(world.raft.clone()), at: world.at() });
+    world.commit(vec![topic("b", 2), partition(2, 0, 1, 1), config("b", "-1")]);
     world.run();
-    world.tell(Event::Fleet(world.driver.fleet.clone()));
-    world.run();
+    world.run_after(Event::Fleet(world.driver.fleet.clone()));
 }
 
 /// The broker would create the log with its default retention, and delete the records.
@@ -128,8 +122,7 @@ fn a_new_leader_does_not_push_a_topic_before_zookeeper_has_it() {
     let mut world = migrated();
     world.zookeeper_is_down = true;
     create_topic(&mut world);
-    world.elect();
-    world.run();
+    world.fail_over();
     assert_eq!(push_epochs(&world), [1008]);
     world.zookeeper_is_down = false;
     world.run();
@@ -142,7 +135,6 @@ fn a_topic_that_zookeeper_has_stored_does_not_make_a_new_leader_wait() {
     let mut world = migrated();
     create_topic(&mut world);
     world.zookeeper_is_down = true;
-    world.elect();
-    world.run();
+    world.fail_over();
     assert_eq!(push_epochs(&world), [1008, 1009]);
 }

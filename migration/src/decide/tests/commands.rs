@@ -3,28 +3,11 @@
 use super::*;
 use crate::reconcile::tests::config;
 
-fn start() -> Command {
-    Command::Start { without_brokers: BTreeSet::new() }
-}
-
-fn rollback() -> Command {
-    Command::Rollback(RollbackCommand::default())
-}
-
-/// A world in `dual`, without answers.
-pub(super) fn dual() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    world.answers.clear();
-    world
-}
-
 #[test]
 fn a_command_is_answered_once_it_is_a_committed_fact() {
     let hold = Command::Hold { reason: "soak".to_owned() };
     for command in [rollback(), hold, Command::Resume] {
-        let mut world = dual();
+        let mut world = World::dual();
         world.command(command.clone());
         assert!(matches!(world.works.front(), Some((_, Work::Commit { .. }))), "{command:?}: {}", world.transcript);
         assert!(
@@ -35,8 +18,7 @@ fn a_command_is_answered_once_it_is_a_committed_fact() {
         world.work();
         assert_eq!(world.answers.len(), 1, "{command:?}");
     }
-    let mut world = World::new();
-    world.elect();
+    let mut world = World::elected();
     world.command(start());
     assert!(world.answers.is_empty());
     world.work();
@@ -57,20 +39,19 @@ fn a_command_is_answered_once_it_is_a_committed_fact() {
 /// not begun may be given to the next leader.
 #[test]
 fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
-    let mut world = dual();
+    let mut world = World::dual();
     world.command(rollback());
     world.tell(Event::Command { command_number: 2, command: Command::Finalize });
     world.tell(Event::Deposed);
     assert_eq!(world.answers, ["outcome unknown", "not active"]);
     // It died with its leader: given again, it goes through.
-    world.elect();
-    world.run();
+    world.fail_over();
     assert_eq!(world.driver.state(), DriverState::Dual);
     world.rollback();
     assert_eq!(world.driver.state(), DriverState::Prepared);
 
     // It was committed, and only the answer was lost: the next leader goes on, and to command it again is no fault.
-    let mut world = dual();
+    let mut world = World::dual();
     world.command(rollback());
     let (_, work) = world.works.pop_front().expect("the facts are being committed");
     world.perform(&work, false);
@@ -87,19 +68,14 @@ fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
 fn a_commit_that_is_refused_or_unknown_says_so() {
     for (reply, expected) in [(CommitReply::Refused, "not active"), (CommitReply::Unknown, "outcome unknown")] {
         for command in [rollback(), Command::Hold { reason: "soak".to_owned() }] {
-            let mut world = dual();
+            let mut world = World::dual();
             world.command(command.clone());
-            let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
-            world.tell(Event::Reply { ticket, reply: Reply::Commit(reply) });
+            world.reply_to_next(Reply::Commit(reply), "the facts are being committed");
             assert_eq!(world.answers, [expected], "{command:?}");
         }
-        let mut world = dual();
-        world.command(Command::Finalize);
-        while world.driver.state() != DriverState::Finalizing {
-            world.work();
-        }
-        let (ticket, _) = world.works.pop_front().expect("the end is being committed");
-        world.tell(Event::Reply { ticket, reply: Reply::Commit(reply) });
+        let mut world = World::dual();
+        world.command_until(Command::Finalize, DriverState::Finalizing);
+        world.reply_to_next(Reply::Commit(reply), "the end is being committed");
         assert_eq!(world.answers, [expected]);
     }
 }
@@ -107,12 +83,8 @@ fn a_commit_that_is_refused_or_unknown_says_so() {
 #[test]
 fn no_entry_of_the_copy_follows_one_that_may_be_missing() {
     for reply in [CommitReply::Refused, CommitReply::Unknown] {
-        let mut world = World::new();
-        world.elect();
-        world.command(start());
-        while world.driver.state() != DriverState::Starting {
-            world.work();
-        }
+        let mut world = World::elected();
+        world.command_until(start(), DriverState::Starting);
         let (ticket, _) = world.works.pop_front().expect("the first entry is being committed");
         assert!(!world.driver.to_commit.is_empty(), "more entries wait");
         world.tell(Event::Reply { ticket, reply: Reply::Commit(reply) });
@@ -125,14 +97,11 @@ fn no_entry_of_the_copy_follows_one_that_may_be_missing() {
 
 #[test]
 fn a_mirror_write_may_end_after_the_log_was_reloaded() {
-    let mut world = dual();
-    world.append(vec![config("a", "99")]);
-    let Loaded { image, at } = world.loaded();
-    world.tell(Event::Committed { image, at });
+    let mut world = World::dual();
+    world.commit(vec![config("a", "99")]);
     let write = world.works.pop_front().expect("the change is being mirrored");
     world.command(rollback());
-    let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
-    world.tell(Event::Reply { ticket, reply: Reply::Commit(CommitReply::Unknown) });
+    world.reply_to_next(Reply::Commit(CommitReply::Unknown), "the facts are being committed");
     world.work();
     assert_eq!(world.driver.state(), DriverState::Dual);
     world.works.push_front(write);
@@ -143,15 +112,13 @@ fn a_mirror_write_may_end_after_the_log_was_reloaded() {
 
 #[test]
 fn a_finalization_that_was_not_committed_yet_was_not_begun() {
-    let mut world = dual();
+    let mut world = World::dual();
     world.command(Command::Finalize);
     assert_eq!(world.driver.state(), DriverState::ClosingAhead);
     world.tell(Event::Deposed);
     assert_eq!(world.answers, ["not active"]);
-    world.elect();
-    world.run();
-    world.command(Command::Finalize);
-    world.run();
+    world.fail_over();
+    world.carry_out(Command::Finalize);
     world.command(Command::Finalize);
     assert_eq!(world.answers[1..], ["finalized", "the migration is already finalized"]);
 }
@@ -159,7 +126,7 @@ fn a_finalization_that_was_not_committed_yet_was_not_begun() {
 #[test]
 fn a_hold_that_is_committed_during_a_finalization_prevents_it() {
     for (steps, is_hold_slow) in (0..).flat_map(|steps| [(steps, false), (steps, true)]) {
-        let mut world = dual();
+        let mut world = World::dual();
         world.command(Command::Finalize);
         (0..steps).for_each(|_| world.work());
         if world.driver.state() == DriverState::Finalizing {
@@ -181,32 +148,24 @@ fn a_hold_that_is_committed_during_a_finalization_prevents_it() {
 
 #[test]
 fn the_successor_can_be_replaced_while_a_hold_is_being_committed() {
-    let mut world = dual();
-    world.command(rollback());
-    while world.driver.state() != DriverState::Transferring {
-        world.work();
-    }
+    let mut world = World::dual();
+    world.command_until(rollback(), DriverState::Transferring);
     let successor = world.driver.facts().successor.expect("it is chosen");
-    let mut fleet = world.driver.fleet.clone();
-    fleet.brokers.remove(&successor);
-    world.tell(Event::Fleet(fleet));
-    world.command(Command::Hold { reason: "lost canary records: 1".to_owned() });
-    world.run();
+    world.change_fleet(|fleet| _ = fleet.brokers.remove(&successor));
+    world.carry_out(Command::Hold { reason: "lost canary records: 1".to_owned() });
     assert_eq!(world.driver.state(), DriverState::Prepared);
 }
 
 #[test]
 fn a_start_given_again_is_started_already_and_other_brokers_may_be_left_out() {
-    let mut world = World::new();
-    world.elect();
+    let mut world = World::elected();
     world.command(start());
     world.work();
     world.command(start());
     assert_eq!(world.answers, ["done", "the migration has already started"]);
     // It reads the tree by now; what comes of that is for the command before.
     assert_eq!(world.driver.state(), DriverState::Staging);
-    world.command(Command::Start { without_brokers: BTreeSet::from([3]) });
-    world.run();
+    world.carry_out(Command::Start { without_brokers: BTreeSet::from([3]) });
     assert_eq!(world.answers[2..], ["done"]);
     assert_eq!((world.driver.state(), world.driver.facts().without_brokers), (DriverState::Dual, vec![3]));
     world.command(start());
@@ -223,23 +182,18 @@ fn a_start_that_a_dead_broker_blocks_goes_on_once_it_is_named() {
     world.findings.replicas.insert(4, 12);
     world.elect();
     world.start();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM205)");
+    assert_eq!(world.word(), "blocked(KM205)");
     world.command(Command::Start { without_brokers: BTreeSet::from([4]) });
     // The world shows every finding anew; the driver says whom it leaves out.
     world.run();
-    assert_eq!((world.driver.state(), world.driver.status().word.to_string().as_str()), (DriverState::Dual, "dual"));
+    assert_eq!((world.driver.state(), world.word().as_str()), (DriverState::Dual, "dual"));
 }
 
 #[test]
 fn finalize_mirrors_a_change_that_was_in_flight_when_the_freeze_began() {
-    let mut world = dual();
-    world.command(Command::Finalize);
-    while world.driver.state() != DriverState::ClosingProof {
-        world.work();
-    }
-    world.append(vec![config("a", "99")]);
-    let Loaded { image, at } = world.loaded();
-    world.tell(Event::Committed { image, at });
+    let mut world = World::dual();
+    world.command_until(Command::Finalize, DriverState::ClosingProof);
+    world.commit(vec![config("a", "99")]);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Final, "{:?}", world.answers);
     world.assert_agreed();
@@ -249,17 +203,14 @@ fn finalize_mirrors_a_change_that_was_in_flight_when_the_freeze_began() {
 #[test]
 fn the_way_back_and_the_end_are_taken_while_the_mirror_works() {
     for (command, arrived) in [(rollback(), DriverState::Prepared), (Command::Finalize, DriverState::Final)] {
-        let mut world = dual();
-        world.append(vec![config("a", "99")]);
-        let Loaded { image, at } = world.loaded();
-        world.tell(Event::Committed { image, at });
+        let mut world = World::dual();
+        world.commit(vec![config("a", "99")]);
         assert!(world.driver.status().mirror_lag > Some(0), "{}", world.transcript);
-        world.command(command.clone());
-        world.run();
+        world.carry_out(command.clone());
         assert_eq!(world.driver.state(), arrived, "{:?}", world.answers);
         world.assert_agreed();
 
-        let mut world = dual();
+        let mut world = World::dual();
         world.elect();
         world.command(command);
         assert!(world.answers.is_empty(), "{:?}", world.answers);
@@ -271,7 +222,7 @@ fn the_way_back_and_the_end_are_taken_while_the_mirror_works() {
 /// Else the next copy counts as the first, and keeps the rights that were taken away under ZooKeeper meanwhile.
 #[test]
 fn a_copy_that_an_earlier_version_made_is_remembered_on_the_way_back() {
-    let mut world = dual();
+    let mut world = World::dual();
     world.driver.commit_facts(None, |facts| facts.has_copied = false);
     std::mem::take(&mut world.driver.actions).into_iter().for_each(|action| world.act(action));
     world.run();

@@ -4,7 +4,7 @@ use kedge_metadata_store::{ClaimError, ControllerZnode};
 
 use super::*;
 
-fn work_until(world: &mut World, is_wanted: fn(&Work) -> bool) {
+fn work_until_next_is(world: &mut World, is_wanted: fn(&Work) -> bool) {
     while !world.works.front().is_some_and(|(_, work)| is_wanted(work)) {
         world.work();
     }
@@ -12,26 +12,22 @@ fn work_until(world: &mut World, is_wanted: fn(&Work) -> bool) {
 
 /// The claim is sent, and ZooKeeper has not applied it yet.
 fn claiming() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.command(Command::Start { without_brokers: BTreeSet::new() });
-    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
+    let mut world = World::elected();
+    world.command(start());
+    work_until_next_is(&mut world, |work| matches!(work, Work::Seize { .. }));
     world.answers.clear();
     world
 }
 
 #[test]
 fn a_broker_that_restarts_while_zookeeper_is_read_delays_the_claim() {
-    let mut world = World::new();
-    world.elect();
-    world.command(Command::Start { without_brokers: BTreeSet::new() });
-    work_until(&mut world, |work| matches!(work, Work::Stage));
+    let mut world = World::elected();
+    world.command(start());
+    work_until_next_is(&mut world, |work| matches!(work, Work::Stage));
     let ready = world.driver.fleet.clone();
-    world.tell(Event::Fleet(with_restarted(&ready, &[2])));
-    world.run();
+    world.run_after(Event::Fleet(with_restarted(&ready, &[2])));
     assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Joining, Some(1)));
-    world.tell(Event::Fleet(ready));
-    world.run();
+    world.run_after(Event::Fleet(ready));
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
 
@@ -53,12 +49,10 @@ fn the_claim_is_given_back_if_a_whole_isr_restarted_while_it_was_delayed() {
             world.tell(Event::Elected { kraft_epoch: KRaftEpoch(9), loaded: world.loaded() });
             assert!(world.works.is_empty(), "nothing is claimed before the brokers have been seen");
         }
-        world.tell(Event::Fleet(with_restarted(&ready, &[1, 2, 3])));
-        world.run();
+        world.run_after(Event::Fleet(with_restarted(&ready, &[1, 2, 3])));
         assert_eq!(world.driver.state(), DriverState::Joining, "{}", world.transcript);
         assert!(!world.driver.facts().has_copied);
-        world.tell(Event::Fleet(ready));
-        world.run();
+        world.run_after(Event::Fleet(ready));
         assert_eq!(world.driver.state(), DriverState::Dual);
     }
 }
@@ -66,29 +60,20 @@ fn the_claim_is_given_back_if_a_whole_isr_restarted_while_it_was_delayed() {
 #[test]
 fn one_broker_that_restarts_during_the_claim_does_not_stop_the_copy() {
     let mut world = claiming();
-    world.tell(Event::Fleet(with_restarted(&world.driver.fleet, &[2])));
-    world.run();
+    world.run_after(Event::Fleet(with_restarted(&world.driver.fleet, &[2])));
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
 
 fn time_out_claim(world: &mut World) {
-    let (ticket, _) = world.works.pop_front().expect("the claim is sent");
-    world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Unavailable("timed out".to_owned()))) });
+    world.reply_to_next(Reply::Claimed(Err(ClaimError::Unavailable("timed out".to_owned()))), "the claim is sent");
 }
 
 /// A new controller finds `/migration` of another quorum.
 fn blocked_after_failover() -> World {
     let mut world = claiming();
-    let progress = Progress {
-        kraft_controller_id: 200,
-        kraft_controller_epoch: 9,
-        kraft_metadata_offset: 812,
-        kraft_metadata_epoch: 9,
-    };
-    world.migration = MigrationZnode::Content { progress, zk_version: 4 };
-    world.elect();
-    world.run();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM103)");
+    world.migration = MigrationZnode::Content { progress: FOREIGN_PROGRESS, zk_version: 4 };
+    world.fail_over();
+    assert_eq!(world.word(), "blocked(KM103)");
     world
 }
 
@@ -105,7 +90,7 @@ fn a_rollback_after_a_failover_fences_the_claim_of_the_former_controller() {
 #[test]
 fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
     let mut world = claiming();
-    world.command(Command::Rollback(RollbackCommand::default()));
+    world.command(rollback());
     time_out_claim(&mut world);
     assert_eq!(world.driver.state(), DriverState::Seizing);
     assert!(world.answers[0].contains("KM608") && world.answers[0].contains("timed out"), "{:?}", world.answers);
@@ -117,9 +102,8 @@ fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
 #[test]
 fn a_rollback_does_not_wait_for_a_claim_that_zookeeper_refuses() {
     let mut world = claiming();
-    world.command(Command::Rollback(RollbackCommand::default()));
-    let (ticket, _) = world.works.pop_front().expect("the claim is sent");
-    world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Refused("NoAuth".to_owned()))) });
+    world.command(rollback());
+    world.reply_to_next(Reply::Claimed(Err(ClaimError::Refused("NoAuth".to_owned()))), "the claim is sent");
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared, "{:?}", world.answers);
 }
@@ -130,10 +114,10 @@ fn a_claim_is_no_longer_blocked_when_the_other_claim_is_gone() {
     let (ticket, _) = world.works.pop_front().expect("the claim is sent");
     let superseded = ClaimError::Superseded { kraft_controller_epoch: 99 };
     world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(superseded)) });
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM501)");
+    assert_eq!(world.word(), "blocked(KM501)");
     world.now += 60_000;
     world.tell(Event::Tick);
-    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
+    work_until_next_is(&mut world, |work| matches!(work, Work::Seize { .. }));
     assert!(world.driver.must_claim_before_rollback());
 }
 
@@ -146,35 +130,24 @@ fn a_rollback_waits_for_a_claim_only_if_nothing_blocks_it() {
     let mut world = blocked_after_failover();
     world.migration = MigrationZnode::Absent;
     world.tell(Event::Tick);
-    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
-    world.command(Command::Rollback(RollbackCommand::default()));
+    work_until_next_is(&mut world, |work| matches!(work, Work::Seize { .. }));
+    world.command(rollback());
     assert_eq!(world.driver.state(), DriverState::Seizing);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
 }
 
-fn handing_over() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    world.command(Command::Rollback(RollbackCommand::default()));
-    while world.driver.state() != DriverState::Transferring {
-        world.work();
-    }
-    world
-}
-
 #[test]
 fn a_former_controller_does_not_transfer_the_claim_of_a_later_one() {
-    let mut world = handing_over();
+    let mut world = World::dual();
+    world.command_until(rollback(), DriverState::Transferring);
     let later = ControllerZnode { controller_id: Some(101), kraft_controller_epoch: 2 };
     world.controller = later.clone();
     world.run();
     assert_eq!(world.controller, later, "{}", world.transcript);
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM501)");
+    assert_eq!(world.word(), "blocked(KM501)");
     // If the claim was that of another quorum, the rollback ends once a broker has replaced it.
     world.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     assert_eq!(world.driver.status().word, MigrationState::Prepared);
 }

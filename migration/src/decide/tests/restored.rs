@@ -7,13 +7,6 @@ use super::*;
 /// The controller epoch before the migration.
 const SEEN_BY_BROKERS: i32 = 7;
 
-fn migrated() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    world
-}
-
 fn restore_backup(world: &mut World) {
     world.zk_controller_epoch = 1;
     world.findings.highest_stamp = 1;
@@ -21,26 +14,17 @@ fn restore_backup(world: &mut World) {
     world.migration = MigrationZnode::Absent;
 }
 
-fn roll_back_until_transfer(world: &mut World) {
-    world.command(Command::Rollback(RollbackCommand::default()));
-    while world.driver.state() != DriverState::Transferring {
-        world.work();
-    }
-}
-
 #[test]
 fn the_successor_gets_a_higher_epoch_than_brokers_have_seen() {
     for (is_upgraded, fails_over) in [(false, false), (false, true), (true, false)] {
-        let mut world = migrated();
+        let mut world = World::dual();
         if is_upgraded {
             world.raft.sidecar.migration.as_mut().unwrap().highest_zk_controller_epoch = None;
-            world.elect();
-            world.run();
+            world.fail_over();
         }
         restore_backup(&mut world);
-        world.elect();
-        world.run();
-        roll_back_until_transfer(&mut world);
+        world.fail_over();
+        world.command_until(rollback(), DriverState::Transferring);
         if fails_over {
             world.elect();
         }
@@ -52,13 +36,12 @@ fn the_successor_gets_a_higher_epoch_than_brokers_have_seen() {
 
 #[test]
 fn a_controller_elected_with_an_outdated_epoch_does_not_end_the_rollback() {
-    let mut world = migrated();
-    roll_back_until_transfer(&mut world);
+    let mut world = World::dual();
+    world.command_until(rollback(), DriverState::Transferring);
     restore_backup(&mut world);
     world.run();
-    assert_eq!(world.driver.status().word.to_string(), "blocked(KM612)");
+    assert_eq!(world.word(), "blocked(KM612)");
     world.zk_controller_epoch = 9;
-    world.tell(Event::Tick);
-    world.run();
+    world.run_after(Event::Tick);
     assert_eq!(world.driver.status().word, MigrationState::Prepared);
 }

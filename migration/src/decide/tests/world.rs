@@ -14,7 +14,6 @@ use crate::{
     fleet::NoAnswer,
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     reconcile::tests::{config, image, partition, topic},
-    rollback::RollbackCommand,
     undo::{ClusterIdZnode, Destination, UndoFindings},
     verify::Verdict,
 };
@@ -114,6 +113,22 @@ impl World {
         world
     }
 
+    /// A world in `prepared`.
+    pub(super) fn elected() -> World {
+        let mut world = World::new();
+        world.elect();
+        world
+    }
+
+    /// A world in `dual`, without answers and transcript.
+    pub(super) fn dual() -> World {
+        let mut world = World::elected();
+        world.start();
+        world.answers.clear();
+        world.transcript.clear();
+        world
+    }
+
     /// A new process is elected; what the last one had begun is gone.
     pub(super) fn elect(&mut self) {
         let kraft_epoch = self.epochs.len() as i32 + 1;
@@ -156,7 +171,7 @@ impl World {
     }
 
     pub(super) fn tell(&mut self, event: Event) {
-        let name = match &event {
+        let name: Option<String> = match &event {
             Event::Committed { .. } => None,
             Event::Reply { reply, .. } => Some(format!("{reply:?}").chars().take_while(|c| *c != '(').collect()),
             Event::Command { command, .. } => Some(format!("{command:?}")),
@@ -167,7 +182,6 @@ impl World {
         };
         let actions = self.driver.handle(event, self.now);
         if let Some(name) = name {
-            let name: String = name;
             self.transcript.push_str(&format!("{name} -> {:?}\n", self.driver.state()));
         }
         for action in actions {
@@ -234,11 +248,7 @@ impl World {
                 self.elect();
                 continue;
             }
-            if let Reply::Commit(CommitReply::Committed) = reply {
-                let (image, at) = (Arc::new(self.raft.clone()), self.at());
-                self.tell(Event::Committed { image, at });
-            }
-            self.tell(Event::Reply { ticket, reply });
+            self.reply(ticket, reply);
         }
         panic!("the driver does not come to rest:\n{}", self.transcript);
     }
@@ -247,11 +257,67 @@ impl World {
     pub(super) fn work(&mut self) {
         let (ticket, work) = self.works.pop_front().expect("something is on its way");
         let reply = self.perform(&work, false);
+        self.reply(ticket, reply);
+    }
+
+    fn reply(&mut self, ticket: Ticket, reply: Reply) {
         if let Reply::Commit(CommitReply::Committed) = reply {
-            let (image, at) = (Arc::new(self.raft.clone()), self.at());
-            self.tell(Event::Committed { image, at });
+            self.tell_committed();
         }
         self.tell(Event::Reply { ticket, reply });
+    }
+
+    fn tell_committed(&mut self) {
+        let Loaded { image, at } = self.loaded();
+        self.tell(Event::Committed { image, at });
+    }
+
+    /// The next work is not done, and gets this reply. `expected` says which work that is.
+    pub(super) fn reply_to_next(&mut self, reply: Reply, expected: &str) {
+        let (ticket, _) = self.works.pop_front().expect(expected);
+        self.tell(Event::Reply { ticket, reply });
+    }
+
+    pub(super) fn work_until(&mut self, state: DriverState) {
+        while self.driver.state() != state {
+            self.work();
+        }
+    }
+
+    pub(super) fn command_until(&mut self, command: Command, state: DriverState) {
+        self.command(command);
+        self.work_until(state);
+    }
+
+    pub(super) fn carry_out(&mut self, command: Command) {
+        self.run_after(Event::Command { command_number: 1, command });
+    }
+
+    pub(super) fn run_after(&mut self, event: Event) {
+        self.tell(event);
+        self.run();
+    }
+
+    pub(super) fn fail_over(&mut self) {
+        self.elect();
+        self.run();
+    }
+
+    pub(super) fn change_fleet(&mut self, change: impl FnOnce(&mut Fleet)) {
+        let mut fleet = self.driver.fleet.clone();
+        change(&mut fleet);
+        self.tell(Event::Fleet(fleet));
+    }
+
+    /// The state that an operator sees.
+    pub(super) fn word(&self) -> String {
+        self.driver.status().word.to_string()
+    }
+
+    /// The controller commits records, and the driver hears of it.
+    pub(super) fn commit(&mut self, records: Vec<Record>) {
+        self.append(records);
+        self.tell_committed();
     }
 
     pub(super) fn append(&mut self, records: Vec<Record>) {
@@ -411,13 +477,11 @@ impl World {
     }
 
     pub(super) fn start(&mut self) {
-        self.command(Command::Start { without_brokers: BTreeSet::new() });
-        self.run();
+        self.carry_out(super::start());
     }
 
     pub(super) fn rollback(&mut self) {
-        self.command(Command::Rollback(RollbackCommand::default()));
-        self.run();
+        self.carry_out(super::rollback());
     }
 
     #[track_caller]

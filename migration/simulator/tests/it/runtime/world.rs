@@ -183,27 +183,13 @@ impl FleetPort for Brokers {
             kedge_version: "test".to_owned(),
             cluster_id: CLUSTER.to_owned(),
             pid: 1,
-            started_ms: 0,
             is_broker: true,
-            is_controller: false,
-            inter_broker_host: None,
-            voters_on_brokers: BTreeMap::new(),
             authority: Some(if follows { MetadataAuthority::KRaft } else { MetadataAuthority::ZooKeeper }),
             is_armed: true,
-            meta_properties_v1: 0,
             metadata_versions: (17, 21),
-            reserved_broker_max_id: None,
-            old_listener_lines: Vec::new(),
-            files: Default::default(),
-            incarnation_id: None,
-            lacks_zookeeper_registration: false,
-            is_kraft_only: false,
-            zk_controller_epoch: None,
             supports_undo: true,
-            zookeeper_connect: None,
-            source_switches: 0,
             metadata_offset: i64::MAX,
-            blocked: Vec::new(),
+            ..NodeDescription::default()
         };
         let silent = *self.0.silent_broker.lock();
         let answer = |id: BrokerId, address: String| match silent {
@@ -328,6 +314,15 @@ impl SecondReader for Reader {
     }
 }
 
+#[track_caller]
+pub(super) fn assert_done(reply: NodeReply) {
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+}
+
+pub(super) fn rollback() -> Command {
+    Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() })
+}
+
 pub(super) struct World {
     pub(super) shared: Arc<Shared>,
     pub(super) controllers: BTreeMap<BrokerId, (Arc<Controller>, MigrationHandle)>,
@@ -351,7 +346,7 @@ fn topic_records(number: u8) -> Vec<MetadataRecord> {
 }
 
 impl World {
-    /// A cluster of three brokers under ZooKeeper, a quorum of two controllers beside it, everybody registered.
+    /// A cluster of three brokers under ZooKeeper, a quorum of two controllers beside it, everybody registered. Its state is `prepared`.
     pub(super) async fn new() -> World {
         World::at_level(MetadataVersion::LATEST).await
     }
@@ -359,7 +354,6 @@ impl World {
     /// The same, moved to the quorum.
     pub(super) async fn dual() -> World {
         let world = World::new().await;
-        world.until("prepared").await;
         world.start().await;
         world.until("dual").await;
         world
@@ -398,6 +392,7 @@ impl World {
         let mut world = World { shared, controllers: BTreeMap::new() };
         CONTROLLERS.into_iter().for_each(|id| world.boot(id));
         world.elect(CONTROLLERS[0]);
+        world.until("prepared").await;
         world
     }
 
@@ -444,7 +439,10 @@ impl World {
     }
 
     pub(super) async fn command(&self, command: Command) -> NodeReply {
-        let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute: true, command };
+        self.ask(NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute: true, command }).await
+    }
+
+    pub(super) async fn ask(&self, request: NodeRequest) -> NodeReply {
         self.leader().answer(request, Default::default()).await.unwrap()
     }
 
@@ -466,16 +464,25 @@ impl World {
         }
     }
 
+    /// As [`Self::until`], and ZooKeeper must then have the quorum's metadata.
+    #[track_caller]
+    pub(super) fn until_equal_in(&self, state: &'static str) -> impl Future<Output = ()> {
+        let reached = self.until(state);
+        async move {
+            reached.await;
+            self.check_equal();
+        }
+    }
+
     pub(super) async fn start(&self) {
         // A look at the fleet comes first.
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        let reply = self.command(Command::Start { without_brokers: [].into() }).await;
-        assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+        assert_done(self.command(Command::Start { without_brokers: [].into() }).await);
     }
 
     pub(super) async fn rollback(&self) -> NodeReply {
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        self.command(Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() })).await
+        self.command(rollback()).await
     }
 
     /// The quorum's controller makes a topic.

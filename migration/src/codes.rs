@@ -416,7 +416,7 @@ codes! {
          that does not have them.",
         "Run the command on a host that can reach the brokers, with a --command-config for one of their listeners. If \
          a broker is down, start it or exclude it with --without-broker ID.";
-    pub(crate) HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
+    pub HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
         "An Apache Kafka 4 controller cannot use ZooKeeper, so it can neither dual-write nor roll back.",
         "Complete the migration with kedge migrate finalize.";
     pub(crate) HANDOVER_SILENT_VOTERS 802 Block, "controllers that do not answer",
@@ -617,6 +617,10 @@ codes! {
         "The conversion writes the metadata snapshot, and a small file into each partition directory that has no \
          topic ID.",
         "Free some space on this file system, and run the command again.";
+    pub FILE_NODE_ID_UNCONFIRMED 935 Warn, "a node ID that the log directories do not confirm",
+        "The file may be another node's. It is also possible that the node gets its ID from --override, or has lost \
+         its disks.",
+        "Check the node ID in the new file before you start the node.";
 }
 
 /// The preflight checks that also apply to an offline conversion.
@@ -666,6 +670,7 @@ The `kedge migrate` commands and the server log identify each migration problem 
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
 The KM8xx codes come from `kedge handover` ([apache-4.md](apache-4.md)), and the KM9xx codes from `kedge migrate offline`
 ([offline.md](offline.md)). Every command that converts a properties file can report KM930 to KM933.
+`kedge migrate config` and `kedge handover check` can also report KM935.
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

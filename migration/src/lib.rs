@@ -20,6 +20,7 @@
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`dynamic_configs`]: the dynamic broker configs that a converted properties file must repeat.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
+//! - [`plural`]: a count with its noun, for messages.
 
 pub mod apache_brokers;
 pub mod canary;
@@ -33,6 +34,7 @@ pub mod guard_rails;
 pub mod handover;
 mod monitor;
 pub mod node_api;
+pub mod plural;
 pub mod readiness;
 pub mod reconcile;
 pub mod rollback;

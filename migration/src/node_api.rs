@@ -268,6 +268,11 @@ pub struct ProblemView {
 }
 
 impl ProblemView {
+    /// A problem with the places it was found at.
+    pub fn new(code: codes::Code, places: impl IntoIterator<Item = String>) -> ProblemView {
+        ProblemView::from(&Problem::new(code, places))
+    }
+
     /// Adds it to a list that has each code once, in the order of the codes.
     pub fn add_to(self, problems: &mut Vec<ProblemView>) {
         match problems.binary_search_by(|known| known.code.cmp(&self.code)) {
@@ -381,7 +386,7 @@ pub struct TimelineEntry {
 }
 
 /// The state of the move, from one controller.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MigrationStatus {
     /// Version of this document.
     pub schema_version: u32,

@@ -14,6 +14,7 @@ use crate::{
     codes::{self, Code, Severity},
     files::{self, Files},
     fleet::BrokerKind,
+    plural::counted,
     topic_checks::{self, TopicFindings},
 };
 
@@ -42,7 +43,7 @@ pub struct BrokerFindings {
 }
 
 /// What the quorum says of itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumFindings {
     /// A leader is known.
     pub has_leader: bool,
@@ -211,7 +212,7 @@ fn brokers(findings: &Findings, problems: &mut Vec<Problem>) {
     });
     problems.push(Problem::new(
         codes::DEAD_BROKER,
-        dead.map(|(broker_id, replicas)| format!("broker {broker_id} ({replicas} replicas)")),
+        dead.map(|(broker_id, replicas)| format!("broker {broker_id} ({})", counted(replicas, "replicas"))),
     ));
     let old_keys = live().flat_map(|(broker_id, broker)| {
         broker.old_listener_lines.iter().map(move |line| format!("{}: {line}", named(broker_id)))

@@ -266,9 +266,10 @@ pub(crate) fn is_created_in_kraft(image: &Image) -> bool {
 }
 
 /// The state that the commands, the API, the metrics, the log and the report show (`docs/GLOSSARY.md`).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum MigrationState {
     /// ZooKeeper rules and no quorum answers for a move.
+    #[default]
     Zk,
     /// Quorum up, nothing claimed.
     Prepared,

@@ -13,11 +13,11 @@ use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
-use serde::Serialize;
 
 use crate::{
     logins::{LoginArgs, Logins},
     migrate::controllers::{Heard, search, voters},
+    output::{self, print_json},
 };
 
 /// How long a node may take to answer. For a plan, it may first have to collect the brokers' load.
@@ -103,14 +103,7 @@ pub struct StopArgs {
 pub fn main(command: &BalanceCommand) -> ExitCode {
     let mut out = std::io::stdout().lock();
     let done = kedge_tools::block_on(run(command, &mut out));
-    match (done, out.flush()) {
-        (Ok(code), Ok(())) => ExitCode::from(code.code()),
-        (Ok(_), Err(_)) => ExitCode::FAILURE,
-        (Err(error), _) => {
-            eprintln!("{error}");
-            ExitCode::from(Exit::NoAnswer.code())
-        }
-    }
+    output::exit_code(done, Exit::NoAnswer, &mut out)
 }
 
 async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, ToolError> {
@@ -126,8 +119,8 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, Too
     let logins = way.logins.resolve()?;
     let told = find_and_ask(&logins, &servers::resolve(named)?, way.bootstrap_server.is_some(), &ask).await?;
     match told {
-        Told::Status(status) if is_json => json(out, &status)?,
-        Told::Plan(plan) if is_json => json(out, &plan)?,
+        Told::Status(status) if is_json => print_json(out, &status)?,
+        Told::Plan(plan) if is_json => print_json(out, &plan)?,
         Told::Status(status) => write!(out, "{}", status_screen(&status))?,
         Told::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
         Told::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
@@ -138,10 +131,6 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, Too
         }
     }
     Ok(Exit::Success)
-}
-
-fn json(out: &mut impl Write, document: &impl Serialize) -> Result<(), ToolError> {
-    Ok(writeln!(out, "{}", serde_json::to_string_pretty(document).map_err(ToolError::new)?)?)
 }
 
 /// Finds the active controller, starting from the `named` nodes, and sends it the request.
@@ -216,9 +205,8 @@ fn plan_screen(plan: &PlanView) -> String {
         0 => "plan     nothing to reassign\n".to_owned(),
         count => {
             let size = format!(
-                "{} reassignment{}, {} to copy (theoretical minimum: {})",
-                view::thousands(count),
-                if count == 1 { "" } else { "s" },
+                "{}, {} to copy (theoretical minimum: {})",
+                view::counted(count, "reassignments"),
                 bytes(plan.bytes),
                 bytes(plan.least_bytes)
             );

@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::Args;
-use kedge_migration::{codes, node_api::ProblemView, readiness::Problem};
+use kedge_migration::{codes, node_api::ProblemView};
 use kedge_net::{
     client::is_refusal,
     connector::{self, SharedConnector},
@@ -19,7 +19,7 @@ use kedge_net::{
 use kedge_report::view;
 use kedge_security::ListenerKeys;
 use kedge_tools::{ToolError, connector_by, connector_with, read_client_keys};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use crate::variables;
 
@@ -109,18 +109,14 @@ struct Outcome {
 struct Outcomes(Arc<Mutex<BTreeMap<String, Outcome>>>);
 
 impl Outcomes {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Outcome>> {
-        self.0.lock()
-    }
-
     fn record(&self, connector: SharedConnector, role: &'static str, option: String) -> SharedConnector {
         let outcomes = self.clone();
         connector::observed(connector, move |address, error| {
             if error.is_none_or(is_refusal) {
                 let rejection = error.map(|error| format!("the {role} at {address}, {option} ({error})"));
-                outcomes.lock().insert(address.to_owned(), Outcome { role, rejection });
+                outcomes.0.lock().insert(address.to_owned(), Outcome { role, rejection });
             } else {
-                outcomes.lock().remove(address);
+                outcomes.0.lock().remove(address);
             }
         })
     }
@@ -147,12 +143,12 @@ impl Logins {
 
     /// Fails with KM710 if any listener has rejected the latest login.
     pub(crate) fn check(&self) -> Result<(), ToolError> {
-        fail_if_any(self.outcomes.lock().values().filter_map(|outcome| outcome.rejection.clone()))
+        fail_if_any(self.outcomes.0.lock().values().filter_map(|outcome| outcome.rejection.clone()))
     }
 
     /// Like [`Self::check`], but only for controller listeners.
     pub(crate) fn check_controllers(&self) -> Result<(), ToolError> {
-        let outcomes = self.outcomes.lock();
+        let outcomes = self.outcomes.0.lock();
         fail_if_any(outcomes.values().filter(|it| it.role == CONTROLLER).filter_map(|it| it.rejection.clone()))
     }
 
@@ -176,20 +172,20 @@ impl Logins {
 
     /// Describes each rejected login at `addresses`.
     pub(crate) fn rejections<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Vec<String> {
-        let outcomes = self.outcomes.lock();
+        let outcomes = self.outcomes.0.lock();
         addresses.into_iter().filter_map(|address| outcomes.get(address)?.rejection.clone()).collect()
     }
 
     pub(crate) fn is_accepted_at_any<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> bool {
-        let outcomes = self.outcomes.lock();
+        let outcomes = self.outcomes.0.lock();
         addresses.into_iter().any(|address| outcomes.get(address).is_some_and(|it| it.rejection.is_none()))
     }
 }
 
 fn fail_if_any(rejections: impl IntoIterator<Item = String>) -> Result<(), ToolError> {
-    let problem = Problem::new(codes::LOGIN_FAILED, rejections.into_iter().take(NODES_SHOWN));
+    let problem = ProblemView::new(codes::LOGIN_FAILED, rejections.into_iter().take(NODES_SHOWN));
     match problem.count {
         0 => Ok(()),
-        _ => Err(ToolError::new(view::problems(&[ProblemView::from(&problem)]).trim_end())),
+        _ => Err(ToolError::new(view::problems(&[problem]).trim_end())),
     }
 }

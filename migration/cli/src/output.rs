@@ -1,6 +1,9 @@
 //! The output of a command that changes a migration or a handover: text for people, or one JSON object for scripts.
 
-use std::io::{self, Write};
+use std::{
+    io::{self, Write},
+    process::ExitCode,
+};
 
 use clap::Args;
 use kedge_migration::node_api::ProblemView;
@@ -32,6 +35,23 @@ pub(crate) struct CommandResult {
     error: Option<String>,
 }
 
+/// The exit code of the process. An error is printed, and ends the process with `on_error`.
+pub(crate) fn exit_code(ended: Result<Exit, ToolError>, on_error: Exit, out: &mut impl Write) -> ExitCode {
+    match (ended, out.flush()) {
+        (Ok(exit), Ok(())) => ExitCode::from(exit.code()),
+        (Ok(_), Err(_)) => ExitCode::FAILURE,
+        (Err(error), _) => {
+            eprintln!("{error}");
+            ExitCode::from(on_error.code())
+        }
+    }
+}
+
+/// Prints a document for `--json`.
+pub(crate) fn print_json(out: &mut impl Write, document: &impl Serialize) -> io::Result<()> {
+    writeln!(out, "{}", serde_json::to_string_pretty(document).expect("only strings and numbers are keys"))
+}
+
 /// Receives the text that a command prints, and collects its result for `--json`.
 pub(crate) struct Output<'a> {
     text: &'a mut dyn Write,
@@ -59,7 +79,7 @@ impl OutputArgs {
                 steps: if is_preview { output.result.steps } else { Vec::new() },
                 ..output.result
             };
-            writeln!(stdout, "{}", serde_json::to_string_pretty(&result).expect("string keys only"))?;
+            print_json(stdout, &result)?;
         }
         ended
     }

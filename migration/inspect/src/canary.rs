@@ -32,7 +32,7 @@ use kedge_protocol::{
         metadata_response::MetadataResponseTopic,
     },
 };
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
     task::JoinSet,
@@ -120,12 +120,8 @@ struct Running {
 }
 
 impl Canary {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     fn take_report(&self) -> CanaryReport {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let of_partition = state.partition_errors.iter().map(|(index, error)| format!("partition {index}: {error}"));
         CanaryReport {
             problem: state.topic_error.iter().cloned().chain(of_partition).next(),
@@ -151,7 +147,7 @@ impl Canary {
             let is_ready = result.is_ok() && !running.partitions.is_empty();
             // The partitions report a broker that is down, if it matters to them.
             if !is_broker_down || running.partitions.is_empty() {
-                self.state().topic_error = result.err().map(|error| error.to_string());
+                self.state.lock().topic_error = result.err().map(|error| error.to_string());
             }
             sleep(if is_refused { REFUSAL_PAUSE } else { METADATA_PAUSE }).await;
             if is_ready {
@@ -176,13 +172,13 @@ impl Canary {
         // A task ends only if it has found another topic of the same name.
         if running.topic_id != Some(topic.topic_id) || running.tasks.try_join_next().is_some() {
             *running = Running { topic_id: Some(topic.topic_id), ..Running::default() };
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.leaders.clear();
             state.partition_errors.clear();
         }
         for partition in &topic.partitions {
             let index = partition.partition_index;
-            self.state().leaders.insert(index, brokers.get(&partition.leader_id).cloned());
+            self.state.lock().leaders.insert(index, brokers.get(&partition.leader_id).cloned());
             if running.partitions.insert(index) {
                 running.tasks.spawn(partition::run(self.clone(), topic.topic_id, index));
             }

@@ -33,7 +33,7 @@ use kedge_migration::{
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, TransportError};
 use kedge_zookeeper::{ZooKeeperMirror, store::can_hold};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -166,7 +166,7 @@ impl Quorum {
                 (MigrationState::Blocked(_), _) => return Err(Stop::Refused(status.blocked)),
                 (_, Some(problem)) => return Err(Stop::Refused(vec![problem])),
                 // The new state is shown before the pause ends, and a paused controller refuses every request.
-                _ if is_reached(&status) && !self.voter.is_paused() => return Ok(()),
+                _ if is_reached(&status) && self.voter.pauses.lock().since.is_none() => return Ok(()),
                 (state, None) if began.elapsed() > STEP_TIMEOUT => {
                     let waiting = status.waiting.unwrap_or_default();
                     return Err(
@@ -192,12 +192,12 @@ impl Quorum {
 
     /// Counts this time as part of a pause of metadata changes.
     pub(crate) fn add_pause(&self, pause: Duration) {
-        self.voter.pauses().total += pause;
+        self.voter.pauses.lock().total += pause;
     }
 
     /// How long metadata changes were paused since the last call.
     pub(crate) fn take_pause(&self) -> Duration {
-        let Pauses { since, total } = std::mem::take(&mut *self.voter.pauses());
+        let Pauses { since, total } = std::mem::take(&mut *self.voter.pauses.lock());
         // A finalization is answered just before its pause ends.
         total + since.map(|since| since.elapsed()).unwrap_or_default()
     }
@@ -216,20 +216,10 @@ struct Voter {
     pauses: Mutex<Pauses>,
 }
 
-impl Voter {
-    fn is_paused(&self) -> bool {
-        self.pauses().since.is_some()
-    }
-
-    fn pauses(&self) -> MutexGuard<'_, Pauses> {
-        self.pauses.lock()
-    }
-}
-
 #[async_trait]
 impl QuorumPort for Voter {
     async fn freeze(&self, kraft_epoch: KRaftEpoch) {
-        self.pauses().since = Some(Instant::now());
+        self.pauses.lock().since = Some(Instant::now());
         self.controller.freeze(kraft_epoch.0).await;
     }
 
@@ -238,7 +228,7 @@ impl QuorumPort for Voter {
         #[cfg(test)]
         sleep(POLL_INTERVAL * 10).await;
         self.controller.thaw(kraft_epoch.0).await;
-        let mut pauses = self.pauses();
+        let mut pauses = self.pauses.lock();
         let pause = pauses.since.take().map(|since| since.elapsed()).unwrap_or_default();
         pauses.total += pause;
     }

@@ -32,10 +32,6 @@ impl ModelReader {
     pub fn new(model: ModelCluster) -> ModelReader {
         ModelReader { model, last: Default::default() }
     }
-
-    fn last(&self) -> parking_lot::MutexGuard<'_, Option<(TreeModel, TreeSummary)>> {
-        self.last.lock()
-    }
 }
 
 #[async_trait]
@@ -64,13 +60,13 @@ impl SecondReader for ModelReader {
         let is_current = |(known, _): &(TreeModel, TreeSummary)| {
             now.changed_since(known).all(|path| path == kedge_zookeeper::znodes::MIGRATION)
         };
-        let last = self.last().take().filter(is_current);
+        let last = self.last.lock().take().filter(is_current);
         let summary = last.map_or_else(|| may_block(|| tree::tree_summary(&summarize(&now))), |(_, summary)| summary);
-        *self.last() = Some((now, summary.clone()));
+        *self.last.lock() = Some((now, summary.clone()));
         Ok(summary)
     }
 
     fn forget(&self) {
-        *self.last() = None;
+        *self.last.lock() = None;
     }
 }

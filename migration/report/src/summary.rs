@@ -12,7 +12,10 @@ use kedge_migration::{
     state::MigrationState,
 };
 
-use crate::format::{date_and_time, millis, thousands};
+use crate::{
+    format::{date_and_time, millis, thousands},
+    view::counted,
+};
 
 /// What the operator should do now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,9 +101,9 @@ pub fn rollback(status: &MigrationStatus) -> Option<String> {
 pub fn verification(verification: &Verification) -> String {
     let objects: usize = verification.classes.values().map(|class| class.kraft_count).sum();
     let mut parts = vec![verification.verdict.clone()];
-    parts.extend((objects > 0).then(|| format!("{} objects", thousands(objects))));
+    parts.extend((objects > 0).then(|| counted(objects, "objects")));
     let differences = verification.difference_count;
-    parts.extend((differences > 0).then(|| format!("{} differences", thousands(differences))));
+    parts.extend((differences > 0).then(|| counted(differences, "differences")));
     parts.push(format!("by {} at {} UTC", verification.command, date_and_time(verification.at_ms)));
     parts.join(" · ")
 }
@@ -109,7 +112,7 @@ pub fn verification(verification: &Verification) -> String {
 pub fn canary(canary: &CanaryView) -> String {
     let CanaryTotals { acknowledged, lost, duplicated, longest_gap_ms, .. } = canary.totals;
     let mut parts = vec![match canary.failing_partitions {
-        0 => format!("{} partitions", canary.partitions),
+        0 => counted(canary.partitions, "partitions"),
         failing => format!("{failing} of {} partitions failing", canary.partitions),
     }];
     parts.push(format!("{} acknowledged", thousands(acknowledged)));
@@ -137,8 +140,8 @@ pub fn guard_rails(monitoring: &Monitoring) -> String {
 
 /// Such as `1,204 partitions · 0 offline · 3 under-replicated`.
 pub fn partitions(health: &PartitionHealth) -> String {
-    let [total, offline, under_replicated] = [health.total, health.offline, health.under_replicated].map(thousands);
-    format!("{total} partitions · {offline} offline · {under_replicated} under-replicated")
+    let [offline, under_replicated] = [health.offline, health.under_replicated].map(thousands);
+    format!("{} · {offline} offline · {under_replicated} under-replicated", counted(health.total, "partitions"))
 }
 
 /// What happened in an entry of the history.

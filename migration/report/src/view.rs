@@ -1,7 +1,7 @@
 //! How numbers, times and problems are shown: plain text, no colour, 80 columns.
 
 pub use crate::format::{progress, span, thousands, time_of_day};
-use kedge_migration::{codes, node_api::ProblemView};
+use kedge_migration::{codes, node_api::ProblemView, plural};
 
 /// Columns of a screen.
 pub const WIDTH: usize = 80;
@@ -66,9 +66,14 @@ pub fn problem(problem: &ProblemView) -> String {
     problem_of(command, problem)
 }
 
+/// Such as `1,200 partitions` or `1 partition`.
+pub fn counted(count: impl TryInto<i64>, plural: &str) -> String {
+    plural::counted(thousands(count), plural)
+}
+
 /// Such as `12 topics · 1,200 partitions`.
 pub fn counts(counts: &[(usize, &str)]) -> String {
-    let counts: Vec<String> = counts.iter().map(|(count, what)| format!("{} {what}", thousands(*count))).collect();
+    let counts: Vec<String> = counts.iter().map(|(count, what)| counted(*count, what)).collect();
     counts.join(" · ")
 }
 

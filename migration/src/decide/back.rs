@@ -11,6 +11,7 @@ use kedge_metadata_store::{ClaimError, CommitError};
 use super::{Driver, Inspection, Listing, Work, wrong_state};
 use crate::{
     codes,
+    plural::counted,
     readiness::Problem,
     reconcile,
     rollback::{self, RollbackCommand, RollbackInput},
@@ -195,7 +196,7 @@ impl Driver {
         uneven.sort_unstable();
         uneven.dedup();
         self.mirror.listed(listing.tree.clone());
-        self.report(format!("raising the leader epoch of {} partitions", uneven.len()));
+        self.report(format!("raising the leader epoch of {}", counted(uneven.len(), "partitions")));
         self.rollback.is_evened = true;
         self.to_commit = reconcile::evening(self.latest(), &uneven);
     }

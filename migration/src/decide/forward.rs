@@ -8,6 +8,7 @@ use kedge_metadata_store::LoadError;
 use super::{BrokerKind, BrokerStatus, Driver, Listing, Staged, Work, wrong_state};
 use crate::{
     codes::{self, Code},
+    plural::counted,
     readiness::{self, Findings, Problem},
     reconcile, rollback,
     state::DriverState,
@@ -181,7 +182,8 @@ impl Driver {
         facts.migration_zk_version = self.claim.as_ref().map(|claim| claim.migration_zk_version);
         match reconcile::copy(self.latest(), &listing.tree, facts) {
             Ok(plan) => {
-                self.report(format!("copying {} records in {} batches", plan.content_records, plan.batches.len()));
+                let records = counted(plan.content_records, "records");
+                self.report(format!("copying {records} in {}", counted(plan.batches.len(), "batches")));
                 self.mirror.listed(listing.tree.clone());
                 self.go(DriverState::Committing);
                 self.to_commit = plan.batches;

@@ -11,6 +11,7 @@ use crate::{
     guard_rails::MirrorLag,
     monitor::{Monitor, history_of},
     node_api::{CopyView, FaultsView, MigrationStatus, TimelineEntry},
+    plural::counted,
     readiness::Problem,
     state::{CREATED_IN_KRAFT, DriverState, MigrationState, is_created_in_kraft, resumed},
 };
@@ -105,8 +106,9 @@ impl Board {
                 copy.total_ms = staging_since.or(claiming_since).map(|since| now - since);
                 let frozen_ms = copy.frozen_ms.unwrap_or(0);
                 let text = format!(
-                    "copied {} topics and {} partitions; metadata changes were paused for {frozen_ms} ms",
-                    copy.topics, copy.partitions
+                    "copied {} and {}; metadata changes were paused for {frozen_ms} ms",
+                    counted(copy.topics, "topics"),
+                    counted(copy.partitions, "partitions")
                 );
                 self.note(text, now);
             }
@@ -271,30 +273,12 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         generation: facts.as_ref().map_or(0, |facts| facts.generation),
         waiting: Some(waiting.to_owned()),
         blocked: problem.iter().map(Into::into).collect(),
-        given_up: None,
-        rollback_pending: Vec::new(),
         history: history_of(facts.as_ref()),
         monitoring: facts.as_ref().map(|facts| facts.monitoring).unwrap_or_default(),
         foreign_writes: facts.map_or_else(ForeignWrites::default, |facts| facts.foreign_writes),
-        mirror_lag: None,
-        zookeeper_silence: None,
-        undo_zookeeper: None,
-        zk_controller_epoch: None,
         kraft_epoch: node.kraft_epoch,
         log_end_offset: node.log_end_offset,
-        brokers: BTreeMap::new(),
-        left_behind: BTreeSet::new(),
-        controllers: BTreeMap::new(),
-        is_on_brokers: false,
-        silent_controllers: BTreeSet::new(),
-        unregistered_controllers: BTreeSet::new(),
-        copy: None,
-        progress: None,
-        faults: FaultsView::default(),
-        timeline: Vec::new(),
-        canary: None,
-        partitions: None,
-        rollback_problems: None,
+        ..MigrationStatus::default()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::history::Issuer;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
@@ -68,22 +68,18 @@ impl MigrationHandle {
             silent_voters: self.ports.quorum.silent_voters(),
             now_ms: (self.ports.clock)(),
         };
-        self.board().document(facts)
-    }
-
-    fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock()
+        self.board.lock().document(facts)
     }
 
     /// The addresses of the brokers, if this node should run the canary now.
     pub fn canary_brokers(&self) -> Option<Vec<String>> {
-        let board = self.board();
+        let board = self.board.lock();
         (board.is_active && board.monitor.wants_canary()).then(|| board.broker_addresses.clone())
     }
 
     /// Records what the canary has measured since its last report.
     pub fn report_canary(&self, report: CanaryReport) {
-        self.board().monitor.canary_reported(report, (self.ports.clock)());
+        self.board.lock().monitor.canary_reported(report, (self.ports.clock)());
     }
 
     /// Answers [`NodeRequest::Status`], [`NodeRequest::Command`] and [`NodeRequest::Verify`]; none for anything else.

@@ -29,7 +29,7 @@ use kedge_metadata_state::{
     BrokerId, Image, MonotonicTime, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts,
 };
 use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{JoinHandle, JoinSet},
@@ -262,10 +262,6 @@ impl MigrationRuntime {
         MonotonicTime::after_start(self.started.elapsed())
     }
 
-    fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock()
-    }
-
     fn until_tick(&self) -> Duration {
         let until = self.driver.wake_at().map(|wake_at| u64::try_from(wake_at - self.monotonic_now()).unwrap_or(0));
         until.map_or(TICK_MAX, Duration::from_millis).max(TICK_MIN)
@@ -287,16 +283,16 @@ impl MigrationRuntime {
             None => {
                 self.worker.kraft_epoch = term.kraft_epoch;
                 let now = self.now();
-                self.board().monitor = Monitor::new(&term.image, self.monotonic_now());
-                self.board().is_active = true;
-                self.board().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
+                self.board.lock().monitor = Monitor::new(&term.image, self.monotonic_now());
+                self.board.lock().is_active = true;
+                self.board.lock().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
                 // What this process saw of the brokers in an earlier term may be long out of date.
                 self.tell(Event::Fleet(Fleet::default())).await;
                 self.tell(Event::Elected { kraft_epoch: term.kraft_epoch, loaded }).await;
                 self.fleet_timer.reset_immediately();
             }
             Some(changes) if changes != term.changes => {
-                self.board().monitor.follow(&term.image);
+                self.board.lock().monitor.follow(&term.image);
                 self.tell(Event::Committed { image: term.image, at: term.at }).await;
             }
             Some(_) => {}
@@ -319,7 +315,7 @@ impl MigrationRuntime {
         tokio::spawn(async move { former.close().await });
         if self.driver.state() == DriverState::ReplacingZooKeeper {
             // The brokers' znodes that the status shows are those of the former ZooKeeper.
-            self.board().fleet(&Fleet::default());
+            self.board.lock().fleet(&Fleet::default());
         }
         self.zookeeper.waiting.clear();
         self.inspecting = JoinSet::new();
@@ -340,8 +336,8 @@ impl MigrationRuntime {
         self.zookeeper_silence = None;
         self.tell(Event::Deposed).await;
         let now = self.now();
-        self.board().note("stopped being the active controller", now);
-        self.board().is_active = false;
+        self.board.lock().note("stopped being the active controller", now);
+        self.board.lock().is_active = false;
     }
 
     /// One event: the driver's actions, and the places a test may let the process die at.
@@ -349,7 +345,7 @@ impl MigrationRuntime {
         let (before, now) = (self.driver.state(), self.now());
         let actions = self.driver.handle(event, self.monotonic_now());
         let after = self.driver.state();
-        self.board().follow(&self.driver, before, now);
+        self.board.lock().follow(&self.driver, before, now);
         let freezes = matches!(actions.first(), Some(Action::Freeze));
         for action in actions {
             self.act(action).await;
@@ -376,13 +372,13 @@ impl MigrationRuntime {
             // Nothing else is begun before it holds.
             Action::Freeze => {
                 let now = self.now();
-                self.board().frozen(now);
+                self.board.lock().frozen(now);
                 self.worker.ports.quorum.freeze(kraft_epoch).await;
             }
             Action::Unfreeze => {
                 self.worker.ports.quorum.thaw(kraft_epoch).await;
                 let now = self.now();
-                self.board().thawed(now);
+                self.board.lock().thawed(now);
             }
             Action::Work { ticket, mut work } => {
                 if let Work::Commit { batches } = &mut work {
@@ -391,7 +387,7 @@ impl MigrationRuntime {
                 if let (Work::Commit { batches }, DriverState::Committing) = (&work, self.driver.state()) {
                     let records = batches.iter().map(Vec::len).sum();
                     let (log_end_offset, now) = (self.worker.ports.quorum.log_end_offset(), self.now());
-                    self.board().copying(records, log_end_offset, now);
+                    self.board.lock().copying(records, log_end_offset, now);
                 }
                 let lane = if work.is_for_the_log() { &mut self.log } else { &mut self.zookeeper };
                 lane.waiting.push_back(Job::Work(ticket, work));
@@ -399,15 +395,15 @@ impl MigrationRuntime {
             Action::Answer { command_number, answer } => {
                 let now = self.now();
                 match &answer {
-                    Answer::Done(text) => self.board().note(format!("command accepted: {text}"), now),
+                    Answer::Done(text) => self.board.lock().note(format!("command accepted: {text}"), now),
                     Answer::Refused(problems) => {
                         let problems = problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-                        self.board().note(format!("command refused: {problems}"), now);
+                        self.board.lock().note(format!("command refused: {problems}"), now);
                     }
                     Answer::NotActive => {
-                        self.board().note("the command was not run because this controller is not active", now)
+                        self.board.lock().note("the command was not run because this controller is not active", now)
                     }
-                    Answer::Unknown => self.board().note("the outcome of the command is unknown", now),
+                    Answer::Unknown => self.board.lock().note("the outcome of the command is unknown", now),
                 }
                 if let Some(waiting) = self.commands.remove(&command_number).and_then(|pending| pending.answer) {
                     // Whoever asked may have given up.
@@ -422,7 +418,7 @@ impl MigrationRuntime {
             Action::CloseMirror => self.zookeeper.waiting.push_back(Job::CloseMirror),
             Action::Report(text) => {
                 let now = self.now();
-                self.board().note(text, now);
+                self.board.lock().note(text, now);
             }
         }
     }
@@ -455,7 +451,7 @@ impl MigrationRuntime {
         match done.reply {
             Some((ticket, reply)) => {
                 if reply.is_fault() {
-                    let mut board = self.board();
+                    let mut board = self.board.lock();
                     match done.is_for_the_log {
                         true => board.faults.quorum += 1,
                         false => board.faults.zookeeper += 1,
@@ -466,7 +462,7 @@ impl MigrationRuntime {
                 if let Reply::Listed(Ok(listing)) = &reply {
                     let topics = &listing.tree.topics.by_id;
                     let partitions = topics.values().map(|topic| topic.partitions.len()).sum();
-                    self.board().relisted(topics.len(), partitions);
+                    self.board.lock().relisted(topics.len(), partitions);
                 }
                 self.tell(Event::Reply { ticket, reply }).await;
             }
@@ -490,7 +486,7 @@ impl MigrationRuntime {
         if self.gathering.is_empty() {
             let (ports, ephemerals) = (self.worker.ports.clone(), self.ephemerals.clone());
             let rolled_back_to = self.zookeeper_controller.filter(|_| self.driver.state() == DriverState::Prepared);
-            let before = self.board().brokers();
+            let before = self.board.lock().brokers();
             self.gathering.spawn(async move {
                 let mut fleet = fleet::gather(&ports, &term.image, &ephemerals).await;
                 if let Some((_, epoch)) = rolled_back_to.filter(|_| term.image.sidecar.migration.is_some()) {
@@ -514,10 +510,10 @@ impl MigrationRuntime {
             self.worker.ports.quorum.set_in_zookeeper(in_zookeeper.map(|(broker_id, _)| *broker_id).collect());
         }
         let followers = fleet.brokers.values().filter(|broker| broker.follows_log).count();
-        self.board().fleet(&fleet);
+        self.board.lock().fleet(&fleet);
         if followers != self.followers && self.driver.state() == DriverState::Dual {
             let (now, total) = (self.now(), fleet.brokers.len());
-            self.board().note(format!("{followers} of {total} brokers use the metadata log"), now);
+            self.board.lock().note(format!("{followers} of {total} brokers use the metadata log"), now);
             let name = match followers {
                 0 => None,
                 all if all == total => Some("fwd6-all-brokers-follow"),
@@ -535,7 +531,7 @@ impl MigrationRuntime {
         let command_number = self.last_command;
         let source = if issuer.is_guard_rail { " from the guard rails" } else { "" };
         let now = self.now();
-        self.board().note(format!("command received{source}: {command}"), now);
+        self.board.lock().note(format!("command received{source}: {command}"), now);
         self.commands.insert(command_number, PendingCommand { command: command.clone(), issuer, answer });
         self.tell(Event::Command { command_number, command }).await;
     }

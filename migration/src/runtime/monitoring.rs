@@ -16,7 +16,7 @@ impl MigrationRuntime {
         let request = pending.map(|pending| (&pending.command, &pending.issuer));
         for record in batches.iter_mut().flatten() {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
-                self.board().monitor.stamp(facts, request, self.now(), self.monotonic_now());
+                self.board.lock().monitor.stamp(facts, request, self.now(), self.monotonic_now());
             }
         }
     }
@@ -25,17 +25,17 @@ impl MigrationRuntime {
     pub(super) fn check_rollback(&self) {
         let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
         let problems = self.driver.rollback_problems();
-        self.board().monitor.check_rollback(problems, &term.image, self.can_hold, self.monotonic_now());
+        self.board.lock().monitor.check_rollback(problems, &term.image, self.can_hold, self.monotonic_now());
     }
 
     /// Computes the hashes of the comparisons that were made while metadata changes were paused.
     pub(super) fn hash_comparisons(&self) {
-        let unhashed = self.board().monitor.take_unhashed();
+        let unhashed = self.board.lock().monitor.take_unhashed();
         for (at_ms, image) in unhashed {
             let worker = self.worker.clone();
             tokio::spawn(async move {
                 let classes = verify::classes_if_equal(&image);
-                worker.board().monitor.hashed(at_ms, classes);
+                worker.board.lock().monitor.hashed(at_ms, classes);
             });
         }
     }
@@ -46,18 +46,18 @@ impl MigrationRuntime {
         let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
         let now = self.monotonic_now();
         let addresses = fleet::addresses(&self.worker.ports, &term.image, &self.ephemerals);
-        self.board().broker_addresses = addresses.into_values().collect();
+        self.board.lock().broker_addresses = addresses.into_values().collect();
         self.check_rollback();
         // The outcome of a hold or a resume that is being committed decides whether another hold is needed.
         if self.commands.values().any(|pending| matches!(pending.command, Command::Hold { .. } | Command::Resume)) {
             return;
         }
-        let mirror_lag = self.board().mirror_lag();
-        let reason = self.board().monitor.check_health(&term.image, mirror_lag, now);
+        let mirror_lag = self.board.lock().mirror_lag();
+        let reason = self.board.lock().monitor.check_health(&term.image, mirror_lag, now);
         if let Some(reason) = reason {
             let issuer = Issuer { is_guard_rail: true, ..Issuer::default() };
             self.command(Command::Hold { reason }, issuer, None).await;
-        } else if self.board().monitor.needs_saving(now) {
+        } else if self.board.lock().monitor.needs_saving(now) {
             self.tell(Event::SaveHistory).await;
         }
     }

@@ -58,13 +58,9 @@ pub fn feed() -> (FeedSender, watch::Receiver<Feed>) {
 }
 
 impl FeedSender {
-    fn begun(&self) -> parking_lot::MutexGuard<'_, Option<KRaftEpoch>> {
-        self.begun.lock()
-    }
-
     /// A term began on this image.
     pub fn activated(&self, kraft_epoch: KRaftEpoch, image: &Arc<Image>, position: Position) {
-        *self.begun() = Some(kraft_epoch);
+        *self.begun.lock() = Some(kraft_epoch);
         if image.features.zk_migration_state != ZkMigrationState::None {
             self.committed(image, position);
         }
@@ -72,7 +68,7 @@ impl FeedSender {
 
     /// The image changed.
     pub fn committed(&self, image: &Arc<Image>, position: Position) {
-        let begun = self.begun().take();
+        let begun = self.begun.lock().take();
         self.feed.send_modify(|feed| {
             if let Some(kraft_epoch) = begun {
                 let at = LogPosition { leader_epoch: kraft_epoch.0, last_offset: position.0 };
@@ -88,7 +84,7 @@ impl FeedSender {
 
     /// The term is over.
     pub fn resigned(&self) {
-        *self.begun() = None;
+        *self.begun.lock() = None;
         self.feed.send_modify(|feed| feed.term = None);
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -203,14 +203,10 @@ impl Worker {
             return false;
         }
         let Some(term) = self.term().filter(|term| verify::are_equal(&tree, &term.image)) else { return false };
-        let mut board = self.board();
+        let mut board = self.board.lock();
         let request = board.comparing_command();
         board.monitor.found_equal(request, term.image, (self.ports.clock)());
         true
-    }
-
-    pub(super) fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock()
     }
 
     /// Tree and quorum by the second reader; `is_frozen` lets it read only what changed since it read ahead. The error says why
@@ -231,7 +227,7 @@ impl Worker {
                 }
             }
             // The driver flushes the mirror before it compares in a freeze.
-            let is_mirrored = is_frozen || self.board().has_mirrored(before.at.last_offset);
+            let is_mirrored = is_frozen || self.board.lock().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await,
                 false => self.ports.second_reader.tree_summary().await,
@@ -243,7 +239,7 @@ impl Worker {
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
                 let proof = if is_mirrored { proof } else { proof.with_lagging_mirror() };
                 let proof = proof.for_cluster(tree.cluster_id.as_deref(), &self.cluster_id);
-                let mut board = self.board();
+                let mut board = self.board.lock();
                 let request = if is_frozen { board.comparing_command() } else { "verify" };
                 board.monitor.verified(request, &proof, (self.ports.clock)());
                 return Ok(proof);

@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use super::quorum;
 use crate::migrate::{
-    ConnectionArgs, controllers,
+    ConnectionArgs,
     kraft_properties::{self, WrittenFile},
 };
 
@@ -52,14 +52,11 @@ struct Report {
 
 pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let places = args.places.resolve()?;
-    let cluster = match places.find_controllers()?.ask(&NodeRequest::HandoverCluster).await? {
-        NodeReply::HandoverCluster(cluster) => cluster,
-        other => return Err(controllers::unexpected(&other)),
-    };
+    let cluster = places.find_controllers()?.cluster_facts().await?;
     let mut reports = ask_brokers(&places.to_brokers(), &cluster).await;
     let unregistered = cluster.unregistered_brokers.iter();
     reports.extend(unregistered.map(|id| (*id, Err(NoAnswer::new("it has replicas, but is not registered")))));
-    let silent_voters = silent_voters(&places.to_controllers(), &cluster).await;
+    let silent_voters = silent_voters(&places.logins.controllers, &cluster).await;
     places.logins.check_controllers()?;
     let listeners = cluster.brokers.values().map(|broker| broker.listeners.iter().map(|(_, address)| address.clone()));
     places.logins.check_brokers(listeners.map(Iterator::collect))?;
@@ -67,16 +64,17 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<Exit, 
     let mut problems: Vec<ProblemView> = of_nodes.map(|problem| ProblemView::from(&problem)).collect();
     problems.extend_from_slice(&cluster.problems);
     // Without --write, the file may be any node's, and may serve only to find the controllers.
-    let from = args.places.node_file().filter(|_| args.write.is_some());
-    let converted = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?.map(|node| node.converted);
-    if let Some(converted) = &converted {
-        problems.extend(kraft_properties::problems(converted));
+    let from = args.places.from.as_deref().filter(|_| args.write.is_some());
+    let node = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?;
+    if let Some(node) = &node {
+        problems.extend(kraft_properties::problems(&node.converted));
+        problems.extend(node.id_warning.clone());
     }
     problems.sort_by(|a, b| a.code.cmp(&b.code));
 
     let exit_code = Exit::of(&problems);
-    let written = match converted.zip(args.write.as_deref()) {
-        Some((converted, to)) if exit_code != Exit::Blocked => Some(kraft_properties::write(converted, to)?),
+    let written = match node.zip(args.write.as_deref()) {
+        Some((node, to)) if exit_code != Exit::Blocked => Some(kraft_properties::write(node.converted, to)?),
         _ => None,
     };
     let report = Report {

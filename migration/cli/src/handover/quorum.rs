@@ -43,7 +43,7 @@ impl Quorum {
     /// Gets the cluster ID and the voters from the first controller that answers.
     pub(super) async fn find(places: &Places) -> Result<Quorum, ToolError> {
         places.find_controllers()?;
-        let connector = places.to_controllers();
+        let connector = places.logins.controllers.clone();
         let mut reasons = Vec::new();
         for address in &places.controllers {
             let found = match ask(&connector, address).await {

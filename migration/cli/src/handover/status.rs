@@ -11,7 +11,7 @@ use kedge_tools::ToolError;
 use serde::Serialize;
 
 use super::quorum::{Quorum, Survey};
-use crate::migrate::ConnectionArgs;
+use crate::{migrate::ConnectionArgs, output::print_json};
 
 /// Arguments of `kedge handover status`.
 #[derive(Clone, Debug, Args)]
@@ -148,9 +148,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit,
     let survey = quorum.survey().await;
     places.logins.check()?;
     match args.json {
-        true => {
-            writeln!(out, "{}", serde_json::to_string_pretty(&report(&quorum, &survey)).expect("string keys only"))?
-        }
+        true => print_json(out, &report(&quorum, &survey))?,
         false => write!(out, "{}", screen(&quorum, &survey))?,
     }
     Ok(if survey.voters.leader().is_some() { Exit::Success } else { Exit::Blocked })

@@ -19,7 +19,10 @@ use kedge_tools::ToolError;
 use serde::Serialize;
 
 use super::{Places, TREE_TIMEOUT};
-use crate::logins::{LoginArgs, Logins};
+use crate::{
+    logins::{LoginArgs, Logins},
+    output::print_json,
+};
 
 /// How long a broker may take to answer.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -95,7 +98,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<Exit,
         report.zookeeper = Some(zookeeper_users(&places, connect).await?);
     }
     match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&report).expect("string keys only"))?,
+        true => print_json(out, &report)?,
         false => write!(out, "{}", screen(&report, SystemClock.now_ms()))?,
     }
     let has_consumers = report.zookeeper.is_some_and(|users| !(users.members.is_empty() && users.offsets.is_empty()));

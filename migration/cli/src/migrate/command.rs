@@ -13,7 +13,6 @@ use kedge_migration::{
     codes,
     decide::Command,
     node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView},
-    readiness::Problem,
     rollback::RollbackCommand,
     state::MigrationState,
 };
@@ -79,13 +78,6 @@ pub struct RollbackArgs {
     successor: Option<BrokerId>,
 }
 
-/// Arguments of `kedge migrate finalize`.
-#[derive(Clone, Debug, Args)]
-pub struct FinalizeArgs {
-    #[command(flatten)]
-    pub(super) act: ActArgs,
-}
-
 /// Arguments of `kedge migrate undo`.
 #[derive(Clone, Debug, Args)]
 pub struct UndoArgs {
@@ -103,26 +95,15 @@ pub struct UndoArgs {
 #[derive(Clone, Debug, Args)]
 pub struct HoldArgs {
     #[command(flatten)]
-    places: ConnectionArgs,
-    #[command(flatten)]
-    pub(super) output: OutputArgs,
+    pub(super) at_once: AtOnceArgs,
     /// The reason for the hold, which status shows.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    reason: String,
+    pub(super) reason: String,
 }
 
-/// Arguments of `kedge migrate resume`.
+/// The options of a command that needs no `--execute`, because it only sets or clears a hold or a warning.
 #[derive(Clone, Debug, Args)]
-pub struct ResumeArgs {
-    #[command(flatten)]
-    places: ConnectionArgs,
-    #[command(flatten)]
-    pub(super) output: OutputArgs,
-}
-
-/// Arguments of `kedge migrate acknowledge`.
-#[derive(Clone, Debug, Args)]
-pub struct AcknowledgeArgs {
+pub struct AtOnceArgs {
     #[command(flatten)]
     places: ConnectionArgs,
     #[command(flatten)]
@@ -171,7 +152,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
         return refused(&problems, out);
     }
     if brokers.values().any(AskedBroker::is_ours) {
-        let voters = controllers::voters(&places.to_controllers(), &active.address).await?;
+        let voters = controllers::voters(&places.logins.controllers, &active.address).await?;
         let is_on_brokers = active.status.is_on_brokers;
         let arm_command = ArmCommand { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
         match brokers::arm_brokers(&brokers, &arm_command).await {
@@ -182,7 +163,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
                 for problem in &problems {
                     write!(out, "{}", view::wrapped("refused   ", problem))?;
                 }
-                out.record_problem(ProblemView::from(&Problem::new(codes::ARM_REFUSED, problems)));
+                out.record_problem(ProblemView::new(codes::ARM_REFUSED, problems));
                 out.failure("The migration was not started.".to_owned())?;
                 return Ok(Exit::Blocked);
             }
@@ -201,8 +182,7 @@ pub(super) fn unreached_brokers(
     let needy =
         brokers.iter().filter(|(id, asked)| asked.apache.is_none() && !excluded.contains(id) && !has_settings(id));
     let places = needy.filter_map(|(id, asked)| Some(format!("broker {id} ({})", asked.answer.as_ref().err()?)));
-    let problem = Problem::new(codes::BROKERS_NOT_REACHED, places);
-    (problem.count > 0).then(|| ProblemView::from(&problem))
+    Some(ProblemView::new(codes::BROKERS_NOT_REACHED, places)).filter(|problem| problem.count > 0)
 }
 
 /// Rolls the migration back. This is possible from every state before `final`.
@@ -215,11 +195,6 @@ pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Resul
     show_or_act(&args.act, command, Target::ROLLBACK, out).await
 }
 
-/// Finalizes the migration, which ends dual-write.
-pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    show_or_act(&args.act, Command::Finalize, Target::FINALIZE, out).await
-}
-
 /// Returns from `final` to `dual`, or cancels an undo that is in progress.
 pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match args.zookeeper.clone().filter(|_| !args.cancel) {
@@ -228,24 +203,9 @@ pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, 
     }
 }
 
-/// Puts the migration on hold. It needs no `--execute`, because it only restricts what may happen next.
-pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Command::Hold { reason: args.reason.clone() }, out).await
-}
-
-/// Releases a hold. Like [`hold`], it needs no `--execute`.
-pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Command::Resume, out).await
-}
-
-/// Acknowledges the external writes to ZooKeeper. Like [`hold`], it needs no `--execute`.
-pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Command::Acknowledge, out).await
-}
-
 /// Sends a command that needs no `--execute`, and prints the confirmation or the refusal.
-async fn act_at_once(controllers: &Controllers, command: Command, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    match give(controllers, command, out).await? {
+pub(super) async fn act_at_once(args: &AtOnceArgs, command: Command, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+    match give(&args.places.controllers()?, command, out).await? {
         Ok(confirmation) => {
             writeln!(out, "{confirmation}")?;
             Ok(Exit::Success)
@@ -273,7 +233,13 @@ pub(super) async fn give(
     }
 }
 
-async fn show_or_act(act: &ActArgs, command: Command, target: Target, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+/// Previews a command or, with `--execute`, runs it.
+pub(super) async fn show_or_act(
+    act: &ActArgs,
+    command: Command,
+    target: Target,
+    out: &mut Output<'_>,
+) -> Result<Exit, ToolError> {
     let controllers = act.places.controllers()?;
     let active = controllers.find_active().await?;
     if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
@@ -294,8 +260,9 @@ fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut Output<'_>) ->
 
 /// Why no command applies to a cluster that was created in KRaft mode. Its controller would answer KM702, whose fix does not help.
 pub(super) fn no_migration(status: &MigrationStatus) -> Option<ProblemView> {
-    let problem = Problem::new(codes::QUORUM_STATE_NONE, [format!("cluster {}", status.cluster_id)]);
-    status.is_created_in_kraft.then(|| ProblemView::from(&problem))
+    status
+        .is_created_in_kraft
+        .then(|| ProblemView::new(codes::QUORUM_STATE_NONE, [format!("cluster {}", status.cluster_id)]))
 }
 
 /// Asks the active controller for the steps of a command and for its problems, without executing it.

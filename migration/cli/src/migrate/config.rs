@@ -6,16 +6,20 @@
 use std::{io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
 use kedge_migration::{
     codes,
-    node_api::{NodeReply, NodeRequest, ProblemView},
-    readiness::Problem,
+    handover::ClusterFacts,
+    node_api::{MigrationStatus, ProblemView},
     state::MigrationState,
 };
 use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
-use super::{ConnectionArgs, controllers::unexpected, kraft_properties};
+use super::{
+    ConnectionArgs,
+    kraft_properties::{self, ConvertedNode},
+};
 
 /// Arguments of `kedge migrate config`.
 #[derive(Clone, Debug, Args)]
@@ -29,46 +33,56 @@ pub struct ConfigArgs {
     write: Option<PathBuf>,
 }
 
-fn is_before_dual(state: &MigrationState) -> bool {
-    use MigrationState::{Copying, Joining, Prepared, RollingBack, Zk};
-    matches!(state, Zk | Prepared | Joining | Copying | RollingBack)
+fn is_final(status: &MigrationStatus) -> bool {
+    status.state == MigrationState::Final || status.is_created_in_kraft
+}
+
+/// What the operator must do before this node can get its file, if anything. `node_id` is None if its file cannot be converted.
+fn next_step(status: &MigrationStatus, cluster: &ClusterFacts, node_id: Option<BrokerId>) -> Option<String> {
+    if is_final(status) {
+        return None;
+    }
+    let is_before_dual = match status.state {
+        // These two hide the state that they have interrupted.
+        MigrationState::Holding(_) | MigrationState::Blocked(_) => {
+            let phase = status.history.entries.last().map(|entry| entry.state);
+            !matches!(phase, None | Some(MigrationPhase::Dual | MigrationPhase::Final))
+        }
+        MigrationState::Dual | MigrationState::Undoing => false,
+        _ => true,
+    };
+    if is_before_dual {
+        return Some("no file can be converted until kedge migrate start has reached the state dual".to_owned());
+    }
+    // The controller leaves this problem out while an Apache Kafka broker has yet to restart in KRaft mode.
+    if cluster.problems.iter().any(|problem| problem.code == codes::HANDOVER_NOT_FINALIZED.to_string()) {
+        return Some("run kedge migrate finalize first".to_owned());
+    }
+    let id = node_id.filter(|id| !cluster.brokers.get(id).is_some_and(|broker| broker.is_apache_kafka))?;
+    Some(format!(
+        "node {id} is not a registered Apache Kafka broker. If it runs Kedge, run kedge migrate finalize first"
+    ))
 }
 
 /// Refusals go to standard error, because standard output may be redirected to the new file.
 pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
-    let from = args.places.node_file().expect("--from is required");
+    let from = args.places.from.as_deref().expect("--from is required");
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
-    let is_final = status.state == MigrationState::Final || status.is_created_in_kraft;
-    let too_early = |next_step: &str| {
+    let cluster = controllers.cluster_facts().await?;
+    let node = kraft_properties::convert(from, &cluster);
+    if let Some(next_step) = next_step(&status, &cluster, node.as_ref().ok().map(|node| node.id)) {
         let place = format!("the state is {}; {next_step}", status.state);
-        eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
-        Ok(Exit::Blocked)
-    };
-    if !is_final && is_before_dual(&status.state) {
-        return too_early("no file can be converted until kedge migrate start has reached the state dual");
+        eprint!("{}", view::problems(&[ProblemView::new(codes::WRONG_STATE, [place])]));
+        return Ok(Exit::Blocked);
     }
-    let cluster = match controllers.ask(&NodeRequest::HandoverCluster).await? {
-        NodeReply::HandoverCluster(cluster) => cluster,
-        other => return Err(unexpected(&other)),
-    };
-    if !is_final && !cluster.brokers.values().any(|broker| broker.is_apache_kafka) {
-        return too_early("run kedge migrate finalize first");
-    }
-    let node = kraft_properties::convert(from, &cluster)?;
-    if !is_final && !node.is_apache_kafka {
-        return too_early(&format!(
-            "node {} is not a registered Apache Kafka broker. If it runs Kedge, run kedge migrate finalize first",
-            node.id
-        ));
-    }
-    let converted = node.converted;
+    let ConvertedNode { converted, id_warning, .. } = node?;
+    eprint!("{}", view::problems(id_warning.as_slice()));
     let mut problems = kraft_properties::problems(&converted);
-    if is_final {
+    if is_final(&status) {
         // The node may stay on Kedge, so problems with Apache Kafka 4 do not block writing the file.
         problems.iter_mut().for_each(|problem| problem.is_blocking = false);
     } else {
-        // They include a blocking one unless the quorum is in control.
         problems.extend(cluster.problems);
     }
     if !problems.is_empty() {
@@ -90,4 +104,41 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit,
     }
     write!(out, "{}", converted.text())?;
     Ok(Exit::Success)
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_metadata_state::history::HistoryEntry;
+    use kedge_migration::handover::RegisteredBroker;
+
+    use super::*;
+    use crate::migrate::{kraft_properties::tests::cluster_with, tests::status};
+
+    #[test]
+    fn the_next_step_depends_on_the_state_and_the_node() {
+        use MigrationPhase::{Dual, Final, Joining, Prepared};
+        let apache = RegisteredBroker { is_apache_kafka: true, is_fenced: false, listeners: Vec::new() };
+        let mixed = ClusterFacts { brokers: [(1, apache)].into(), ..cluster_with(&[3001]) };
+        let problems = vec![ProblemView::new(codes::HANDOVER_NOT_FINALIZED, [])];
+        let restarted = ClusterFacts { problems, ..mixed.clone() };
+        for (state, phase, cluster, node_id, expected) in [
+            ("prepared", Prepared, &restarted, None, Some("no file can be converted")),
+            ("holding(lunch)", Joining, &restarted, Some(1), Some("no file can be converted")),
+            ("blocked(KM205)", Joining, &restarted, Some(1), Some("no file can be converted")),
+            ("dual", Dual, &restarted, Some(1), Some("run kedge migrate finalize")),
+            ("dual", Dual, &mixed, Some(2), Some("node 2 is not")),
+            ("dual", Dual, &mixed, Some(1), None),
+            ("holding(lunch)", Dual, &mixed, Some(1), None),
+            ("final", Final, &mixed, Some(2), None),
+        ] {
+            let mut status = status(state);
+            let entry =
+                HistoryEntry { at_ms: 0, generation: 1, state: phase, command: None, issuer: None, problem: None };
+            status.history.entries.push(entry);
+            match (next_step(&status, cluster, node_id), expected) {
+                (Some(step), Some(expected)) => assert!(step.starts_with(expected), "{state}: {step}"),
+                (step, expected) => assert_eq!(step.as_deref(), expected, "{state}"),
+            }
+        }
+    }
 }

@@ -7,7 +7,10 @@ use std::{
 
 use kedge_client::{peer::Peer, servers};
 use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
-use kedge_migration::node_api::{MigrationStatus, NodeReply, NodeRequest};
+use kedge_migration::{
+    handover::ClusterFacts,
+    node_api::{MigrationStatus, NodeReply, NodeRequest},
+};
 use kedge_net::{
     client::NodeConnection,
     connector::SharedConnector,
@@ -97,6 +100,14 @@ impl Controllers {
                 Err(error) => return Err(ToolError::new(error)),
             }
             tokio::time::sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    /// Asks the active controller for its brokers, its voters, and the problems that Apache Kafka 4 would have.
+    pub(crate) async fn cluster_facts(&self) -> Result<ClusterFacts, ToolError> {
+        match self.ask(&NodeRequest::HandoverCluster).await? {
+            NodeReply::HandoverCluster(cluster) => Ok(cluster),
+            other => Err(unexpected(&other)),
         }
     }
 

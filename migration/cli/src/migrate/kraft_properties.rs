@@ -8,7 +8,7 @@ use kedge_config::{
 };
 use kedge_inspect::converted_file;
 use kedge_log::{MetaProperties, OsFileSystem};
-use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
+use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_report::view;
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};
 use kedge_tools::{ToolError, in_file, read_properties};
@@ -34,8 +34,8 @@ impl WrittenFile {
 pub(crate) struct ConvertedNode {
     pub(crate) id: i32,
     pub(crate) converted: Converted,
-    /// The node is registered as an Apache Kafka broker.
-    pub(crate) is_apache_kafka: bool,
+    /// A warning, if the log directories do not confirm the ID.
+    pub(crate) id_warning: Option<ProblemView>,
 }
 
 /// Converts the file `from`.
@@ -45,10 +45,7 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNo
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
     let stored_id = stored_node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
     let is_node_file = file.is_kraft || properties.get("zookeeper.connect").is_some();
-    let (node_id, warning) = choose_node_id(stored_id, file.node_id, is_node_file).map_err(in_file(from))?;
-    if let Some(warning) = warning {
-        eprintln!("WARNING: {warning}");
-    }
+    let (node_id, id_warning) = choose_node_id(stored_id, file.node_id, is_node_file).map_err(in_file(from))?;
     let is_apache_kafka = cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka);
     // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
     let converted = if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
@@ -65,7 +62,7 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNo
     for (key, value) in cluster.startup_configs.get(&node_id).into_iter().flatten() {
         converted.set(key, value);
     }
-    Ok(ConvertedNode { id: node_id, converted, is_apache_kafka })
+    Ok(ConvertedNode { id: node_id, converted, id_warning })
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
@@ -116,23 +113,24 @@ fn choose_node_id(
     stored_id: Option<i32>,
     configured_id: Option<i32>,
     is_node_file: bool,
-) -> Result<(i32, Option<String>), &'static str> {
+) -> Result<(i32, Option<ProblemView>), &'static str> {
+    let warning = |place| Some(ProblemView::new(codes::FILE_NODE_ID_UNCONFIRMED, [place]));
     match (stored_id, configured_id) {
         (Some(stored), Some(configured)) if stored != configured => {
-            let warning = format!(
+            let place = format!(
                 "the file has the ID {configured}, but its log directories belong to node {stored}, whose ID is used"
             );
-            Ok((stored, Some(warning)))
+            Ok((stored, warning(place)))
         }
         (Some(stored), _) => Ok((stored, None)),
         (None, _) if !is_node_file => {
             Err("this is not a node's complete properties file: it sets neither zookeeper.connect nor process.roles")
         }
         (None, Some(configured)) => {
-            let warning = format!(
+            let place = format!(
                 "no log directory of the file has a meta.properties on this host. Check that it is the file of node {configured}"
             );
-            Ok((configured, Some(warning)))
+            Ok((configured, warning(place)))
         }
         (None, None) => Err(
             "broker.id is not set, and no log directory has a meta.properties; run the command on the broker's host",
@@ -141,12 +139,12 @@ fn choose_node_id(
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::{collections::BTreeMap, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 
-    fn cluster_with(voters: &[i32]) -> ClusterFacts {
+    pub(crate) fn cluster_with(voters: &[i32]) -> ClusterFacts {
         ClusterFacts {
             startup_configs: Default::default(),
             cluster_id: "ours".to_owned(),

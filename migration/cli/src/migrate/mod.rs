@@ -49,7 +49,8 @@ use kedge_inspect::{
     tree,
 };
 use kedge_metadata_state::BrokerId;
-use kedge_net::connector::{self, SharedConnector};
+use kedge_migration::decide::Command;
+use kedge_net::connector;
 use kedge_report::exit_code::Exit;
 use kedge_security::{ListenerKeys, Secret};
 use kedge_tools::{ToolError, in_file, read_properties};
@@ -59,7 +60,7 @@ use self::controllers::Controllers;
 use crate::{
     execute::ExecuteArgs,
     logins::{LoginArgs, Logins},
-    output::{Output, OutputArgs},
+    output::{self, Output, OutputArgs},
     variables,
 };
 
@@ -113,7 +114,7 @@ pub enum MigrateCommand {
     /// Ends the migration and stops writing to ZooKeeper. Afterwards, a rollback needs an undo first.
     /// Without --execute, only shows the steps.
     #[command(after_help = help::FINALIZE)]
-    Finalize(command::FinalizeArgs),
+    Finalize(command::ActArgs),
     /// Writes the migration's commands, comparisons and canary figures as HTML and JSON. Changes nothing in the cluster.
     #[command(after_help = help::REPORT)]
     Report(report::ReportArgs),
@@ -129,10 +130,10 @@ pub enum MigrateCommand {
     Hold(command::HoldArgs),
     /// Releases a hold.
     #[command(after_help = help::RESUME)]
-    Resume(command::ResumeArgs),
+    Resume(command::AtOnceArgs),
     /// Clears the warning about external writes to ZooKeeper (KM508).
     #[command(after_help = help::ACKNOWLEDGE)]
-    Acknowledge(command::AcknowledgeArgs),
+    Acknowledge(command::AtOnceArgs),
     /// Converts a stopped cluster to KRaft in place, for Apache Kafka 4 or Kedge.
     #[command(subcommand, after_help = offline::HELP)]
     Offline(offline::OfflineCommand),
@@ -146,7 +147,7 @@ pub struct ConnectionArgs {
     bootstrap_controller: Vec<String>,
     /// A node's properties file to read controller.quorum.voters and zookeeper.connect from. Options take precedence.
     #[arg(long, value_name = "FILE")]
-    from: Option<PathBuf>,
+    pub(crate) from: Option<PathBuf>,
     #[command(flatten)]
     logins: LoginArgs,
 }
@@ -197,11 +198,6 @@ pub struct Places {
 }
 
 impl ConnectionArgs {
-    /// The file that `--from` names.
-    pub(crate) fn node_file(&self) -> Option<&Path> {
-        self.from.as_deref()
-    }
-
     /// Reads the files that the options name, and resolves the controllers' addresses.
     ///
     /// # Errors
@@ -293,11 +289,6 @@ impl Places {
         Ok(asked)
     }
 
-    /// The connector for controller listeners.
-    pub fn to_controllers(&self) -> SharedConnector {
-        self.logins.controllers.clone()
-    }
-
     /// The controllers to ask.
     ///
     /// # Errors
@@ -320,19 +311,19 @@ fn jvm_options() -> String {
 impl MigrateCommand {
     /// The `--execute` and `--json` options of a command that changes a running cluster.
     fn change_options(&self) -> (Option<&ExecuteArgs>, OutputArgs) {
-        use command::{FinalizeArgs, RollbackArgs, StartArgs, UndoArgs};
+        use command::{HoldArgs, RollbackArgs, StartArgs, UndoArgs};
         match self {
             MigrateCommand::Prepare(prepare::PrepareArgs { role, .. }) | MigrateCommand::Dismiss(role) => {
                 (Some(&role.confirmation), role.output)
             }
             MigrateCommand::Start(StartArgs { act, .. })
             | MigrateCommand::Rollback(RollbackArgs { act, .. })
-            | MigrateCommand::Finalize(FinalizeArgs { act })
+            | MigrateCommand::Finalize(act)
             | MigrateCommand::Undo(UndoArgs { act, .. }) => (Some(&act.confirmation), act.output),
             MigrateCommand::Monitor(args) => (None, args.output),
-            MigrateCommand::Hold(args) => (None, args.output),
-            MigrateCommand::Resume(args) => (None, args.output),
-            MigrateCommand::Acknowledge(args) => (None, args.output),
+            MigrateCommand::Hold(HoldArgs { at_once, .. })
+            | MigrateCommand::Resume(at_once)
+            | MigrateCommand::Acknowledge(at_once) => (None, at_once.output),
             _ => (None, OutputArgs::default()),
         }
     }
@@ -358,16 +349,9 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
         }
     };
     let done = runtime.block_on(run(command, crash_point, &mut out));
-    match (done, out.flush()) {
-        (Ok(code), Ok(())) => ExitCode::from(code.code()),
-        (Ok(_), Err(_)) => ExitCode::FAILURE,
-        (Err(error), _) => {
-            eprintln!("{error}");
-            // Verify has a code of its own for "could not be compared".
-            let exit = if matches!(command, MigrateCommand::Verify(_)) { Exit::Answer(2) } else { Exit::NoAnswer };
-            ExitCode::from(exit.code())
-        }
-    }
+    // Verify has a code of its own for "could not be compared".
+    let on_error = if matches!(command, MigrateCommand::Verify(_)) { Exit::Answer(2) } else { Exit::NoAnswer };
+    output::exit_code(done, on_error, &mut out)
 }
 
 /// Runs a command and returns its exit code. An error means that it could not run, for example because no node answered.
@@ -393,11 +377,15 @@ async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Out
         MigrateCommand::Status(args) => status::run(args, out).await,
         MigrateCommand::Verify(args) => verify::run(args, out).await,
         MigrateCommand::Rollback(args) => command::rollback(args, out).await,
-        MigrateCommand::Finalize(args) => command::finalize(args, out).await,
+        MigrateCommand::Finalize(args) => {
+            command::show_or_act(args, Command::Finalize, wait::Target::FINALIZE, out).await
+        }
         MigrateCommand::Undo(args) => command::undo(args, out).await,
-        MigrateCommand::Hold(args) => command::hold(args, out).await,
-        MigrateCommand::Resume(args) => command::resume(args, out).await,
-        MigrateCommand::Acknowledge(args) => command::acknowledge(args, out).await,
+        MigrateCommand::Hold(args) => {
+            command::act_at_once(&args.at_once, Command::Hold { reason: args.reason.clone() }, out).await
+        }
+        MigrateCommand::Resume(args) => command::act_at_once(args, Command::Resume, out).await,
+        MigrateCommand::Acknowledge(args) => command::act_at_once(args, Command::Acknowledge, out).await,
         MigrateCommand::Offline(command) => offline::run(command, crash_point, out).await,
     }
 }

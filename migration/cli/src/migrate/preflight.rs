@@ -106,7 +106,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Ex
     };
     let quorum = match &active {
         None => None,
-        Some(Ok(active)) => Some(ask_quorum(&places.to_controllers(), active).await),
+        Some(Ok(active)) => Some(ask_quorum(&places.logins.controllers, active).await),
         Some(Err(error)) => {
             places.logins.check_controllers()?;
             eprintln!("WARN {error}");
@@ -115,11 +115,11 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Ex
     };
     let mut findings = tree::findings(&summary, &brokers::descriptions(&brokers), quorum);
     let voters = match &active {
-        Some(Ok(active)) => controllers::voters(&places.to_controllers(), &active.address).await.unwrap_or_default(),
+        Some(Ok(active)) => controllers::voters(&places.logins.controllers, &active.address).await.unwrap_or_default(),
         _ => places.voters.clone(),
     };
     for (controller_id, address) in voters {
-        let described = brokers::describe(&places.to_controllers(), controller_id, &address, FILES_TIMEOUT).await;
+        let described = brokers::describe(&places.logins.controllers, controller_id, &address, FILES_TIMEOUT).await;
         findings.files.controllers.extend(described.ok().map(|node| (controller_id, node.files)));
     }
     places.logins.check_controllers()?;
@@ -239,15 +239,8 @@ fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> Q
 
 /// The findings if no active controller answered. Only the voters' IDs are known.
 fn silent_quorum(places: &Places) -> QuorumFindings {
-    QuorumFindings {
-        has_leader: false,
-        zk_migration_state: ZkMigrationState::None,
-        cluster_id: String::new(),
-        metadata_version: None,
-        controllers: places.voters.keys().map(|node_id| (*node_id, false)).collect(),
-        unregistered_controllers: BTreeSet::new(),
-        is_on_brokers: false,
-    }
+    let controllers = places.voters.keys().map(|node_id| (*node_id, false)).collect();
+    QuorumFindings { has_leader: false, controllers, ..QuorumFindings::default() }
 }
 
 fn report(
@@ -462,7 +455,7 @@ pub(crate) mod tests {
     #[test]
     fn what_the_quorum_alone_knows_is_listed_too() {
         let mut active = active("c");
-        active.status.blocked = vec![ProblemView::from(&readiness::Problem::new(codes::Code(502), ["x".to_owned()]))];
+        active.status.blocked = vec![ProblemView::new(codes::Code(502), ["x".to_owned()])];
         assert_eq!(shown(&nodes(), &[1, 2], Some(&active)).0, 3);
     }
 }

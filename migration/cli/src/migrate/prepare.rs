@@ -6,10 +6,9 @@ use clap::Args;
 use kedge_inspect::brokers;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
-    codes::{self, Code},
+    codes,
     controller_role::{self, Addresses, RoleChange, RoleFacts},
     node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView, Ways},
-    readiness::Problem,
 };
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
@@ -57,10 +56,6 @@ fn parse_voters(text: &str) -> Result<BTreeMap<BrokerId, u16>, String> {
     Ok(ports)
 }
 
-fn problem(code: Code, places: impl IntoIterator<Item = String>) -> ProblemView {
-    ProblemView::from(&Problem::new(code, places))
-}
-
 pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let Some(cluster) = Cluster::read(&args.role, out).await? else { return Ok(Exit::Blocked) };
     let described = cluster.brokers.iter().map(|(id, asked)| (*id, asked.answer.clone().map(|node| *node)));
@@ -90,8 +85,8 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit
     others.retain(|id, asked| !voters.contains_key(id) && asked.is_ours());
     let command = ArmCommand { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
     if let Err(errors) = brokers::arm_brokers(&others, &command).await {
-        let places: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        return blocked(&[problem(codes::ARM_REFUSED, places)], INCOMPLETE, out);
+        let places = errors.iter().map(ToString::to_string);
+        return blocked(&[ProblemView::new(codes::ARM_REFUSED, places)], INCOMPLETE, out);
     }
     match wait_for_quorum(&cluster.places, &voters).await {
         Ok(status) => {
@@ -106,7 +101,7 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit
                     "{rejected}\nThe brokers have the controller role. Run the command again to check their quorum."
                 )));
             }
-            let mut problems = vec![problem(codes::NO_QUORUM_LEADER, [why])];
+            let mut problems = vec![ProblemView::new(codes::NO_QUORUM_LEADER, [why])];
             for closed in closed_connections(&cluster, &voters).await {
                 closed.add_to(&mut problems);
             }
@@ -167,7 +162,7 @@ async fn closed_connections(cluster: &Cluster, voters: &Addresses) -> Vec<Proble
         };
         problems.extend(closed.into_iter().map(|way| {
             let code = if way.is_denied { codes::BROKERS_REFUSED } else { codes::WAY_CLOSED };
-            problem(code, [format!("broker {id} at {} ({})", way.to, way.why)])
+            ProblemView::new(code, [format!("broker {id} at {} ({})", way.to, way.why)])
         }));
     }
     problems

@@ -18,7 +18,10 @@ use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use self::verdict::{Facts, Partition, Verdict};
-use crate::logins::{LoginArgs, Logins};
+use crate::{
+    logins::{LoginArgs, Logins},
+    output::print_json,
+};
 
 const CLIENT_ID: &str = "kedge-migrate";
 /// A node that takes longer than this to answer does not count as in sync.
@@ -84,7 +87,7 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
         sleep(POLL_INTERVAL).await;
     };
     match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&verdict).expect("string keys only"))?,
+        true => print_json(out, &verdict)?,
         false => write!(out, "{}", screen(&verdict))?,
     }
     Ok(if verdict.is_safe { Exit::Success } else { Exit::Blocked })

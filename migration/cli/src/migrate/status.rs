@@ -19,6 +19,7 @@ use kedge_report::{exit_code::Exit, summary, view};
 use kedge_tools::ToolError;
 
 use super::ConnectionArgs;
+use crate::output::print_json;
 
 /// The refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -76,7 +77,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit,
         let (status, now_ms) = (active.status, SystemClock.now_ms());
         match (args.json, args.watch) {
             (true, true) => writeln!(out, "{}", serde_json::to_string(&status).expect("string keys only"))?,
-            (true, false) => writeln!(out, "{}", serde_json::to_string_pretty(&status).expect("string keys only"))?,
+            (true, false) => print_json(out, &status)?,
             (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN, &options))?,
             (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
@@ -174,12 +175,13 @@ fn quorum(status: &MigrationStatus) -> String {
         (!ids.is_empty()).then(|| format!("{what}: {}", ids.join(", ")))
     };
     let faults: Vec<String> = faults.into_iter().filter_map(fault).collect();
-    let voters = if status.is_on_brokers { "voters on the brokers" } else { "voters" };
+    let place = if status.is_on_brokers { " on the brokers" } else { "" };
+    let voters = view::counted(status.controllers.len(), "voters") + place;
     let ready = match status.controllers.len() {
         // A new leader has not checked its voters and brokers yet.
         0 => "voters not known yet".to_owned(),
-        count if faults.is_empty() => format!("{count} {voters}, all ready"),
-        count => format!("{count} {voters}, {}", faults.join(", ")),
+        _ if faults.is_empty() => format!("{voters}, all ready"),
+        _ => format!("{voters}, {}", faults.join(", ")),
     };
     view::wrapped("quorum   ", &format!("{} · {ready}", leader(status)))
 }
@@ -196,7 +198,7 @@ fn mirror(status: &MigrationStatus) -> String {
             _ => view::wrapped("mirror   ", &format!("lag unknown · {claim}")),
         };
     };
-    view::wrapped("mirror   ", &format!("lag {} records · {claim}", view::thousands(lag)))
+    view::wrapped("mirror   ", &format!("lag {} · {claim}", view::counted(lag, "records")))
 }
 
 /// The rate per second. None if it rounds down to zero or cannot be computed.
@@ -206,7 +208,7 @@ fn rate(done: i64, ms: i64) -> Option<i64> {
 }
 
 fn copy_line(copy: &CopyView) -> String {
-    let mut line = format!("{} topics · {} partitions", view::thousands(copy.topics), view::thousands(copy.partitions));
+    let mut line = view::counts(&[(copy.topics, "topics"), (copy.partitions, "partitions")]);
     match copy.total_ms {
         Some(total_ms) => line.push_str(&format!(" · took {}", view::span(total_ms))),
         None => line.push_str(" · running"),
@@ -300,8 +302,8 @@ fn foreign_writes(writes: &ForeignWrites) -> String {
     if writes.unacknowledged == 0 {
         return String::new();
     }
-    let count = view::thousands(writes.unacknowledged.min(i64::MAX as u64) as i64);
-    let mut text = view::wrapped("external ", &format!("{count} external writes to ZooKeeper, not acknowledged"));
+    let count = view::counted(writes.unacknowledged, "external writes");
+    let mut text = view::wrapped("external ", &format!("{count} to ZooKeeper, not acknowledged"));
     for write in &writes.listed {
         let line = write.to_string();
         text.push_str(&view::wrapped(&format!("         {}  ", view::time_of_day(write.at)), &line));

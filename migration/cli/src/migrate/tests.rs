@@ -51,34 +51,11 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         is_active: true,
         exit_code: state.exit_code(),
         state: state.clone(),
-        is_created_in_kraft: false,
         since_ms: 1_763_719_331_000,
-        generation: 0,
-        waiting: None,
-        blocked: Vec::new(),
-        foreign_writes: Default::default(),
-        mirror_lag: None,
-        zookeeper_silence: None,
-        undo_zookeeper: None,
-        zk_controller_epoch: None,
         kraft_epoch: 12,
         log_end_offset: 88_412,
         brokers: (1..=3).map(|broker_id| (broker_id, broker.clone())).collect(),
         controllers: (3000..3003).map(|node_id| (node_id, true)).collect(),
-        is_on_brokers: false,
-        silent_controllers: Default::default(),
-        unregistered_controllers: Default::default(),
-        given_up: None,
-        rollback_pending: Vec::new(),
-        left_behind: Default::default(),
-        copy: None,
-        progress: None,
-        faults: Default::default(),
-        history: Default::default(),
-        monitoring: Default::default(),
-        canary: None,
-        partitions: None,
-        rollback_problems: None,
         timeline: vec![
             TimelineEntry { at_ms: 1_763_719_300_000, state: MigrationState::Zk, text: "elected".to_owned() },
             TimelineEntry {
@@ -87,6 +64,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
                 text: "a text that is long enough to be wrapped once it meets the eightieth column".to_owned(),
             },
         ],
+        ..MigrationStatus::default()
     }
 }
 
@@ -163,7 +141,7 @@ async fn kedge_migrate(node: &FakeNode, words: &str) -> (u8, String) {
 }
 
 fn problem(code: codes::Code, place: &str) -> ProblemView {
-    ProblemView::from(&kedge_migration::readiness::Problem::new(code, [place.to_owned()]))
+    ProblemView::new(code, [place.to_owned()])
 }
 fn steps(steps: &[&str], problems: Vec<ProblemView>) -> NodeReply {
     NodeReply::Preview { steps: steps.iter().map(|step| (*step).to_owned()).collect(), problems }

@@ -82,7 +82,7 @@ fn screen(proof: &Proof) -> String {
         ));
     }
     if proof.difference_count > 0 {
-        text.push_str(&format!("{} differences\n", view::thousands(proof.difference_count)));
+        text.push_str(&format!("{}\n", view::counted(proof.difference_count, "differences")));
     }
     for difference in proof.differences.iter().take(DIFFERENCES_SHOWN) {
         text.push_str(&format!("  {} {}\n", difference.class, difference.name));

@@ -138,16 +138,11 @@ pub(super) async fn follow(
             return Ok(Exit::Blocked);
         }
         if Instant::now() >= deadline {
-            if status.state_without_hold() == target.arrived {
-                out.failure(format!(
-                    "Timed out after {timeout:?}: the operation is not complete. See the line above."
-                ))?;
+            out.failure(if status.state_without_hold() == target.arrived {
+                format!("Timed out after {timeout:?}: the operation is not complete. See the line above.")
             } else {
-                out.failure(format!(
-                    "Timed out after {timeout:?} waiting for state {}. The operation continues.",
-                    target.arrived
-                ))?;
-            }
+                format!("Timed out after {timeout:?} waiting for state {}. The operation continues.", target.arrived)
+            })?;
             out.problems(&status.blocked)?;
             return Ok(Exit::Blocked);
         }

@@ -83,7 +83,7 @@ impl Partition {
     }
 
     fn record(&self, totals: &CanaryTotals, error: Option<CanaryError>) {
-        let mut state = self.canary.state();
+        let mut state = self.canary.state.lock();
         state.totals.add(totals);
         match error {
             None => drop(state.partition_errors.remove(&self.index)),
@@ -102,7 +102,7 @@ impl Partition {
     }
 
     fn leader(&self) -> Option<String> {
-        self.canary.state().leaders.get(&self.index).cloned().flatten()
+        self.canary.state.lock().leaders.get(&self.index).cloned().flatten()
     }
 
     async fn call<R: Request>(

@@ -1,7 +1,7 @@
 //! Tests the options and the output of the offline commands.
 
 use clap::Parser;
-use kedge_migration::{codes, node_api::ProblemView, readiness::Problem, verify::ZooKeeperClient};
+use kedge_migration::{codes, node_api::ProblemView, verify::ZooKeeperClient};
 use kedge_offline::{Counts, NodeReport};
 
 use super::*;
@@ -28,7 +28,7 @@ fn report() -> Report {
     report.verified = Some(ZooKeeperClient::Independent);
     let file_changes = vec!["removed zookeeper.connect".to_owned(), "set node.id=1".to_owned()];
     report.node = Some(NodeReport { node_id: 1, roles: "broker,controller".to_owned(), replicas: 600, file_changes });
-    report.problems = vec![ProblemView::from(&Problem::new(codes::OFFLINE_CHANGED_CONFIGS, changed))];
+    report.problems = vec![ProblemView::new(codes::OFFLINE_CHANGED_CONFIGS, changed)];
     report.steps = vec!["write the metadata log in /data".to_owned(), "write /etc/kraft.properties".to_owned()];
     report.remaining_nodes = [2].into();
     report

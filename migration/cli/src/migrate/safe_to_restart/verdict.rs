@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
-use kedge_report::format::thousands;
+use kedge_report::view::{self, thousands};
 use serde::Serialize;
 
 /// What the cluster reported about the node.
@@ -177,8 +177,9 @@ impl Facts {
                 verdict.needs_accept_downtime |= group.is_too_small() && !accept_downtime;
                 let accepted = if group.is_too_small() && accept_downtime { " Its downtime was accepted." } else { "" };
                 verdict.reasons.push(format!(
-                    "{remaining} of {} voters would stay in sync, and the quorum needs {}.{accepted}",
-                    group.size, group.minimum
+                    "{remaining} of {} would stay in sync, and the quorum needs {}.{accepted}",
+                    view::counted(group.size, "voters"),
+                    group.minimum
                 ));
                 verdict.reasons.extend(others.filter_map(exclusion));
                 if remaining > 0 && programs.as_ref().is_some_and(|it| !counted.iter().any(|id| it.can_lead(*id))) {

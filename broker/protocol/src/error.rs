@@ -20,11 +20,6 @@ impl ErrorCode {
                 | 100 | 103 | 106 | 122 | 123
         )
     }
-
-    /// The result as Rust has it: Ok for `NONE`.
-    pub const fn into_result(self) -> Result<(), ErrorCode> {
-        if self.is_none() { Ok(()) } else { Err(self) }
-    }
 }
 
 impl fmt::Display for ErrorCode {

@@ -16,7 +16,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
@@ -66,8 +66,6 @@ pub(crate) struct Leadership {
     pub(crate) apache_voters: Arc<Mutex<BTreeSet<i32>>>,
     /// Until when this node lets others win, after a resignation.
     pub(crate) standing_back: Mutex<Option<(i32, Instant)>>,
-    /// Raft terms that began while this process ran.
-    pub(crate) terms_begun: AtomicU64,
     pub(crate) check_quorum: Arc<Mutex<CheckQuorum>>,
 }
 
@@ -295,7 +293,6 @@ impl Housekeeping {
         let mut metrics = self.leadership.metrics.clone();
         let mut progress = self.shared.progress();
         let mut established = self.leadership.established.subscribe();
-        let mut seen_term = metrics.borrow().current_term;
         let mut written = None;
         let mut next_repair = Instant::now();
         let mut last_snapshot = Instant::now();
@@ -308,8 +305,6 @@ impl Housekeeping {
             if leads {
                 self.newcomer.settle();
             }
-            self.leadership.terms_begun.fetch_add(term.saturating_sub(seen_term), Ordering::Relaxed);
-            seen_term = seen_term.max(term);
             self.depose(term);
             let standing_back = self.return_from_standing_back(term);
             let membership_id = *metrics.borrow().membership_config.log_id();

@@ -156,11 +156,6 @@ impl RaftNode {
         }
     }
 
-    /// Raft terms that began since openraft started. There is no pre-vote: a voter that rejoins raises the term.
-    pub fn terms_begun(&self) -> u64 {
-        self.openraft().map_or(0, |voter| voter.leadership.terms_begun.load(Ordering::Relaxed))
-    }
-
     /// Committed entries that came too late and left no record, since openraft started.
     pub fn refused_entries(&self) -> u64 {
         self.openraft().map_or(0, |voter| voter.shared.core().refused_entries)

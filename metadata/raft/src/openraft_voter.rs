@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
@@ -146,7 +146,6 @@ impl OpenraftVoter {
             contacts: network.contacts.clone(),
             apache_voters: network.apache_voters.clone(),
             standing_back: Mutex::new(None),
-            terms_begun: AtomicU64::new(0),
             check_quorum: network.check_quorum.clone(),
         });
         let housekeeping = Housekeeping {

@@ -546,9 +546,7 @@ pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
 
 /// Committed records that do not replay mean that this node and the one that proposed them differ: nothing can go on.
 fn replay(image: &Image, records: &[Record]) -> io::Result<Image> {
-    let mut delta = Delta::new(image);
-    delta.replay_all(records).map_err(invalid)?;
-    Ok(delta.apply().0)
+    image.with_records(records).map_err(invalid)
 }
 
 /// The state with records that have not been proposed yet.

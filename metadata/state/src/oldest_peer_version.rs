@@ -131,7 +131,7 @@ pub fn is_provisional(topic_id: TopicId) -> bool {
 mod tests {
     use super::*;
     use crate::{
-        Delta, Dialect,
+        Dialect,
         records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
     };
 
@@ -157,9 +157,7 @@ mod tests {
                 ..Default::default()
             }),
         ];
-        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-        configs.chain(brokers).chain(topic).for_each(|record| delta.replay(&record.into()).unwrap());
-        delta.apply().0
+        Image::from_records(Dialect::ZOOKEEPER, configs.chain(brokers).chain(topic).map(crate::Record::from)).unwrap()
     }
 
     #[test]

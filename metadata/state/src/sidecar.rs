@@ -124,6 +124,28 @@ pub struct MigrationFacts {
     pub history: Option<Box<History>>,
 }
 
+impl MigrationFacts {
+    /// An attempt of which nothing else is known yet.
+    pub fn new(generation: u32, phase: MigrationPhase) -> MigrationFacts {
+        MigrationFacts {
+            generation,
+            phase,
+            migration_zk_version: None,
+            successor: None,
+            holding: None,
+            blocked: None,
+            without_brokers: Vec::new(),
+            foreign_writes: ForeignWrites::default(),
+            has_copied: false,
+            highest_zk_controller_epoch: None,
+            undo: None,
+            stored_topics_digest: None,
+            monitoring: Monitoring::default(),
+            history: None,
+        }
+    }
+}
+
 /// The last undo. It is kept until the next finalization, because the properties files may still name another ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoFacts {

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
-use kedge_metadata_state::{BrokerId, Delta, Image, MetadataVersion, Record, records::MetadataRecord};
+use kedge_metadata_state::{BrokerId, Image, MetadataVersion, Record, records::MetadataRecord};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 
@@ -154,11 +154,7 @@ impl Shared {
     }
 
     fn edit(&mut self, records: &[Record]) {
-        let mut delta = Delta::new(&self.image);
-        for record in records {
-            delta.replay(record).expect("a foreign edit fits the image");
-        }
-        self.image = delta.apply().0;
+        self.image = self.image.with_records(records).expect("a foreign edit fits the image");
         let at = self.position_after(records);
         self.publish(NOBODY, at, records);
     }
@@ -202,14 +198,11 @@ impl Shared {
         if let Some(now) = stale_partitions(&self.image, unit) {
             return Outcome::Conflict { now };
         }
-        let mut delta = Delta::new(&self.image);
-        for record in &unit.records {
-            if delta.replay(record).is_err() {
-                // Decided on something that is no longer there.
-                return Outcome::Conflict { now: Vec::new() };
-            }
-        }
-        self.image = delta.apply().0;
+        let Ok(image) = self.image.with_records(&unit.records) else {
+            // Decided on something that is no longer there.
+            return Outcome::Conflict { now: Vec::new() };
+        };
+        self.image = image;
         let at = self.position_after(&unit.records);
         self.publish(by, at, &unit.records);
         Outcome::Committed(at)

@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use kedge_metadata_state::{
     BrokerId, Record,
-    records::{MetadataRecord, NoOpRecord, ProducerIdsRecord, RemoveTopicRecord},
+    records::{MetadataRecord, NoOpRecord, ProducerIdsRecord},
 };
 
 pub use self::security::{
@@ -22,8 +22,9 @@ pub use self::security::{
 };
 pub use self::world::eventually;
 use self::world::{
-    Follower, IntoRecord, Ruler, assert_same, campaign_until_won, candidate, commit_all, config_unit, deletion_queued,
-    election_unit, eventually_loads, leader_unit, partition_record, skipped, topic_id, topic_unit, unit, within,
+    Follower, Ruler, assert_same, campaign_until_won, candidate, commit_all, config_unit, deletion_queued,
+    election_unit, eventually_loads, leader_unit, partition_record, removal_unit, skipped, topic_id, topic_unit, unit,
+    within,
 };
 use crate::contract::{CommitError, ControllerTerm, Fence, Held, MetadataStore, Outcome};
 
@@ -224,7 +225,7 @@ pub async fn a_removed_topic_is_gone_for_everyone<H: Harness>() {
     let mut follower = Follower::start(&*other).await;
     let kept = topic_unit(2, "kept", 1);
     ruler.commit_all(vec![topic_unit(1, "gone", 2), config_unit("gone", "retention.ms", "1"), kept]).await;
-    ruler.commit_all(vec![unit(vec![RemoveTopicRecord { topic_id: topic_id(1) }.into_record()])]).await;
+    ruler.commit_all(vec![removal_unit(1)]).await;
     assert!(ruler.expected.topics.get("gone").is_none());
     follower.reach(&ruler.expected).await;
     eventually_loads(&*other, &ruler.expected).await;
@@ -432,7 +433,7 @@ pub async fn observation_survives_session_expiry<H: Harness>() {
     let mut follower = Follower::start(&*other).await;
     ruler.harness.inject(Fault::ExpireSession(other_node)).await;
     ruler.commit_all(vec![topic_unit(3, "meanwhile", 2), config_unit("early", "retention.ms", "5")]).await;
-    ruler.commit_all(vec![unit(vec![RemoveTopicRecord { topic_id: topic_id(2) }.into_record()])]).await;
+    ruler.commit_all(vec![removal_unit(2)]).await;
     follower.reach(&ruler.expected).await;
     ruler.commit_all(vec![topic_unit(4, "afterwards", 1)]).await;
     follower.reach(&ruler.expected).await;

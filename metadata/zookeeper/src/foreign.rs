@@ -315,7 +315,7 @@ fn foreign_write(path: &str, change: TreeChange, node: Option<&ZNode>, now_ms: T
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{
-        Delta, Dialect,
+        Dialect,
         records::{ConfigRecord, PartitionChangeRecord, RemoveTopicRecord, TopicRecord},
     };
 
@@ -450,9 +450,8 @@ mod tests {
             Record::from(MetadataRecord::Config(record))
         };
         let change = PartitionChangeRecord { topic_id: ids(2), ..Default::default() };
-        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-        delta.replay_all(&[topic("old", 1), topic("changed", 2), topic("new", 3)]).unwrap();
-        let image = delta.apply().0;
+        let image =
+            Image::from_records(Dialect::ZOOKEEPER, [topic("old", 1), topic("changed", 2), topic("new", 3)]).unwrap();
         let since =
             [topic("new", 3), MetadataRecord::PartitionChange(change).into(), config(2, "configured"), config(4, "")];
         let formed = r#"{"version":1,"config":{"a":"c"}}"#;

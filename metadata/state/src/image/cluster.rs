@@ -95,6 +95,12 @@ pub struct BrokerRegistration {
 }
 
 impl BrokerRegistration {
+    /// An unfenced KRaft broker that declares nothing.
+    pub fn new(broker_id: BrokerId, broker_epoch: i64) -> BrokerRegistration {
+        let record = RegisterBrokerRecord { broker_id, broker_epoch, rack: None, fenced: false, ..Default::default() };
+        BrokerRegistration::from_record(&record)
+    }
+
     /// The registration that a record describes.
     pub fn from_record(record: &RegisterBrokerRecord) -> BrokerRegistration {
         let endpoint = |endpoint: &BrokerEndpoint| Endpoint {

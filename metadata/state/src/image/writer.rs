@@ -56,12 +56,16 @@ impl Image {
     }
 
     /// The image that records make out of an empty one; the inverse of [`Image::records`].
-    pub fn from_records<I>(dialect: Dialect, records: I) -> Result<Image, ReplayError>
-    where
-        I: IntoIterator,
-        I::Item: Borrow<Record>,
-    {
-        let mut delta = Delta::new(&Image::empty(dialect));
+    pub fn from_records(
+        dialect: Dialect,
+        records: impl IntoIterator<Item: Borrow<Record>>,
+    ) -> Result<Image, ReplayError> {
+        Image::empty(dialect).with_records(records)
+    }
+
+    /// The image that records make out of this one. [`Delta`] also tells what they touch.
+    pub fn with_records(&self, records: impl IntoIterator<Item: Borrow<Record>>) -> Result<Image, ReplayError> {
+        let mut delta = Delta::new(self);
         for record in records {
             delta.replay(record.borrow())?;
         }

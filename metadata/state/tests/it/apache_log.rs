@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use bytes::Bytes;
 use kedge_metadata_state::{
-    Delta, Dialect, Image, MetadataVersion, Record,
+    Dialect, Image, MetadataVersion, Record,
     image::BrokerRegistration,
     loader::{CommittedBatch, TransactionBuffer},
 };
@@ -61,9 +61,7 @@ fn image_below(end_offset: i64) -> Image {
         let FixtureBatch { base_offset, last_offset, leader_epoch, .. } = batch;
         let complete = buffer.feed(CommittedBatch { base_offset, last_offset, leader_epoch, records });
         for piece in complete.expect("Apache's transactions are well formed") {
-            let mut delta = Delta::new(&image);
-            delta.replay_all(&piece.records).expect("Apache's records replay");
-            image = delta.apply().0;
+            image = image.with_records(&piece.records).expect("Apache's records replay");
         }
     }
     image

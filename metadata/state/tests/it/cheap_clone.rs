@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::{
-    Delta, Dialect, Image, MetadataVersion,
+    Delta, Dialect, Image, MetadataVersion, Record, TopicId,
     diff::{DiffScope, diff},
 };
 use kedge_protocol::metadata_records::{MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord};
@@ -24,10 +24,7 @@ fn cloning_ten_thousand_partitions_copies_none() {
 fn a_change_copies_the_topic_it_is_in_and_shares_the_rest() {
     let image = image_of(200, 50);
     let changed_topic = crate::common::uuid(1007);
-    let change = PartitionChangeRecord { topic_id: changed_topic, partition_id: 3, leader: 2, ..Default::default() };
-    let mut delta = Delta::new(&image);
-    delta.replay(&MetadataRecord::PartitionChange(change).into()).expect("the partition exists");
-    let (next, _) = delta.apply();
+    let next = elected(&image, changed_topic, 3);
 
     assert_eq!(image.topics.partition(&changed_topic, 3).expect("it exists").leader, 1, "the base stays as it was");
     assert_eq!(next.topics.partition(&changed_topic, 3).expect("it exists").leader, 2);
@@ -47,11 +44,15 @@ fn a_change_copies_the_topic_it_is_in_and_shares_the_rest() {
 fn a_difference_is_found_wherever_it_lies_between_shared_parts() {
     let image = image_of(1_000, 1);
     for topic_id in image.topics.by_id.keys().copied() {
-        let change = PartitionChangeRecord { topic_id, partition_id: 0, leader: 2, ..Default::default() };
-        let mut delta = Delta::new(&image);
-        delta.replay(&MetadataRecord::PartitionChange(change).into()).expect("the partition exists");
-        assert_eq!(diff(&image, delta.image(), DiffScope::Shared).len(), 1, "{topic_id}");
+        let next = elected(&image, topic_id, 0);
+        assert_eq!(diff(&image, &next, DiffScope::Shared).len(), 1, "{topic_id}");
     }
+}
+
+/// The image after broker 2 has become the leader of a partition.
+fn elected(image: &Image, topic_id: TopicId, partition_id: i32) -> Image {
+    let change = PartitionChangeRecord { topic_id, partition_id, leader: 2, ..Default::default() };
+    image.with_records([Record::from(MetadataRecord::PartitionChange(change))]).expect("the partition exists")
 }
 
 fn image_of(topics: u128, partitions: i32) -> Image {

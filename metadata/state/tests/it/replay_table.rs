@@ -49,16 +49,11 @@ fn the_table_has_every_record_type() {
 fn an_image_and_a_delta_make_the_same_image_through_records() {
     let base = base_image();
     for record in cases() {
-        let mut delta = Delta::new(&base);
-        if delta.replay(&record).is_err() {
-            continue;
-        }
-        let (next, _) = delta.apply();
+        let Ok(next) = base.with_records([&record]) else { continue };
         let read = Image::from_records(base.dialect, next.records()).expect("an image's own records replay");
         assert_eq!(read, next, "after {record}");
-        let mut again = Delta::new(&base);
-        again.replay_all(&kedge_metadata_state::diff::diff(&base, &next, DiffScope::All)).expect("a diff replays");
-        assert_eq!(again.apply().0, next, "after {record}");
+        let again = base.with_records(kedge_metadata_state::diff::diff(&base, &next, DiffScope::All));
+        assert_eq!(again.expect("a diff replays"), next, "after {record}");
     }
 }
 

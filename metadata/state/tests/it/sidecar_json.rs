@@ -13,22 +13,7 @@ fn with_foreign_writes() -> MigrationFacts {
         write("/brokers/topics/a", TreeChange::Created, Some(0x1_0000_0002)),
         write("/config/topics/b", TreeChange::Deleted, None),
     ]);
-    MigrationFacts {
-        generation: 1,
-        phase: MigrationPhase::Dual,
-        migration_zk_version: None,
-        successor: None,
-        holding: None,
-        blocked: None,
-        without_brokers: Vec::new(),
-        foreign_writes,
-        has_copied: false,
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
-    }
+    MigrationFacts { foreign_writes, ..MigrationFacts::new(1, MigrationPhase::Dual) }
 }
 
 #[test]
@@ -46,20 +31,13 @@ fn foreign_writes_are_counted_beyond_their_list_until_they_are_acknowledged() {
 fn sidecar_records_keep_their_shape() {
     let mut records = crate::common::sidecar_records();
     records.push(SidecarRecord::Migration(MigrationFacts {
-        generation: 2,
-        phase: MigrationPhase::RollingBack,
         migration_zk_version: Some(17),
         successor: Some(1),
         holding: Some("change window".to_owned()),
         blocked: Some("KM011".to_owned()),
         without_brokers: vec![3, 4],
-        foreign_writes: ForeignWrites::default(),
         has_copied: true,
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
+        ..MigrationFacts::new(2, MigrationPhase::RollingBack)
     }));
     records.push(SidecarRecord::Migration(with_foreign_writes()));
     let mut text = String::new();

@@ -108,11 +108,7 @@ pub(super) async fn commit_all(
 }
 
 pub(super) fn replayed(image: &Image, units: &[Unit]) -> Image {
-    let mut delta = Delta::new(image);
-    for record in units.iter().flat_map(|unit| &unit.records) {
-        delta.replay(record).expect("the suite's units replay");
-    }
-    delta.apply().0
+    image.with_records(units.iter().flat_map(|unit| &unit.records)).expect("the suite's units replay")
 }
 
 // ---- a follower: the image that a stream leads to ------------------------------------------------------------------
@@ -318,12 +314,6 @@ pub(super) fn deletion_queued(number: u8) -> Record {
     SidecarRecord::TopicDeletionQueued { topic_id: topic_id(number) }.into()
 }
 
-pub(super) trait IntoRecord {
-    fn into_record(self) -> Record;
-}
-
-impl IntoRecord for RemoveTopicRecord {
-    fn into_record(self) -> Record {
-        MetadataRecord::RemoveTopic(self).into()
-    }
+pub(super) fn removal_unit(number: u8) -> Unit {
+    unit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: topic_id(number) }).into()])
 }

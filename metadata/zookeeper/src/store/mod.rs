@@ -29,7 +29,7 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    BrokerId, Delta, Dialect, Image, Record, TopicId,
+    BrokerId, Dialect, Image, Record, TopicId,
     diff::{DiffScope, diff},
 };
 use kedge_metadata_store::{
@@ -614,9 +614,7 @@ impl Actor {
 
     /// Replays records into the image and tells the streams.
     fn publish(&mut self, records: Vec<Record>, own: bool) -> Position {
-        let mut delta = Delta::new(&self.image);
-        delta.replay_all(&records).expect("records made from this image and tree replay");
-        self.image = delta.apply().0;
+        self.image = self.image.with_records(&records).expect("records made from this image and tree replay");
         let at = self.next_position();
         self.tell(Observed::Batch { at, records, own });
         at

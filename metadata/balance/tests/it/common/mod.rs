@@ -39,18 +39,8 @@ impl Site {
     }
 
     pub(crate) fn join(&mut self, broker_id: BrokerId, rack: Option<&str>) {
-        let registration = BrokerRegistration {
-            broker_id,
-            broker_epoch: 1,
-            incarnation_id: Uuid::ZERO,
-            listeners: Vec::new(),
-            features: BTreeMap::new(),
-            rack: rack.map(str::to_owned),
-            fenced: false,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
-        };
+        let registration =
+            BrokerRegistration { rack: rack.map(str::to_owned), ..BrokerRegistration::new(broker_id, 1) };
         self.image.cluster.brokers.insert(broker_id, Arc::new(registration));
         self.disks.entry(broker_id).or_insert(10_000 * GB);
     }

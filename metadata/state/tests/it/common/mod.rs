@@ -189,22 +189,10 @@ fn random_security(rng: &mut Random, image: &mut Image) {
 }
 
 pub(crate) fn random_facts(rng: &mut Random) -> MigrationFacts {
-    MigrationFacts {
-        generation: 1 + rng.below(2) as u32,
-        phase: if rng.one_in(2) { MigrationPhase::Dual } else { MigrationPhase::Joining },
-        migration_zk_version: None,
-        successor: None,
-        holding: None,
-        blocked: rng.one_in(3).then(|| "KM011".to_owned()),
-        without_brokers: vec![],
-        foreign_writes: Default::default(),
-        has_copied: rng.one_in(2),
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
-    }
+    let generation = 1 + rng.below(2) as u32;
+    let phase = if rng.one_in(2) { MigrationPhase::Dual } else { MigrationPhase::Joining };
+    let blocked = rng.one_in(3).then(|| "KM011".to_owned());
+    MigrationFacts { blocked, has_copied: rng.one_in(2), ..MigrationFacts::new(generation, phase) }
 }
 
 /// An image as text: everything that differs from an empty one, a line each.

@@ -3,7 +3,7 @@
 use kedge_metadata_store::{CommitError, Fence, FetchAsk, FetchVerdict, MetadataStore};
 use kedge_protocol::ErrorCode;
 
-use crate::support::{Cluster, DEADLINE, commit, topic_unit, until};
+use crate::support::{Cluster, DEADLINE, topic_unit, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_isolated_leader_refuses_fetches_and_commits() {
@@ -31,8 +31,7 @@ async fn a_leader_whose_listener_is_blocked_is_replaced() {
     cluster.network.block_listener(old.node_id());
     cluster.leader_but(&[old.node_id()]).await;
     until("the resignation", || old.established_epoch().is_none().then_some(())).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(1)]).await;
+    cluster.crown_and_commit(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -44,8 +43,7 @@ async fn the_quorum_recovers_when_a_voter_returns_to_a_resigned_leader() {
     cluster.kill(follower_id).await;
     until("the resignation", || cluster.node(leader_id).established_epoch().is_none().then_some(())).await;
     cluster.start_node(follower_id).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(1)]).await;
+    cluster.crown_and_commit(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -68,6 +66,5 @@ async fn a_leader_that_receives_nothing_is_replaced() {
     cluster.converge().await;
     cluster.network.drop_inbound(old.node_id());
     cluster.leader_but(&[old.node_id()]).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(1)]).await;
+    cluster.crown_and_commit(1).await;
 }

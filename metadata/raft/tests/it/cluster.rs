@@ -9,7 +9,7 @@ use kedge_metadata_store::{
 use kedge_protocol::{ErrorCode, batch::BatchIter};
 use kedge_raft::limits;
 
-use crate::support::{Cluster, commit, eventually, large_unit, read_all, topic_id, topic_unit, unit};
+use crate::support::{Cluster, commit, eventually, image_of, large_unit, read_all, topic_id, topic_unit, unit};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_units_are_the_same_bytes_on_three_voters() {
@@ -38,8 +38,7 @@ async fn a_thousand_units_are_the_same_bytes_on_three_voters() {
     eventually("the restarted voters", async || (cluster.converge().await > end).then_some(())).await;
     assert_eq!(&cluster.shared_bytes()[..bytes.len()], &bytes[..]);
     for node_id in [1, 2, 3] {
-        let (restarted, _, _) = cluster.store(node_id).load().await.unwrap();
-        assert_eq!(*restarted, *image);
+        assert_eq!(image_of(&cluster.store(node_id)).await, image);
     }
 }
 
@@ -64,8 +63,7 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
         epochs.push(term.controller_epoch);
     }
     assert!(epochs.windows(2).all(|pair| pair[0] < pair[1]), "{epochs:?}");
-    let (image, _, _) = cluster.store(7).load().await.unwrap();
-    assert_eq!(image.topics.by_id.len(), 5);
+    assert_eq!(image_of(&cluster.store(7)).await.topics.by_id.len(), 5);
 }
 
 /// A view that takes the same read lock twice stands still for ever once openraft waits to write in between, and so does every
@@ -146,8 +144,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
         store.resign(term).await;
     }
     cluster.network.disturb(0, 0);
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(100_000)]).await;
+    let store = cluster.crown_and_commit(100_000).await;
     cluster.converge().await;
     let (image, _, _) = store.load().await.unwrap();
     let held = |number: &u64| image.topics.by_id.contains_key(&topic_id(*number));
@@ -207,11 +204,9 @@ async fn a_voter_that_was_away_gets_the_snapshot() {
     assert_eq!(resets, 1, "whoever listens is told the whole image");
 
     // The installed node starts again from the snapshot, clean or not.
-    cluster.kill(away).await;
-    cluster.start_node(away).await;
+    cluster.restart(away).await;
     cluster.converge().await;
-    let (image, _, _) = cluster.store(away).load().await.unwrap();
-    assert_eq!(*image, *expected);
+    assert_eq!(image_of(&cluster.store(away)).await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -230,8 +225,7 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
     let latest = log.latest_snapshot_id().unwrap();
     assert!(latest.end_offset > log.log_start_offset() || latest.end_offset == log.log_start_offset());
     let end = log.high_watermark();
-    cluster.kill(1).await;
-    cluster.start_node(1).await;
+    cluster.restart(1).await;
     let (_, store, _) = cluster.crown().await;
     let (image, position, _) = store.load().await.unwrap();
     assert_eq!(image.topics.by_id.len(), 600);
@@ -248,8 +242,7 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
     let (_, _, mut observed) = store.load().await.unwrap();
     commit(&store, &term, vec![begin(), topic_unit(1)]).await;
     commit(&store, &term, vec![topic_unit(2)]).await;
-    let (image, _, _) = store.load().await.unwrap();
-    assert!(image.topics.by_id.is_empty());
+    assert!(image_of(&store).await.topics.by_id.is_empty());
     assert!(observed.try_next().is_none());
     // A snapshot may not lie inside: it is that of the state before.
     cluster.node(leader).trigger_snapshot().await.unwrap();
@@ -262,10 +255,8 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
     assert!(snapshot.is_none_or(|id| id.end_offset == 1 || id.end_offset == position.0 + 1), "{snapshot:?}");
 
     commit(&store, &term, vec![begin(), topic_unit(4)]).await;
-    cluster.kill(leader).await;
-    cluster.start_node(leader).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(5)]).await;
+    cluster.restart(leader).await;
+    let store = cluster.crown_and_commit(5).await;
     let (image, _, _) = store.load().await.unwrap();
     let numbers: Vec<bool> = (1..=5).map(|n| image.topics.by_id.contains_key(&topic_id(n))).collect();
     assert_eq!(numbers, [true, true, true, false, true]);
@@ -283,10 +274,8 @@ async fn a_refused_entry_leaves_no_byte() {
     assert_eq!(store.commit(Fence::ControllerTerm(&term), vec![topic_unit(2)]).await, Err(CommitError::Fenced));
     assert_eq!(cluster.node(leader).refused_entries(), 1);
     assert_eq!(cluster.converge().await, end);
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(3)]).await;
-    let (image, _, _) = store.load().await.unwrap();
-    assert_eq!(image.topics.by_id.len(), 2);
+    let store = cluster.crown_and_commit(3).await;
+    assert_eq!(image_of(&store).await.topics.by_id.len(), 2);
     cluster.converge().await;
     cluster.shared_bytes();
 }
@@ -315,7 +304,6 @@ async fn units_that_cannot_go_leave_their_neighbours_alone() {
     assert_eq!(store.can_hold(&Record::Metadata(clear_elr)), kedge_metadata_store::Held::No);
 }
 
-/// Configs of so many bytes.
 /// After a resignation somebody else wins, under a higher epoch, and the resigned controller writes nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resignation_lets_another_voter_win() {
@@ -326,8 +314,7 @@ async fn a_resignation_lets_another_voter_win() {
     store.resign(term).await;
     let next = cluster.leader_but(&[first]).await;
     assert!(next.established_epoch() > Some(epoch));
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(2)]).await;
+    cluster.crown_and_commit(2).await;
     cluster.converge().await;
     cluster.shared_bytes();
 }

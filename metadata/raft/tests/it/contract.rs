@@ -35,8 +35,7 @@ impl Harness for Quorum {
             restart
         };
         if restart {
-            self.cluster.kill(node_id).await;
-            self.cluster.start_node(node_id).await;
+            self.cluster.restart(node_id).await;
         }
         self.cluster.store(node_id)
     }

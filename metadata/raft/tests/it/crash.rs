@@ -29,11 +29,7 @@ async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
             cluster.kill(victim).await;
             cluster.crash_points[&victim].reset();
             cluster.start_node(victim).await;
-            cluster.converge().await;
-            cluster.shared_bytes();
-            let (image, _, _) = cluster.store(victim).load().await.unwrap();
-            let (expected, _, _) = store.load().await.unwrap();
-            assert_eq!(*image, *expected, "{name}");
+            cluster.assert_recovers(victim, &store, name).await;
         }
     }
 }
@@ -65,11 +61,7 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
         cluster.kill(victim).await;
         cluster.crash_points[&victim].reset();
         cluster.start_node(victim).await;
-        cluster.converge().await;
-        cluster.shared_bytes();
-        let (image, _, _) = cluster.store(victim).load().await.unwrap();
-        let (expected, _, _) = store.load().await.unwrap();
-        assert_eq!(*image, *expected, "{name}");
+        cluster.assert_recovers(victim, &store, name).await;
     }
 }
 
@@ -115,10 +107,6 @@ async fn damage_to_what_is_derived_heals() {
             std::fs::write(&path, bytes).unwrap();
         }
         cluster.start_node(victim).await;
-        cluster.converge().await;
-        cluster.shared_bytes();
-        let (image, _, _) = cluster.store(victim).load().await.unwrap();
-        let (expected, _, _) = store.load().await.unwrap();
-        assert_eq!(*image, *expected, "round {round}");
+        cluster.assert_recovers(victim, &store, &format!("round {round}")).await;
     }
 }

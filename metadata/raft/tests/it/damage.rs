@@ -69,8 +69,7 @@ async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
 
         commit(&store, &term, vec![topic_unit(3)]).await;
         assert!(!read_all(&node, end_offset).is_empty());
-        cluster.kill(1).await;
-        let node = cluster.start_node(1).await;
+        let node = cluster.restart(1).await;
         until("all topics", || (node.metadata_log().image().topics.by_id.len() == 4).then_some(())).await;
         cluster.kill(1).await;
     }
@@ -79,8 +78,7 @@ async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_snapshot_is_not_served_and_is_written_again() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(0)]).await;
+    cluster.crown_and_commit(0).await;
     let node = cluster.node(1);
     let id = take_snapshot(&node).await;
     let intact = read_snapshot(&node, id).unwrap();
@@ -113,8 +111,7 @@ async fn a_voter_that_needs_a_damaged_snapshot_gets_a_new_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_leader_epoch_in_the_last_batch_does_not_survive_a_restart() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(0)]).await;
+    cluster.crown_and_commit(0).await;
     let intact = read_all(&cluster.node(1), 0);
     cluster.shutdown(1).await;
     flip_bit(&file(&cluster, 1, "log"), BatchIter::new(&intact).last().unwrap().unwrap().position + 13);

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_metadata_store::MetadataStore;
-
-use crate::support::{Cluster, commit, eventually, topic_unit};
+use crate::support::{Cluster, commit, eventually, image_of, topic_unit};
 
 /// Without openraft's `loosen-follower-log-revert` the leader panics at the sight of it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -24,10 +22,8 @@ async fn a_voter_without_its_disk_is_filled_again_by_a_living_leader() {
     let newcomer_file = cluster.node_dir(lost).join("__cluster_metadata-0/kedge-newcomer");
     eventually("it holds back no longer", async || (!newcomer_file.exists()).then_some(())).await;
     cluster.kill(leader).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(21)]).await;
-    let (image, _, _) = store.load().await.expect("the leader loads");
-    assert_eq!(image.topics.by_id.len(), 22);
+    let store = cluster.crown_and_commit(21).await;
+    assert_eq!(image_of(&store).await.topics.by_id.len(), 22);
 }
 
 /// One voter lags, one has lost its disk: their two votes must not make a leader that lacks what was committed.
@@ -58,10 +54,8 @@ async fn a_voter_without_its_disk_votes_nothing_away() {
         }
     }
     cluster.start_node(leader).await;
-    let (_, store, term) = cluster.crown().await;
-    commit(&store, &term, vec![topic_unit(2)]).await;
+    let store = cluster.crown_and_commit(2).await;
     cluster.converge().await;
     cluster.shared_bytes();
-    let (image, _, _) = store.load().await.expect("the leader loads");
-    assert_eq!(image.topics.by_id.len(), 3, "nothing committed is lost");
+    assert_eq!(image_of(&store).await.topics.by_id.len(), 3, "nothing committed is lost");
 }

@@ -6,26 +6,16 @@ use kedge_metadata_state::{
     records::*,
     sidecar::{MigrationFacts, MigrationPhase},
 };
-use kedge_metadata_store::MetadataStore;
 
 use crate::support::*;
 
 fn facts(generation: u32, phase: MigrationPhase) -> Record {
     SidecarRecord::Migration(MigrationFacts {
-        generation,
-        phase,
         migration_zk_version: Some(7),
         successor: Some(2),
         holding: Some("a reason".to_owned()),
-        blocked: None,
         without_brokers: vec![9],
-        foreign_writes: Default::default(),
-        has_copied: false,
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
+        ..MigrationFacts::new(generation, phase)
     })
     .into()
 }
@@ -42,15 +32,14 @@ async fn facts_outlive_snapshots_and_restarts() {
     let before = positions[0].0;
     let positions = commit(&store, &term, vec![unit(vec![facts(1, MigrationPhase::Copying)])]).await;
     assert_eq!(positions[0].0, before + 1, "facts alone take one offset, so that everybody hears of them");
-    let expected = store.load().await.unwrap().0.sidecar.clone();
+    let expected = image_of(&store).await.sidecar.clone();
     assert_eq!(expected.migration.as_ref().map(|facts| facts.phase), Some(MigrationPhase::Copying));
     cluster.node(leader).trigger_snapshot().await.unwrap();
     eventually("the snapshot", async || cluster.node(leader).metadata_log().latest_snapshot_id()).await;
     cluster.converge().await;
     for node_id in [1, 2, 3] {
         // The last one killed may not have a majority to come back to: one after the other.
-        cluster.kill(node_id).await;
-        cluster.start_node(node_id).await;
+        cluster.restart(node_id).await;
         cluster.converge().await;
     }
     for node_id in [1, 2, 3] {
@@ -63,20 +52,20 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
     let (leader, store, term) = cluster.crown().await;
     commit(&store, &term, vec![topic_unit(1), unit(vec![facts(1, MigrationPhase::Copying)])]).await;
-    let agreed = store.load().await.unwrap().0;
+    let agreed = image_of(&store).await;
     let mut first = vec![begin()];
     first.extend(topic_unit(2).records);
     commit(&store, &term, vec![unit(first)]).await;
     let mut second = topic_unit(3).records;
     second.push(facts(1, MigrationPhase::Dual));
     commit(&store, &term, vec![unit(second)]).await;
-    assert_eq!(store.load().await.unwrap().0, agreed, "nothing of an open transaction is shown");
+    assert_eq!(image_of(&store).await, agreed, "nothing of an open transaction is shown");
     // A voter that started last may not have heard the leader yet, and would not vote for its successor.
     until("no newcomer", || cluster.running().iter().all(|node| !node.status().is_newcomer).then_some(())).await;
     cluster.kill(leader).await;
     let (next, store, term) = cluster.crown().await;
     assert_ne!(next, leader);
-    let image = store.load().await.unwrap().0;
+    let image = image_of(&store).await;
     assert_eq!((&image.topics, &image.sidecar), (&agreed.topics, &agreed.sidecar));
     // The transaction was closed, so the next copy can begin.
     let mut whole = vec![begin()];
@@ -84,7 +73,7 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     whole.push(facts(1, MigrationPhase::Dual));
     whole.push(MetadataRecord::EndTransaction(EndTransactionRecord {}).into());
     commit(&store, &term, vec![unit(whole)]).await;
-    let image = store.load().await.unwrap().0;
+    let image = image_of(&store).await;
     assert_eq!(image.topics.by_id.len(), 2);
     assert_eq!(image.sidecar.migration.as_ref().map(|facts| facts.phase), Some(MigrationPhase::Dual));
 }

@@ -9,68 +9,23 @@ use kedge_metadata_state::{
     Record, SidecarRecord, TopicId,
     image::BrokerRegistration,
     records::{
-        BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord,
-        RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord,
+        BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord,
+        UnregisterBrokerRecord,
     },
     sidecar::ReassignmentRequest,
 };
 use kedge_metadata_store::{
-    AdminNodeRequest, Candidate, ControllerTerm, Fence, Held, Member, MetadataStore, Observations, Observed, Outcome,
-    Unit,
+    AdminNodeRequest, Candidate, Fence, Held, Member, MetadataStore, Observations, Observed, Outcome, Unit,
 };
-use kedge_zookeeper::{
-    ZooKeeperMember, ZooKeeperStore,
-    model_client::{ModelCluster, WriteFault},
-    store::can_hold,
-    zk::Op,
-    znodes,
+use kedge_zookeeper::{ZooKeeperStore, model_client::WriteFault, store::can_hold, zk::Op, znodes};
+
+use crate::{
+    model::{active_controller, candidate, commit, data_at, empty_cluster, open_member, open_store, try_commit, unit},
+    support::{TOPIC_ID, elect, topic, topic_config},
 };
-
-const TOPIC_ID: TopicId = TopicId::from_bytes([7; 16]);
-
-fn cluster() -> ModelCluster {
-    cluster_of(true)
-}
-
-fn cluster_of(creates_in_multi: bool) -> ModelCluster {
-    let cluster = ModelCluster::new(creates_in_multi);
-    cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, Vec::new()))).expect("an empty tree");
-    cluster
-}
-
-async fn active_controller(cluster: &ModelCluster) -> (ZooKeeperStore, ControllerTerm, Observations) {
-    let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a term");
-    let (_, _, observations) = store.load().await.expect("loaded");
-    (store, term, observations)
-}
-
-fn unit(records: Vec<Record>) -> Vec<Unit> {
-    vec![Unit { records, at: 1 }]
-}
 
 fn orders() -> Vec<Record> {
-    topic("orders", TOPIC_ID)
-}
-
-fn topic(name: &str, topic_id: TopicId) -> Vec<Record> {
-    let partition = PartitionRecord {
-        partition_id: 0,
-        topic_id,
-        replicas: vec![1],
-        isr: vec![1],
-        leader: 1,
-        leader_epoch: 0,
-        partition_epoch: 0,
-        directories: vec![TopicId::ZERO],
-        ..PartitionRecord::default()
-    };
-    let topic = TopicRecord { name: name.to_owned(), topic_id };
-    vec![MetadataRecord::Topic(topic).into(), MetadataRecord::Partition(partition).into()]
-}
-
-fn data_at(cluster: &ModelCluster, path: &str) -> Option<String> {
-    cluster.tree().node(path).map(|node| String::from_utf8_lossy(&node.data).into_owned())
+    topic("orders", TOPIC_ID, 1, &[1])
 }
 
 /// The records of the next batch that this process did not commit.
@@ -87,7 +42,7 @@ async fn next_foreign(observations: &mut Observations) -> Vec<Record> {
 /// It had the time at which the process began to campaign, which may be days before.
 #[tokio::test]
 async fn the_controller_znode_has_the_time_of_the_election() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let before_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
     let _active_controller = active_controller(&cluster).await;
     let controller = data_at(&cluster, znodes::CONTROLLER).expect("somebody rules");
@@ -98,7 +53,7 @@ async fn the_controller_znode_has_the_time_of_the_election() {
 
 #[tokio::test]
 async fn a_new_controller_tidies_up_before_it_reads() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let election = r#"{"version":1,"partitions":[{"topic":"orders","partition":0}]}"#;
     let writes = [
         Op::create("/isr_change_notification/isr_change_0000000001", "{}"),
@@ -108,7 +63,7 @@ async fn a_new_controller_tidies_up_before_it_reads() {
     ];
     cluster.outside_write(&writes).expect("written");
     // Who only reads changes nothing.
-    let reader = ZooKeeperStore::open(Arc::new(cluster.connector(2)));
+    let reader = open_store(&cluster, 2);
     reader.load().await.expect("loaded");
     assert!(writes.iter().all(|op| cluster.tree().node(op.path()).is_some()));
 
@@ -125,7 +80,7 @@ async fn a_new_controller_tidies_up_before_it_reads() {
 /// The image has `/admin/reassign_partitions`. The old tool's next order waits until the znode is gone, and is heard of at once.
 #[tokio::test]
 async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let document = |partitions: &[i32]| {
         let entry = |partition| format!(r#"{{"topic":"orders","partition":{partition},"replicas":[2]}}"#);
         let partitions: Vec<String> = partitions.iter().map(entry).collect();
@@ -145,8 +100,7 @@ async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
     let (image, ..) = store.load().await.expect("loaded");
     assert_eq!(image.sidecar.reassignment_requests.len(), 2);
     for left in [&[1][..], &[]] {
-        let outcomes = store.commit(Fence::ControllerTerm(&term), unit(vec![ordered(left)])).await.expect("committed");
-        assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+        commit(&store, &term, vec![ordered(left)]).await;
         let expected = (!left.is_empty()).then(|| document(left));
         assert_eq!(data_at(&cluster, znodes::REASSIGN_PARTITIONS), expected);
         assert!(matches!(observations.next().await, Some(Observed::Batch { own: true, .. })));
@@ -158,7 +112,7 @@ async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
 
 #[tokio::test]
 async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, mut observations) = active_controller(&cluster).await;
     let document = |partitions: &str| format!(r#"{{"version":1,"partitions":{{{partitions}}}}}"#).into_bytes();
     let path = znodes::topic_path("old");
@@ -175,9 +129,7 @@ async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
 
     // The controller's first election creates the state.
     let elected = PartitionRecord { isr: vec![1, 2], leader: 1, leader_epoch: 0, partition_epoch: 0, ..first.clone() };
-    let commit = unit(vec![MetadataRecord::Partition(elected).into()]);
-    let outcomes = store.commit(Fence::ControllerTerm(&term), commit).await.expect("committed");
-    assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+    commit(&store, &term, vec![MetadataRecord::Partition(elected).into()]).await;
     let state = data_at(&cluster, &znodes::state_path("old", 0)).expect("created");
     assert!(state.contains(r#""leader":1"#) && state.contains(r#""leader_epoch":0"#), "{state}");
 
@@ -195,7 +147,7 @@ async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
 #[tokio::test]
 async fn a_deletion_is_told_after_the_topic_it_names() {
     for is_disturbed in [false, true] {
-        let cluster = cluster();
+        let cluster = empty_cluster(true);
         let (_store, _term, mut observations) = active_controller(&cluster).await;
         let path = znodes::topic_path("short-lived");
         if is_disturbed {
@@ -216,9 +168,9 @@ async fn a_deletion_is_told_after_the_topic_it_names() {
 /// Every form of a change notice that a tool or broker since 0.8 has written, and what Kafka skips.
 #[tokio::test]
 async fn config_changes_arrive_by_notices_of_every_version() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, mut observations) = active_controller(&cluster).await;
-    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
+    commit(&store, &term, orders()).await;
     let config = |entry: &str| format!(r#"{{"version":1,"config":{{{entry}}}}}"#);
     let mut number = 100;
     let mut write = |notice: &str, entity: &str, entry: &str| {
@@ -259,9 +211,9 @@ async fn config_changes_arrive_by_notices_of_every_version() {
 /// A topic that is new gets a fresh one, though there was one of its name.
 #[tokio::test]
 async fn an_id_wiped_between_two_terms_is_the_old_one_again() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, _observations) = active_controller(&cluster).await;
-    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
+    commit(&store, &term, orders()).await;
     store.resign(term).await;
     let writes = [
         Op::set(znodes::topic_path("orders"), r#"{"version":1,"partitions":{"0":[1],"1":[1]}}"#, None),
@@ -273,7 +225,7 @@ async fn an_id_wiped_between_two_terms_is_the_old_one_again() {
         _ => Some(TopicId::from_bytes([8; 16])),
     };
     let next = ZooKeeperStore::open_knowing(Arc::new(cluster.connector(2)), Arc::new(knows));
-    let _term = next.campaign(Candidate { node_id: 2, at: 1 }).await.expect("a term");
+    let _term = next.campaign(candidate(2)).await.expect("a term");
     let (image, _, _) = next.load().await.expect("loaded");
     let id_of = |name: &str| image.topics.get(name).map(|topic| topic.topic_id);
     assert_eq!(id_of("orders"), Some(TOPIC_ID));
@@ -283,14 +235,11 @@ async fn an_id_wiped_between_two_terms_is_the_old_one_again() {
 /// The units that create the topics `t1` and on, configure them, queue their deletion, and end it.
 fn lives_of_topics(count: u128) -> [Vec<Unit>; 4] {
     let each = |records: fn(String, TopicId) -> Vec<Record>| {
-        (1..=count).flat_map(|number| unit(records(format!("t{number}"), TopicId::from_u128(1_000 + number)))).collect()
+        (1..=count).map(|number| unit(records(format!("t{number}"), TopicId::from_u128(1_000 + number)))).collect()
     };
     [
-        each(|name, topic_id| topic(&name, topic_id)),
-        each(|resource_name, _| {
-            let (name, value) = ("retention.ms".to_owned(), Some("7".to_owned()));
-            vec![MetadataRecord::Config(ConfigRecord { resource_type: 2, resource_name, name, value }).into()]
-        }),
+        each(|name, topic_id| topic(&name, topic_id, 1, &[1])),
+        each(|name, _| vec![topic_config(&name, "retention.ms", Some("7"))]),
         each(|_, topic_id| vec![Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id })]),
         each(|_, topic_id| {
             let finished = Record::Sidecar(SidecarRecord::TopicDeletionFinished { topic_id });
@@ -302,7 +251,7 @@ fn lives_of_topics(count: u128) -> [Vec<Unit>; 4] {
 /// Elections wait meanwhile, and each write waits for the disks of the ensemble.
 #[tokio::test]
 async fn small_topics_come_change_and_go_many_in_a_request() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, _observations) = active_controller(&cluster).await;
     for (units, root) in
         lives_of_topics(320).into_iter().zip([znodes::TOPICS, znodes::CONFIG_CHANGES, znodes::DELETE_TOPICS, ""])
@@ -325,7 +274,7 @@ async fn topics_that_go_together_have_each_their_own_outcome() {
     for (creates_in_multi, fault) in
         [true, false].into_iter().flat_map(|it| faults("/brokers/topics/t3".to_owned()).map(|fault| (it, fault)))
     {
-        let cluster = cluster_of(creates_in_multi);
+        let cluster = empty_cluster(creates_in_multi);
         let (store, term, _observations) = active_controller(&cluster).await;
         let committed = async |units| -> Vec<bool> {
             let outcomes = store.commit(Fence::ControllerTerm(&term), units).await.expect("settled");
@@ -347,18 +296,17 @@ async fn topics_that_go_together_have_each_their_own_outcome() {
 
 #[tokio::test]
 async fn a_deletion_ends_in_one_unit_with_its_request() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, _observations) = active_controller(&cluster).await;
     let queued = Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: TOPIC_ID });
-    let units = [orders(), vec![queued]].into_iter().flat_map(unit).collect();
+    let units = [orders(), vec![queued]].into_iter().map(unit).collect();
     store.commit(Fence::ControllerTerm(&term), units).await.expect("committed");
     assert!(data_at(&cluster, "/admin/delete_topics/orders").is_some());
     let finished = vec![
         MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: TOPIC_ID }).into(),
         Record::Sidecar(SidecarRecord::TopicDeletionFinished { topic_id: TOPIC_ID }),
     ];
-    let outcomes = store.commit(Fence::ControllerTerm(&term), unit(finished)).await.expect("committed");
-    assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+    commit(&store, &term, finished).await;
     let tree = cluster.tree();
     let left: Vec<&String> = tree.nodes().map(|(path, _)| path).filter(|path| path.contains("orders")).collect();
     assert!(left.is_empty(), "{left:?}");
@@ -368,18 +316,7 @@ async fn a_deletion_ends_in_one_unit_with_its_request() {
 /// without a commit.
 #[test]
 fn registrations_are_no_commits() {
-    let registration = BrokerRegistration {
-        broker_id: 1,
-        broker_epoch: 7,
-        incarnation_id: TopicId::ZERO,
-        listeners: Vec::new(),
-        features: Default::default(),
-        rack: None,
-        fenced: false,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: true,
-        directories: Vec::new(),
-    };
+    let registration = BrokerRegistration { is_migrating_zk_broker: true, ..BrokerRegistration::new(1, 7) };
     let records = [
         MetadataRecord::RegisterBroker(registration.to_record()),
         MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord::default()),
@@ -393,22 +330,14 @@ fn registrations_are_no_commits() {
 /// What became of an election whose answer was lost is read from its znode: the term goes on, and nothing is written twice.
 #[tokio::test]
 async fn lost_answers_and_lost_elections_are_settled_within_the_term() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, mut observations) = active_controller(&cluster).await;
-    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
+    commit(&store, &term, orders()).await;
     let path_prefix = "/brokers/topics/orders/partitions/0".to_owned();
     let faults = [WriteFault::LoseReply { path_prefix: path_prefix.clone() }, WriteFault::LoseRequest { path_prefix }];
     for (partition_epoch, fault) in (1..).zip(faults) {
         cluster.fail_write(1, fault);
-        let change = PartitionChangeRecord {
-            topic_id: TOPIC_ID,
-            partition_id: 0,
-            leader: 1,
-            ..PartitionChangeRecord::default()
-        };
-        let change = unit(vec![MetadataRecord::PartitionChange(change).into()]);
-        let outcomes = store.commit(Fence::ControllerTerm(&term), change).await.expect("settled");
-        assert!(matches!(&outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+        commit(&store, &term, vec![elect(1)]).await;
         let stat = cluster.tree().node("/brokers/topics/orders/partitions/0/state").expect("it exists").stat;
         assert_eq!(stat.zk_version, partition_epoch);
     }
@@ -419,17 +348,17 @@ async fn lost_answers_and_lost_elections_are_settled_within_the_term() {
 
 #[tokio::test]
 async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
-    let cluster = cluster();
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let cluster = empty_cluster(true);
+    let member = open_member(&cluster, 2);
     member.depose(1).await.expect("nobody rules");
     let (store, term, _observations) = active_controller(&cluster).await;
     member.depose(3).await.expect("another one rules");
     assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
     member.depose(1).await.expect("deposed");
     assert_eq!(data_at(&cluster, znodes::CONTROLLER), None);
-    let next = ZooKeeperStore::open(Arc::new(cluster.connector(3)));
+    let next = open_store(&cluster, 3);
     next.campaign(Candidate { node_id: 3, at: 2 }).await.expect("no session has to end");
-    assert!(store.commit(Fence::ControllerTerm(&term), unit(orders())).await.is_err(), "it lived, and is fenced");
+    assert!(store.commit(Fence::ControllerTerm(&term), vec![unit(orders())]).await.is_err(), "it lived, and is fenced");
 
     let claim =
         [Op::delete(znodes::CONTROLLER, None), Op::create(znodes::CONTROLLER, znodes::encode_controller(1, 0, 4))];
@@ -441,7 +370,7 @@ async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
 /// An Apache Kafka leader shrinks its ISR. The store has read that, but the controller has not when it elects the removed replica.
 #[tokio::test(start_paused = true)]
 async fn a_decision_that_has_not_seen_an_external_write_conflicts_with_it() {
-    let cluster = cluster();
+    let cluster = empty_cluster(true);
     let (store, term, mut observations) = active_controller(&cluster).await;
     let fence = || Fence::ControllerTerm(&term);
     let other_id = TopicId::from_bytes([8; 16]);
@@ -450,8 +379,8 @@ async fn a_decision_that_has_not_seen_an_external_write_conflicts_with_it() {
         let change = PartitionChangeRecord { topic_id, partition_id: 0, leader, replicas, isr, ..Default::default() };
         vec![Record::from(MetadataRecord::PartitionChange(change))]
     };
-    for records in [orders(), topic("other", other_id), change(TOPIC_ID, 1, &[1, 2])] {
-        store.commit(fence(), unit(records)).await.expect("committed");
+    for records in [orders(), topic("other", other_id, 1, &[1]), change(TOPIC_ID, 1, &[1, 2])] {
+        try_commit(&store, &term, records).await;
     }
     let state_path = znodes::state_path("orders", 0);
     let shrunk = r#"{"controller_epoch":1,"leader":1,"version":1,"leader_epoch":1,"isr":[1]}"#;
@@ -465,10 +394,11 @@ async fn a_decision_that_has_not_seen_an_external_write_conflicts_with_it() {
     };
 
     let before = kedge_metadata_store::Position(written_at.0 - 1);
-    let units = [unit(change(TOPIC_ID, 2, &[2])), unit(change(other_id, 1, &[1]))].concat();
+    let units = vec![unit(change(TOPIC_ID, 2, &[2])), unit(change(other_id, 1, &[1]))];
     let outcomes = store.commit_after(fence(), before, units).await.expect("answered");
     assert!(matches!(outcomes[..], [Outcome::Conflict { .. }, Outcome::Committed(_)]), "{outcomes:?}");
     assert_eq!(data_at(&cluster, &state_path).as_deref(), Some(shrunk));
-    let outcomes = store.commit_after(fence(), written_at, unit(change(TOPIC_ID, 1, &[1]))).await.expect("answered");
+    let outcomes =
+        store.commit_after(fence(), written_at, vec![unit(change(TOPIC_ID, 1, &[1]))]).await.expect("answered");
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
 }

@@ -1,15 +1,13 @@
 //! What the mirror does for Apache Kafka brokers in migration mode, on the pure tree model.
 
-use std::sync::Arc;
-
 use kedge_metadata_state::{
-    Delta, TopicId,
+    TopicId,
     records::{MetadataRecord, PartitionRecord, TopicRecord},
 };
-use kedge_metadata_store::{ClaimError, CommitError, MetadataStore, Mirror, MirrorPlan};
+use kedge_metadata_store::{ClaimError, CommitError, MetadataStore, Mirror};
 use kedge_zookeeper::{zk::Op, znodes};
 
-use crate::move_model::{candidate, data_at, mirror, registration, ruled, seize};
+use crate::model::{candidate, data_at, mirror_plan, open_mirror, registration, ruled, seize};
 
 #[tokio::test]
 async fn after_a_release_a_broker_is_elected_above_every_push() {
@@ -17,7 +15,7 @@ async fn after_a_release_a_broker_is_elected_above_every_push() {
         let (cluster, broker, _) = ruled(true).await;
         let state = r#"{"controller_epoch":30,"leader":1,"version":1,"leader_epoch":0,"isr":[1,2]}"#;
         cluster.outside_write(&[Op::set(znodes::state_path("orders", 0), state.as_bytes().to_vec(), None)]).unwrap();
-        let quorum = mirror(&cluster, 3000);
+        let quorum = open_mirror(&cluster, 3000);
         let mut claim = seize(&quorum, 3000, 1).await.unwrap();
         quorum.release(highest_stamp, claim.controller_epoch_zk_version).await.unwrap();
         assert_eq!((data_at(&cluster, znodes::CONTROLLER), data_at(&cluster, znodes::MIGRATION)), (None, None));
@@ -29,7 +27,7 @@ async fn after_a_release_a_broker_is_elected_above_every_push() {
 #[tokio::test]
 async fn a_late_release_leaves_the_elected_broker_and_the_next_claim() {
     let (cluster, broker, _) = ruled(true).await;
-    let quorum = mirror(&cluster, 3000);
+    let quorum = open_mirror(&cluster, 3000);
     let first = seize(&quorum, 3000, 1).await.unwrap().controller_epoch_zk_version;
     quorum.release(Some(0), first).await.unwrap();
     broker.campaign(candidate(1)).await.unwrap();
@@ -45,7 +43,7 @@ async fn a_late_release_leaves_the_elected_broker_and_the_next_claim() {
 async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
     for (levels, is_noticed) in [((21, 21), true), ((1, 21), false)] {
         let (cluster, _, _) = ruled(true).await;
-        let quorum = mirror(&cluster, 3000);
+        let quorum = open_mirror(&cluster, 3000);
         let claim = seize(&quorum, 3000, 1).await.unwrap();
         let mut broker = registration(1, 9092).broker;
         broker.is_migrating_zk_broker = true;
@@ -59,14 +57,13 @@ async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
             leader: 1,
             ..Default::default()
         };
-        let mut delta = Delta::new(&quorum.barrier_and_relist(&claim).await.unwrap().image);
         let records = [
             MetadataRecord::RegisterBroker(broker.to_record()).into(),
             MetadataRecord::Topic(TopicRecord { name: "new".to_owned(), topic_id }).into(),
             MetadataRecord::Partition(partition).into(),
         ];
-        delta.replay_all(&records).unwrap();
-        quorum.apply(&claim, MirrorPlan { image: Arc::new(delta.apply().0), records: Vec::new() }).await.unwrap();
+        let copied = quorum.barrier_and_relist(&claim).await.unwrap().image;
+        quorum.apply(&claim, mirror_plan(&copied, &records)).await.unwrap();
         assert!(data_at(&cluster, "/brokers/topics/new").is_some());
         let notice = data_at(&cluster, &format!("{}0000000000", znodes::CONFIG_CHANGE_PREFIX));
         assert_eq!(notice.is_some_and(|notice| notice.contains("topics/new")), is_noticed);

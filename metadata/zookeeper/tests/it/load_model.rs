@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Record, TopicId, records::MetadataRecord};
-use kedge_metadata_store::{Candidate, MetadataStore, Observations, Observed};
+use kedge_metadata_store::{MetadataStore, Observations, Observed};
 use kedge_zookeeper::{
     ZooKeeperStore,
     model_client::ModelCluster,
@@ -11,6 +11,8 @@ use kedge_zookeeper::{
     zk::Op,
     znodes::{self, TopicZnode},
 };
+
+use crate::model::{candidate, empty_cluster, open_store};
 
 const N_TOPICS: u8 = 250;
 const N_PARTITIONS: i32 = 4;
@@ -31,11 +33,10 @@ fn state(leader_epoch: i32) -> String {
 
 /// Topics as their controller has left them.
 fn large_cluster() -> ModelCluster {
-    fill(ModelCluster::new(true))
+    fill(empty_cluster(true))
 }
 
 fn fill(cluster: ModelCluster) -> ModelCluster {
-    cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, ""))).expect("an empty tree");
     for number in 0..N_TOPICS {
         let name = name_of(number);
         let mut ops = vec![
@@ -67,8 +68,8 @@ async fn next_partition(observations: &mut Observations) -> i32 {
 #[tokio::test]
 async fn a_tree_is_loaded_with_fewer_requests_than_it_has_topics() {
     let cluster = large_cluster();
-    let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("nobody rules");
+    let store = open_store(&cluster, 1);
+    store.campaign(candidate(1)).await.expect("nobody rules");
     let before = cluster.n_requests();
     let (image, _, _observations) = store.load().await.expect("loaded");
     let n_requests = cluster.n_requests() - before;
@@ -96,7 +97,7 @@ async fn a_topic_that_changes_once_it_is_read_is_told_of_each_time() {
         let path = znodes::topic_path(&name_of(number));
         let widen = |n_partitions| vec![Op::set(&path, document(number, n_partitions), None)];
         cluster.edit_after_read(i32::from(number), &path, widen(N_PARTITIONS + 1));
-        let store = ZooKeeperStore::open(Arc::new(cluster.connector(i32::from(number))));
+        let store = open_store(&cluster, i32::from(number));
         let (_, _, mut observations) = store.load().await.expect("loaded");
         assert_eq!(next_partition(&mut observations).await, N_PARTITIONS);
         cluster.outside_write(&widen(N_PARTITIONS + 2)).expect("written");
@@ -105,8 +106,8 @@ async fn a_topic_that_changes_once_it_is_read_is_told_of_each_time() {
 }
 
 async fn reading_ahead(cluster: &ModelCluster) -> ZooKeeperStore {
-    let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("nobody rules");
+    let store = open_store(cluster, 1);
+    store.campaign(candidate(1)).await.expect("nobody rules");
     store.read_ahead(Arc::new(cluster.connector(1))).await;
     store
 }
@@ -133,7 +134,7 @@ async fn who_has_read_ahead_reads_what_has_changed_and_misses_nothing() {
     cluster.edit_after_read(1, &unchanged, vec![Op::create(written, "")]);
     let (image, _, mut observations) = store.load().await.expect("loaded");
     assert!(!cluster.tree().known().contains(written));
-    let (whole, ..) = ZooKeeperStore::open(Arc::new(cluster.connector(2))).load().await.expect("loaded");
+    let (whole, ..) = open_store(&cluster, 2).load().await.expect("loaded");
     assert_eq!(image, whole);
     let wider = Op::set(znodes::topic_path(&name_of(0)), document(0, N_PARTITIONS + 1), None);
     cluster.outside_write(&[wider]).expect("written");
@@ -142,7 +143,7 @@ async fn who_has_read_ahead_reads_what_has_changed_and_misses_nothing() {
 
 #[tokio::test]
 async fn nothing_is_read_ahead_of_a_server_that_tells_of_no_changes() {
-    let (cluster, written) = (fill(ModelCluster::new(false)), "/read-in-vain");
+    let (cluster, written) = (fill(empty_cluster(false)), "/read-in-vain");
     cluster.edit_after_read(1, &znodes::state_path(&name_of(3), 0), vec![Op::create(written, "")]);
     reading_ahead(&cluster).await;
     assert!(!cluster.tree().known().contains(written));

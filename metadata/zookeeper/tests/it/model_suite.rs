@@ -3,20 +3,22 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use kedge_metadata_state::{BrokerId, Delta, Record};
+use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::{
     MetadataStore, contract_suite,
     suite::{Ability, Fault, Harness},
 };
 use kedge_zookeeper::{
-    ZooKeeperStore,
     member::next_broker_sequence,
     model_client::{ModelCluster, WriteFault},
-    plan::{PlanInput, PlanMode, ZNODE_BYTES_MAX, plan},
-    tree::read_image,
-    tree_model::TreeModel,
-    zk::{Op, ZkConnector as _},
+    plan::ZNODE_BYTES_MAX,
+    zk::ZkConnector as _,
     znodes,
+};
+
+use crate::{
+    model::{empty_cluster, open_store},
+    support::foreign_ops,
 };
 
 struct Model<const CREATES_IN_MULTI: bool>(ModelCluster);
@@ -24,14 +26,11 @@ struct Model<const CREATES_IN_MULTI: bool>(ModelCluster);
 #[async_trait]
 impl<const CREATES_IN_MULTI: bool> Harness for Model<CREATES_IN_MULTI> {
     async fn start() -> Self {
-        let cluster = ModelCluster::new(CREATES_IN_MULTI);
-        let top_level = znodes::TOP_LEVEL.map(|path| Op::create(path, Vec::new()));
-        cluster.outside_write(&top_level).expect("an empty tree takes them");
-        Model(cluster)
+        Model(empty_cluster(CREATES_IN_MULTI))
     }
 
     async fn open(&self, node_id: BrokerId) -> Arc<dyn MetadataStore> {
-        Arc::new(ZooKeeperStore::open(Arc::new(self.0.connector(node_id))))
+        Arc::new(open_store(&self.0, node_id))
     }
 
     fn supports(&self, ability: Ability) -> bool {
@@ -62,10 +61,10 @@ impl<const CREATES_IN_MULTI: bool> Harness for Model<CREATES_IN_MULTI> {
             }
             Fault::ExpireSession(node_id) => self.0.expire(node_id),
             Fault::ForeignEdit(records) => {
-                self.0.outside_write(&foreign_ops(&self.0.tree(), &records)).expect("the edit fits the tree");
+                self.0.outside_write(&foreign_ops(&self.0.tree().known(), &records)).expect("the edit fits the tree");
             }
             Fault::ForeignEditDuringLoad(node_id, records) => {
-                let ops = foreign_ops(&self.0.tree(), &records);
+                let ops = foreign_ops(&self.0.tree().known(), &records);
                 self.0.edit_after_read(node_id, znodes::TOPICS, ops);
             }
             Fault::KillServer => {
@@ -88,25 +87,6 @@ impl<const CREATES_IN_MULTI: bool> Harness for Model<CREATES_IN_MULTI> {
     fn oversize_bytes(&self) -> usize {
         ZNODE_BYTES_MAX
     }
-}
-
-/// What somebody who is not under test would write for these records.
-fn foreign_ops(model: &TreeModel, records: &[Record]) -> Vec<Op> {
-    let shadow = model.known();
-    let before = read_image(&shadow).image;
-    let mut delta = Delta::new(&before);
-    delta.replay_all(records).expect("the edit fits the image");
-    let (after, touched) = delta.apply();
-    let input = PlanInput {
-        before: &before,
-        after: &after,
-        touched: &touched,
-        records,
-        shadow: &shadow,
-        controller_epoch: 1,
-        mode: PlanMode::Authority,
-    };
-    plan(input).expect("the edit can be planned").stages.into_iter().flatten().flatten().collect()
 }
 
 mod zookeeper_3_5 {

@@ -3,85 +3,29 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::{
-    Delta, Record, TopicId,
+    TopicId,
     diff::{DiffScope, diff},
-    image::{BrokerRegistration, ConfigResourceType, Endpoint},
-    records::{ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord},
     sidecar::TreeChange,
 };
 use kedge_metadata_store::{
-    CampaignError, Candidate, Claim, ClaimError, CommitError, ConsumerPartition, ControllerTerm, ControllerZnode,
-    EntityConfigs, Fence, KRaftEpoch, LoadError, Member, MemberError, MetadataStore, MigrationZnode, Mirror,
-    MirrorPlan, Notice, Notices, Observed, Outcome, PartitionPad, Progress, Registration, Takeover, Unit,
+    CampaignError, ClaimError, CommitError, ConsumerPartition, ControllerZnode, EntityConfigs, Fence, KRaftEpoch,
+    LoadError, Member, MemberError, MetadataStore, MigrationZnode, Mirror, Notice, Notices, Observed, Outcome,
+    PartitionPad, Takeover,
 };
 use kedge_zookeeper::{
-    ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
+    ZooKeeperMember,
     model_client::{ModelCluster, WriteFault},
     zk::Op,
     znodes,
 };
 
-fn cluster(creates_in_multi: bool) -> ModelCluster {
-    let cluster = ModelCluster::new(creates_in_multi);
-    cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, Vec::new()))).expect("an empty tree");
-    cluster
-}
-
-fn store(cluster: &ModelCluster, node_id: i32) -> ZooKeeperStore {
-    ZooKeeperStore::open(Arc::new(cluster.connector(node_id)))
-}
-
-pub(crate) fn mirror(cluster: &ModelCluster, node_id: i32) -> ZooKeeperMirror {
-    ZooKeeperMirror::new(Arc::new(cluster.connector(node_id)))
-}
-
-pub(crate) fn candidate(node_id: i32) -> Candidate {
-    Candidate { node_id, at: 1 }
-}
-
-fn unit(records: Vec<Record>) -> Unit {
-    Unit { records, at: 1 }
-}
-
-fn topic() -> Vec<Record> {
-    let topic_id = TopicId::from_bytes([7; 16]);
-    let partition = |partition_id| PartitionRecord {
-        partition_id,
-        topic_id,
-        replicas: vec![1, 2],
-        isr: vec![1, 2],
-        leader: 1,
-        leader_epoch: 0,
-        partition_epoch: 0,
-        directories: vec![TopicId::ZERO; 2],
-        ..PartitionRecord::default()
-    };
-    vec![
-        MetadataRecord::Topic(TopicRecord { name: "orders".to_owned(), topic_id }).into(),
-        MetadataRecord::Partition(partition(0)).into(),
-        MetadataRecord::Partition(partition(1)).into(),
-    ]
-}
-
-fn elect(leader: i32) -> Record {
-    let topic_id = TopicId::from_bytes([7; 16]);
-    let record = PartitionChangeRecord { partition_id: 0, topic_id, leader, ..PartitionChangeRecord::default() };
-    MetadataRecord::PartitionChange(record).into()
-}
-
-fn config(name: &str, value: Option<&str>) -> Record {
-    let record = ConfigRecord {
-        resource_type: ConfigResourceType::Topic as i8,
-        resource_name: "orders".to_owned(),
-        name: name.to_owned(),
-        value: value.map(str::to_owned),
-    };
-    MetadataRecord::Config(record).into()
-}
-
-pub(crate) fn data_at(cluster: &ModelCluster, path: &str) -> Option<String> {
-    cluster.tree().node(path).map(|node| String::from_utf8_lossy(&node.data).into_owned())
-}
+use crate::{
+    model::{
+        active_controller, candidate, commit, data_at, empty_cluster, epoch_zk_version, mirror_plan, open_member,
+        open_mirror, open_store, registration, ruled, seize, unit,
+    },
+    support::{TOPIC_ID, elect, mirrored_up_to, partition, topic, topic_config},
+};
 
 /// The next notice that is not about security: all of that is told once at the beginning.
 async fn heard(notices: &mut Notices) -> Option<Notice> {
@@ -93,34 +37,15 @@ async fn heard(notices: &mut Notices) -> Option<Notice> {
     }
 }
 
-/// Seizes as the driver does: at the version that a look at the tree has shown.
-pub(crate) async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -> Result<Claim, ClaimError> {
-    let control = quorum.inspect().await.expect("ZooKeeper answers");
-    let zk_version = control.controller_epoch_zk_version.expect("somebody ruled once");
-    quorum.seize(controller_id, KRaftEpoch(kraft_epoch), zk_version).await
-}
-
-/// A tree that broker 1 rules, with the topic `orders`.
-pub(crate) async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
-    let cluster = cluster(creates_in_multi);
-    let broker = store(&cluster, 1);
-    let term = broker.campaign(candidate(1)).await.expect("a term");
-    broker.load().await.expect("loaded");
-    broker.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
-    (cluster, broker, term)
-}
-
 /// Forward to the mirror, dual for a while, and back into a broker's own session.
 #[tokio::test]
 async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
     for creates_in_multi in [true, false] {
-        let cluster = cluster(creates_in_multi);
-        let broker = store(&cluster, 1);
-        let old_term = broker.campaign(candidate(1)).await.expect("a term");
-        let (_, _, mut observations) = broker.load().await.expect("loaded");
-        broker.commit(Fence::ControllerTerm(&old_term), vec![unit(topic())]).await.expect("committed");
+        let cluster = empty_cluster(creates_in_multi);
+        let (broker, old_term, mut observations) = active_controller(&cluster).await;
+        commit(&broker, &old_term, topic("orders", TOPIC_ID, 2, &[1, 2])).await;
 
-        let quorum = mirror(&cluster, 3000);
+        let quorum = open_mirror(&cluster, 3000);
         let staged = quorum.stage().await.expect("staged");
         assert!(staged.image.topics.get("orders").is_some());
         assert_eq!(staged.highest_stamp, old_term.controller_epoch);
@@ -133,32 +58,22 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         let late = broker.commit(Fence::ControllerTerm(&old_term), vec![unit(vec![elect(2)])]).await;
         assert_eq!(late, Err(CommitError::Fenced), "the old controller is fenced by the claim");
         loop {
-            match observations.next().await.expect("the stream goes on") {
-                Observed::Deposed { controller_epoch } => {
-                    assert!(controller_epoch >= old_term.controller_epoch);
-                    break;
-                }
-                _ => continue,
+            if let Observed::Deposed { controller_epoch } = observations.next().await.expect("the stream goes on") {
+                assert!(controller_epoch >= old_term.controller_epoch);
+                break;
             }
         }
         let refused = broker.campaign(candidate(1)).await;
         assert_eq!(refused, Err(CampaignError::KRaftRules { kraft_controller_epoch: 4 }));
-        let superseded = seize(&mirror(&cluster, 3001), 3001, 3).await;
+        let superseded = seize(&open_mirror(&cluster, 3001), 3001, 3).await;
         assert_eq!(superseded, Err(ClaimError::Superseded { kraft_controller_epoch: 4 }));
 
         let copied = quorum.barrier_and_relist(&claim).await.expect("read under the claim").image;
-        let mut delta = Delta::new(&copied);
-        delta.replay_all(&[elect(2), elect(1), elect(2), config("retention.ms", Some("9"))]).expect("they fit");
-        let (dual, _) = delta.apply();
-        let plan = MirrorPlan { image: Arc::new(dual.clone()), records: Vec::new() };
+        let plan =
+            mirror_plan(&copied, &[elect(2), elect(1), elect(2), topic_config("orders", "retention.ms", Some("9"))]);
         let outcomes = quorum.apply(&claim, plan.clone()).await.expect("mirrored");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
-        let progress = Progress {
-            kraft_controller_id: 3000,
-            kraft_controller_epoch: 4,
-            kraft_metadata_offset: 77,
-            kraft_metadata_epoch: 4,
-        };
+        let progress = mirrored_up_to(77, 3000, 4);
         quorum.set_progress(&mut claim, progress).await.expect("progress");
         assert!(data_at(&cluster, znodes::MIGRATION).expect("there").contains("\"kraft_metadata_offset\":77"));
 
@@ -167,10 +82,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
             &[("retention.ms".to_owned(), "1".to_owned())].into_iter().collect::<std::collections::BTreeMap<_, _>>(),
         );
         cluster.outside_write(&[Op::set("/config/topics/orders", stray, None)]).expect("an old tool");
-        let mut delta = Delta::new(&dual);
-        delta.replay_all(&[config("retention.ms", Some("10"))]).expect("it fits");
-        let dual = delta.apply().0;
-        let plan = MirrorPlan { image: Arc::new(dual.clone()), records: Vec::new() };
+        let plan = mirror_plan(&plan.image, &[topic_config("orders", "retention.ms", Some("10"))]);
         let outcomes = quorum.apply(&claim, plan.clone()).await.expect("found");
         assert!(matches!(outcomes[..], [Outcome::Conflict { .. }]), "{outcomes:?}");
         let listed = quorum.barrier_and_relist(&claim).await.expect("read under the claim").foreign_writes;
@@ -178,12 +90,12 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         assert_eq!((written.path.as_str(), written.change), ("/config/topics/orders", TreeChange::Changed));
         let node = cluster.tree().node("/config/topics/orders").expect("there").stat;
         assert_eq!(written.mzxid, Some(node.mzxid));
-        let outcomes = quorum.apply(&claim, plan).await.expect("mirrored");
+        let outcomes = quorum.apply(&claim, plan.clone()).await.expect("mirrored");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
         let listed = quorum.barrier_and_relist(&claim).await.expect("read under the claim").foreign_writes;
         assert_eq!(listed, [], "it was told, and the mirror's own writes are its own");
         let mirrored = quorum.stage().await.expect("read").image;
-        assert!(diff(&mirrored, &dual, DiffScope::Shared).is_empty());
+        assert!(diff(&mirrored, &plan.image, DiffScope::Shared).is_empty());
 
         // Three changes became one write; the pad makes up for the other two.
         let state = znodes::state_path("orders", 0);
@@ -206,9 +118,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         assert!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner != 0);
         assert_eq!(quorum.set_progress(&mut claim, progress).await, Err(CommitError::Fenced));
         broker.load().await.expect("loaded");
-        let outcomes =
-            broker.commit(Fence::ControllerTerm(&term), vec![unit(vec![elect(1)])]).await.expect("committed");
-        assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
+        commit(&broker, &term, vec![elect(1)]).await;
     }
 }
 
@@ -216,9 +126,9 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
 async fn a_late_take_over_leaves_the_claim_of_the_next_migration() {
     for creates_in_multi in [true, false] {
         let (cluster, broker, _) = ruled(creates_in_multi).await;
-        let quorum = mirror(&cluster, 3000);
+        let quorum = open_mirror(&cluster, 3000);
         let first = Some(seize(&quorum, 3000, 1).await.expect("seized").controller_epoch_zk_version);
-        let other = store(&cluster, 2);
+        let other = open_store(&cluster, 2);
         other.load().await.expect("loaded");
         other.take_over(2, 0, first).await.expect("the second successor answers");
         // The same controller starts the next migration, so its KRaft epoch does not tell the claims apart.
@@ -233,7 +143,7 @@ async fn a_late_take_over_leaves_the_claim_of_the_next_migration() {
 async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
     for creates_in_multi in [true, false] {
         let (cluster, broker, _) = ruled(creates_in_multi).await;
-        let claim = seize(&mirror(&cluster, 3000), 3000, 1).await.expect("seized");
+        let claim = seize(&open_mirror(&cluster, 3000), 3000, 1).await.expect("seized");
         cluster.fail_write(1, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER_EPOCH.to_owned() });
         broker.take_over(1, 0, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
         assert!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner != 0);
@@ -242,15 +152,14 @@ async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
 
 #[tokio::test]
 async fn a_claim_with_a_lost_reply_is_read_back() {
-    let cluster = cluster(true);
-    let broker = store(&cluster, 1);
+    let cluster = empty_cluster(true);
+    let broker = open_store(&cluster, 1);
     let term = broker.campaign(candidate(1)).await.expect("a term");
-    let quorum = mirror(&cluster, 3000);
+    let quorum = open_mirror(&cluster, 3000);
     cluster.fail_write(3000, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER.to_owned() });
-    let claim = seize(&quorum, 3000, 1).await.expect("seized");
+    let mut claim = seize(&quorum, 3000, 1).await.expect("seized");
     assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1, "it claimed once");
     cluster.fail_write(3000, WriteFault::LoseReply { path_prefix: znodes::MIGRATION.to_owned() });
-    let mut claim = claim;
     quorum.set_progress(&mut claim, znodes::NO_PROGRESS).await.expect("settled by reading");
     quorum.set_progress(&mut claim, znodes::NO_PROGRESS).await.expect("the version is right");
 }
@@ -260,23 +169,23 @@ async fn a_claim_that_zookeeper_refuses_is_not_reported_as_a_lost_race() {
     for path in [znodes::CONTROLLER_EPOCH, znodes::MIGRATION] {
         let (cluster, _broker, _) = ruled(true).await;
         cluster.fail_write(3000, WriteFault::Refuse { path_prefix: path.to_owned() });
-        let claim = seize(&mirror(&cluster, 3000), 3000, 1).await;
+        let claim = seize(&open_mirror(&cluster, 3000), 3000, 1).await;
         assert!(matches!(claim, Err(ClaimError::Refused(_))), "{path}: {claim:?}");
     }
 }
 
 #[tokio::test]
 async fn a_tree_no_controller_ruled_is_not_seized() {
-    let refused = mirror(&cluster(true), 3000).seize(3000, KRaftEpoch(1), 0).await;
+    let refused = open_mirror(&empty_cluster(true), 3000).seize(3000, KRaftEpoch(1), 0).await;
     assert!(matches!(refused, Err(ClaimError::Refused(_))), "{refused:?}");
 }
 
 #[tokio::test]
 async fn a_topic_without_an_id_gets_one_under_the_claim() {
-    let cluster = cluster(true);
+    let cluster = empty_cluster(true);
     let document = br#"{"version":1,"partitions":{"0":[1,2]}}"#.to_vec();
     cluster.outside_write(&[Op::create(znodes::topic_path("old"), document)]).expect("an old tool creates a topic");
-    let broker = store(&cluster, 1);
+    let broker = open_store(&cluster, 1);
     let (image, _, _) = broker.load().await.expect("loaded");
     assert!(image.topics.get("old").is_none(), "nobody rules, so nobody gives it an id");
     let _term = broker.campaign(candidate(1)).await.expect("a term");
@@ -284,40 +193,22 @@ async fn a_topic_without_an_id_gets_one_under_the_claim() {
     let topic = image.topics.get("old").expect("it has an id now");
     let partition = &topic.partitions[&0];
     assert_eq!((partition.partition_epoch, partition.leader), (-1, -1), "New: its first election creates the state");
-    let (again, _, _) = store(&cluster, 2).load().await.expect("loaded");
+    let (again, _, _) = open_store(&cluster, 2).load().await.expect("loaded");
     assert_eq!(again.topics.get("old").expect("there").topic_id, topic.topic_id);
-}
-
-pub(crate) fn registration(broker_id: i32, port: u16) -> Registration {
-    let listener =
-        Endpoint { listener_name: "PLAINTEXT".to_owned(), host: "127.0.0.1".to_owned(), port, security_protocol: 0 };
-    let broker = BrokerRegistration {
-        broker_id,
-        broker_epoch: -1,
-        incarnation_id: TopicId::ZERO,
-        listeners: vec![listener],
-        features: Default::default(),
-        rack: None,
-        fenced: false,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: false,
-        directories: Vec::new(),
-    };
-    Registration { broker, jmx_port: -1, previous_broker_epoch: None }
 }
 
 #[tokio::test]
 async fn a_member_registers_and_its_controller_hears_of_it() {
     for creates_in_multi in [true, false] {
         let cluster = ModelCluster::new(creates_in_multi);
-        let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+        let member = open_member(&cluster, 2);
         // Who belongs to a cluster already does not make this one that.
         assert_eq!(member.cluster_id(None).await, Ok(None));
         assert_eq!(cluster.tree().children("/"), Some(Vec::new()), "nothing was written");
         let cluster_id = member.cluster_id(Some("sEUuMxlBQ_WiQ237kbOW6w")).await.expect("created");
         assert_eq!(member.cluster_id(Some("another")).await.as_ref(), Ok(&cluster_id));
         assert_eq!(member.cluster_id(None).await, Ok(cluster_id));
-        let controller = store(&cluster, 1);
+        let controller = open_store(&cluster, 1);
         let (_, _, mut observations) = controller.load().await.expect("loaded");
 
         cluster.fail_write(2, WriteFault::LoseReply { path_prefix: "/brokers/ids/2".to_owned() });
@@ -335,7 +226,7 @@ async fn a_member_registers_and_its_controller_hears_of_it() {
         assert_eq!(heard(&mut notices).await, Some(Notice::SessionRenewed));
         let again = member.register(registration(2, 9093)).await.expect("registered");
         assert!(again > broker_epoch);
-        let other = ZooKeeperMember::open(Arc::new(cluster.connector(3)));
+        let other = open_member(&cluster, 3);
         let held = cluster.tree().node("/brokers/ids/2").expect("there").stat.ephemeral_owner;
         let moved = ZooKeeperMember::open_after(Arc::new(cluster.connector(4)), [1, held].into(), None);
         // Another broker with the same id, a new process of this one, and one that got another address.
@@ -364,34 +255,35 @@ async fn heard_configs(notices: &mut Notices) -> Vec<String> {
 
 #[tokio::test]
 async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
-    let cluster = cluster(true);
-    let controller = store(&cluster, 1);
-    let term = controller.campaign(candidate(1)).await.expect("a term");
-    let (_, _, mut observations) = controller.load().await.expect("loaded");
-    controller.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
+    let cluster = empty_cluster(true);
+    let (controller, term, mut observations) = active_controller(&cluster).await;
+    commit(&controller, &term, topic("orders", TOPIC_ID, 2, &[1, 2])).await;
     assert!(matches!(observations.next().await, Some(Observed::Batch { own: true, .. })));
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let member = open_member(&cluster, 2);
     let mut notices = member.notices().await.expect("notices");
     let Some(Notice::Controller(rules)) = notices.next().await else { panic!("the controller comes first") };
     assert_eq!(rules.controller_id, Some(1));
     assert_eq!(heard_configs(&mut notices).await, ["orders {}"]);
 
-    let write = vec![unit(vec![config("a", Some("1")), config("b", Some("2"))]), unit(vec![elect(2)])];
+    let write = vec![
+        unit(vec![topic_config("orders", "a", Some("1")), topic_config("orders", "b", Some("2"))]),
+        unit(vec![elect(2)]),
+    ];
     let outcomes = member.write(write).await.expect("written");
     assert!(matches!(&outcomes[..], [Outcome::Committed(_), Outcome::NotHeld(_)]), "{outcomes:?}");
-    let expected = vec![config("a", Some("1")), config("b", Some("2"))];
+    let expected = vec![topic_config("orders", "a", Some("1")), topic_config("orders", "b", Some("2"))];
     assert_eq!(heard_configs(&mut notices).await, [r#"orders {"a": "1", "b": "2"}"#]);
     match observations.next().await {
         Some(Observed::Batch { own: false, records, .. }) => assert_eq!(records, expected),
         other => panic!("the controller hears of it: {other:?}"),
     }
-    member.write(vec![unit(vec![config("a", None)])]).await.expect("written");
+    member.write(vec![unit(vec![topic_config("orders", "a", None)])]).await.expect("written");
     assert_eq!(heard_configs(&mut notices).await, [r#"orders {"b": "2"}"#]);
 
     assert_eq!(member.controller().await.expect("read").controller_id, Some(1));
-    seize(&mirror(&cluster, 3000), 3000, 1).await.expect("seized");
+    seize(&open_mirror(&cluster, 3000), 3000, 1).await.expect("seized");
     assert_eq!(member.controller().await.expect("read").kraft_controller_epoch, 1, "read fresh, no notice awaited");
-    let refused = member.write(vec![unit(vec![config("a", Some("3"))])]).await;
+    let refused = member.write(vec![unit(vec![topic_config("orders", "a", Some("3"))])]).await;
     assert_eq!(refused, Err(CommitError::Fenced), "a quorum rules");
     assert_eq!(data_at(&cluster, "/config/topics/orders").as_deref(), Some(r#"{"version":1,"config":{"b":"2"}}"#));
 }
@@ -401,21 +293,19 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
 async fn a_claim_is_fenced_by_the_version_that_was_seen() {
     for creates_in_multi in [true, false] {
         let (cluster, broker, term) = ruled(creates_in_multi).await;
-        let quorum = mirror(&cluster, 3000);
-        let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
+        let quorum = open_mirror(&cluster, 3000);
+        let seen = epoch_zk_version(&quorum).await;
         broker.resign(term).await;
-        let other = store(&cluster, 2);
+        let other = open_store(&cluster, 2);
         let term = other.campaign(candidate(2)).await.expect("another term");
         other.load().await.expect("loaded");
         let raced = quorum.seize(3000, KRaftEpoch(1), seen).await;
         assert!(matches!(raced, Err(ClaimError::Raced(_))), "{raced:?}");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None, "a lost claim leaves nothing");
-        let outcomes =
-            other.commit(Fence::ControllerTerm(&term), vec![unit(vec![elect(2)])]).await.expect("it rules on");
-        assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
+        commit(&other, &term, vec![elect(2)]).await;
 
         // An election right between the look and the multi is the same race.
-        let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
+        let seen = epoch_zk_version(&quorum).await;
         let epoch = data_at(&cluster, znodes::CONTROLLER_EPOCH).expect("there").into_bytes();
         let election = vec![Op::set(znodes::CONTROLLER_EPOCH, epoch, None)];
         cluster.edit_after_read(3000, znodes::CONTROLLER, election);
@@ -431,8 +321,8 @@ async fn a_claim_is_fenced_by_the_version_that_was_seen() {
 async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch() {
     for creates_in_multi in [true, false] {
         let (cluster, _broker, term) = ruled(creates_in_multi).await;
-        let quorum = mirror(&cluster, 3000);
-        let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
+        let quorum = open_mirror(&cluster, 3000);
+        let seen = epoch_zk_version(&quorum).await;
         cluster.edit_after_read(3000, znodes::CONTROLLER, vec![Op::delete(znodes::CONTROLLER, None)]);
         let claim = quorum.seize(3000, KRaftEpoch(1), seen).await.expect("seized");
         assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1);
@@ -447,17 +337,12 @@ async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch()
 async fn a_former_leader_s_claim_is_replaced_or_adopted() {
     for creates_in_multi in [true, false] {
         let (cluster, broker, term) = ruled(creates_in_multi).await;
-        let (former, leader) = (mirror(&cluster, 3000), mirror(&cluster, 3001));
+        let (former, leader) = (open_mirror(&cluster, 3000), open_mirror(&cluster, 3001));
         let refused = leader.inherit_claim(3001, KRaftEpoch(2)).await;
         assert!(matches!(refused, Err(ClaimError::Refused(_))), "a broker rules: {refused:?}");
 
         let mut old_claim = seize(&former, 3000, 2).await.expect("seized");
-        let progress = Progress {
-            kraft_controller_id: 3000,
-            kraft_controller_epoch: 2,
-            kraft_metadata_offset: 50,
-            kraft_metadata_epoch: 2,
-        };
+        let progress = mirrored_up_to(50, 3000, 2);
         former.set_progress(&mut old_claim, progress).await.expect("progress");
 
         let claim = seize(&leader, 3001, 3).await.expect("the older claim is replaced");
@@ -469,7 +354,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         assert_eq!(again.zk_controller_epoch, claim.zk_controller_epoch, "one leader claims once per epoch");
 
         // Back1: nobody claims any more, the claim that stands changes hands.
-        let next = mirror(&cluster, 3002);
+        let next = open_mirror(&cluster, 3002);
         let fault = WriteFault::LoseReply { path_prefix: znodes::MIGRATION.to_owned() };
         cluster.fail_write(3002, fault);
         let mut adopted = next.inherit_claim(3002, KRaftEpoch(4)).await.expect("adopted");
@@ -506,7 +391,7 @@ async fn a_claim_survives_each_lost_message() {
                     false => WriteFault::LoseRequest { path_prefix },
                 };
                 cluster.fail_write(3000, fault.clone());
-                let quorum = mirror(&cluster, 3000);
+                let quorum = open_mirror(&cluster, 3000);
                 let mut claim = match seize(&quorum, 3000, 1).await {
                     Ok(claim) => claim,
                     // On 3.4 an epoch of which nobody knows who set it is a race that was lost; the next look settles it.
@@ -527,8 +412,8 @@ async fn a_claim_survives_each_lost_message() {
 #[tokio::test]
 async fn a_claim_that_is_over_creates_no_migration_znode() {
     let (cluster, _broker, _) = ruled(true).await;
-    let quorum = mirror(&cluster, 3000);
-    let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
+    let quorum = open_mirror(&cluster, 3000);
+    let seen = epoch_zk_version(&quorum).await;
     // The third read of `/migration` is the one that finds it missing under the claim.
     cluster.fail_write(
         3000,
@@ -549,26 +434,13 @@ async fn a_partition_without_a_state_gets_one_from_the_mirror() {
             r#"{{"partitions":{{"0":[2,1]}},"topic_id":"{topic_id}","adding_replicas":{{}},"removing_replicas":{{}},"version":3}}"#
         );
         cluster.outside_write(&[Op::create(znodes::topic_path("new"), document.into_bytes())]).expect("created");
-        let quorum = mirror(&cluster, 3000);
+        let quorum = open_mirror(&cluster, 3000);
         let claim = seize(&quorum, 3000, 1).await.expect("seized");
         let listed = quorum.barrier_and_relist(&claim).await.expect("listed");
         let found = &listed.image.topics.by_id[&topic_id].partitions[&0];
         assert_eq!((found.partition_epoch, found.leader_epoch, found.leader), (-1, -1, -1), "as the tree has it");
 
-        let led = PartitionRecord {
-            partition_id: 0,
-            topic_id,
-            replicas: vec![2, 1],
-            isr: vec![2, 1],
-            leader: 2,
-            leader_epoch: 0,
-            partition_epoch: 0,
-            directories: vec![TopicId::ZERO; 2],
-            ..PartitionRecord::default()
-        };
-        let mut delta = Delta::new(&listed.image);
-        delta.replay_all(&[MetadataRecord::Partition(led).into()]).expect("the copy's record fits");
-        let plan = MirrorPlan { image: Arc::new(delta.apply().0), records: Vec::new() };
+        let plan = mirror_plan(&listed.image, &[partition(topic_id, 0, &[2, 1], 0)]);
         quorum.apply(&claim, plan.clone()).await.expect("mirrored");
         let state = data_at(&cluster, &znodes::state_path("new", 0)).expect("the mirror created it");
         assert!(state.contains("\"leader\":2") && state.contains("\"isr\":[2,1]"), "{state}");
@@ -580,8 +452,8 @@ async fn a_partition_without_a_state_gets_one_from_the_mirror() {
 /// The cluster takes a broker for dead until it is registered again, and the configs of 20,000 topics take their time.
 #[tokio::test]
 async fn a_new_session_registers_before_it_reads_configs_and_a_new_connection_reads_none() {
-    let cluster = cluster(true);
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let cluster = empty_cluster(true);
+    let member = open_member(&cluster, 2);
     let mut notices = member.notices().await.expect("notices");
     assert!(matches!(notices.next().await, Some(Notice::Controller(_))));
     // The first read of all topics' configs leaves a mark.
@@ -611,32 +483,20 @@ async fn a_new_session_registers_before_it_reads_configs_and_a_new_connection_re
 #[tokio::test]
 async fn a_member_reads_the_configs_of_new_topics() {
     let (cluster, broker, term) = ruled(true).await;
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let member = open_member(&cluster, 2);
     let mut notices = member.notices().await.expect("notices");
     assert!(matches!(notices.next().await, Some(Notice::Controller(_))));
     assert_eq!(heard_configs(&mut notices).await, ["orders {}"]);
-    let fresh = TopicId::from_bytes([9; 16]);
-    let mut records = vec![MetadataRecord::Topic(TopicRecord { name: "fresh".to_owned(), topic_id: fresh }).into()];
-    let named = |name: &str, value: Option<&str>| {
-        Record::from(MetadataRecord::Config(ConfigRecord {
-            resource_type: ConfigResourceType::Topic as i8,
-            resource_name: "fresh".to_owned(),
-            name: name.to_owned(),
-            value: value.map(str::to_owned),
-        }))
-    };
-    records.push(named("retention.ms", Some("5")));
-    broker.commit(Fence::ControllerTerm(&term), vec![unit(records)]).await.expect("committed");
+    let mut records = topic("fresh", TopicId::from_bytes([9; 16]), 0, &[]);
+    records.push(topic_config("fresh", "retention.ms", Some("5")));
+    commit(&broker, &term, records).await;
     cluster.outside_write(&[Op::create("/config/topics/bad", r#"{"version":1,"config":{"a":1}}"#)]).expect("new");
     cluster.outside_write(&[Op::create("/config/topics/torn", r#"{"version":1,"con"#)]).expect("new");
     let topics =
         ["fresh", "absent", "bad", "torn"].map(|name| znodes::config_resource(&format!("topics/{name}")).unwrap());
     let read = member.configs(topics.to_vec()).await.expect("read");
     assert_eq!(shown(&read), [r#"fresh {"retention.ms": "5"}"#, "absent {}"]);
-    broker
-        .commit(Fence::ControllerTerm(&term), vec![unit(vec![named("retention.ms", None)])])
-        .await
-        .expect("committed");
+    commit(&broker, &term, vec![topic_config("fresh", "retention.ms", None)]).await;
     assert_eq!(heard_configs(&mut notices).await, ["fresh {}"]);
     cluster.set_available(false);
     assert!(matches!(member.configs(topics.to_vec()).await, Err(MemberError::Unavailable(_))));
@@ -645,8 +505,8 @@ async fn a_member_reads_the_configs_of_new_topics() {
 /// OffsetCommit and OffsetFetch of version 0.
 #[tokio::test]
 async fn offsets_of_consumers_are_kept_where_old_clients_look() {
-    let cluster = cluster(true);
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let cluster = empty_cluster(true);
+    let member = open_member(&cluster, 2);
     let partition = |group_id: &str, partition_id| ConsumerPartition {
         group_id: group_id.to_owned(),
         topic_name: "orders".to_owned(),

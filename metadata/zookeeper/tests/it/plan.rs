@@ -6,19 +6,18 @@ use kedge_metadata_state::{
     Delta, Image, Record, SidecarRecord, TopicId,
     diff::{DiffScope, diff},
     image::{ConfigResourceType, PartitionImage, TopicImage},
-    records::{
-        ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RemoveTopicRecord,
-        TopicRecord,
-    },
+    records::{MetadataRecord, PartitionChangeRecord, ProducerIdsRecord, RemoveTopicRecord, TopicRecord},
     split_mix::Random,
 };
 use kedge_zookeeper::{
-    plan::{MULTI_BYTES_MAX, OPS_MAX, Plan, PlanError, PlanInput, PlanMode, Step, plan, steps_for_zookeeper_3_4},
+    plan::{MULTI_BYTES_MAX, OPS_MAX, Plan, PlanError, PlanMode, Step, steps_for_zookeeper_3_4},
     tree::{Tree, read_image},
     tree_model::{SessionId, TreeModel},
     zk::{CreateKind, Op},
     znodes,
 };
+
+use crate::support::{self, config, plan_records, topic_config};
 
 const CONTROLLER_EPOCH: i32 = 5;
 
@@ -47,21 +46,7 @@ impl World {
     }
 
     fn plan(&self, records: &[Record], mode: PlanMode) -> (Image, Result<Plan, PlanError>) {
-        let (before, shadow) = (self.image(), self.shadow());
-        let mut delta = Delta::new(&before);
-        delta.replay_all(records).expect("the records fit");
-        let (after, touched) = delta.apply();
-        let input = PlanInput {
-            before: &before,
-            after: &after,
-            touched: &touched,
-            records,
-            shadow: &shadow,
-            controller_epoch: CONTROLLER_EPOCH,
-            mode,
-        };
-        let planned = plan(input);
-        (after, planned)
+        plan_records(&self.image(), &self.shadow(), records, CONTROLLER_EPOCH, mode)
     }
 
     fn apply(&mut self, multis: impl IntoIterator<Item = Vec<Op>>) {
@@ -84,25 +69,11 @@ fn topic_id(number: u8) -> TopicId {
 }
 
 fn topic(number: u8, partitions: i32) -> Vec<Record> {
-    let record = TopicRecord { name: format!("topic-{number}"), topic_id: topic_id(number) };
-    let mut records = vec![MetadataRecord::Topic(record).into()];
-    records.extend((0..partitions).map(|partition_id| new_partition(number, partition_id)));
-    records
+    support::topic(&format!("topic-{number}"), topic_id(number), partitions, &[1, 2])
 }
 
 fn new_partition(number: u8, partition_id: i32) -> Record {
-    let record = PartitionRecord {
-        partition_id,
-        topic_id: topic_id(number),
-        replicas: vec![1, 2],
-        isr: vec![1, 2],
-        leader: 1,
-        leader_epoch: 0,
-        partition_epoch: 0,
-        directories: vec![TopicId::ZERO; 2],
-        ..PartitionRecord::default()
-    };
-    MetadataRecord::Partition(record).into()
+    support::partition(topic_id(number), partition_id, &[1, 2], 0)
 }
 
 fn elect(number: u8, partition_id: i32, leader: i32) -> Record {
@@ -138,16 +109,6 @@ fn move_partitions(topic: &TopicImage) -> Vec<Record> {
     topic.partitions.iter().map(change).collect()
 }
 
-fn config(kind: ConfigResourceType, name: &str, key: &str, value: Option<&str>) -> Record {
-    let record = ConfigRecord {
-        resource_type: kind as i8,
-        resource_name: name.to_owned(),
-        name: key.to_owned(),
-        value: value.map(str::to_owned),
-    };
-    MetadataRecord::Config(record).into()
-}
-
 fn remove(number: u8) -> Record {
     MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: topic_id(number) }).into()
 }
@@ -180,7 +141,7 @@ fn shown(plan: &Plan) -> String {
 #[test]
 fn a_topic_is_created_config_first() {
     let mut records = topic(1, 2);
-    records.push(config(ConfigResourceType::Topic, "topic-1", "retention.ms", Some("5")));
+    records.push(topic_config("topic-1", "retention.ms", Some("5")));
     let (_, planned) = World::new().plan(&records, PlanMode::Authority);
     insta::assert_snapshot!(shown(&planned.expect("planned")));
 }
@@ -193,7 +154,7 @@ fn changes_write_at_the_version_they_were_decided_on() {
     let records = [
         elect(1, 0, 1),
         new_partition(1, 2),
-        config(ConfigResourceType::Topic, "topic-1", "a", Some("1")),
+        topic_config("topic-1", "a", Some("1")),
         config(ConfigResourceType::Broker, "", "b", Some("2")),
         MetadataRecord::ProducerIds(ProducerIdsRecord { broker_id: 1, broker_epoch: 9, next_producer_id: 1000 }).into(),
         SidecarRecord::TopicDeletionQueued { topic_id: topic_id(1) }.into(),
@@ -311,9 +272,8 @@ fn plans_keep_to_their_limits() {
     }
     let mut world = World::new();
     world.commit(&topic(1, 1));
-    let records: Vec<Record> = (0..40)
-        .map(|key| config(ConfigResourceType::Topic, "topic-1", &format!("k{key}"), Some(&"x".repeat(30_000))))
-        .collect();
+    let records: Vec<Record> =
+        (0..40).map(|key| topic_config("topic-1", &format!("k{key}"), Some(&"x".repeat(30_000)))).collect();
     let (_, planned) = world.plan(&records, PlanMode::Authority);
     assert!(matches!(planned, Err(PlanError::TooLarge { .. })));
     // Many small topics share multis and stages.
@@ -402,7 +362,7 @@ fn random_unit(random: &mut Random, image: &Image) -> Vec<Record> {
             }
             (1, Some(count)) if count < 120 => vec![new_partition(number, count), new_partition(number, count + 1)],
             (2 | 3, Some(count)) => vec![elect(number, random.below(count as u64) as i32, 1 + random.below(2))],
-            (4, Some(_)) => vec![config(ConfigResourceType::Topic, &name, "k", Some(&random.below(9).to_string()))],
+            (4, Some(_)) => vec![topic_config(&name, "k", Some(&random.below(9).to_string()))],
             (6, Some(_)) => move_partitions(scratch.topics.get(&name).expect("matched")),
             (5, Some(_)) => vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(number) }.into()],
             _ => vec![config(ConfigResourceType::Broker, "1", "b", random.one_in(2).then_some("v"))],

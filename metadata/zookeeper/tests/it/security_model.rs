@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{
-    Delta, Dialect, Image, MetadataVersion, Record,
+    Dialect, Image, MetadataVersion, Record,
     image::{SecurityImage, security::acl_id},
     records::{
         AccessControlEntryRecord, ClientQuotaRecord, DelegationTokenRecord, MetadataRecord,
@@ -11,9 +11,7 @@ use kedge_metadata_state::{
         client_quota_record::EntityData,
     },
 };
-use kedge_metadata_store::{
-    Candidate, CommitError, KRaftEpoch, Member, MetadataStore, Mirror, MirrorPlan, Notice, Notices, Outcome, Unit,
-};
+use kedge_metadata_store::{CommitError, Member, MetadataStore, Mirror, MirrorPlan, Notice, Notices, Outcome};
 use kedge_zookeeper::{
     ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
     follow::{Changes, Follow},
@@ -24,6 +22,8 @@ use kedge_zookeeper::{
     zk::{Op, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
+
+use crate::model::{candidate, data_at, open_member, open_mirror, open_store, seize, unit};
 
 const ORDERS: &str = "/kafka-acl/Topic/orders";
 
@@ -40,8 +40,8 @@ fn old_tree() -> ModelCluster {
 /// A tree that broker 1 rules.
 async fn ruled() -> (ModelCluster, ZooKeeperStore) {
     let cluster = old_tree();
-    let broker = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    broker.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a term");
+    let broker = open_store(&cluster, 1);
+    broker.campaign(candidate(1)).await.expect("a term");
     (cluster, broker)
 }
 
@@ -87,10 +87,6 @@ fn token(expiration_timestamp: i64) -> Record {
     MetadataRecord::DelegationToken(record).into()
 }
 
-fn data_at(cluster: &ModelCluster, path: &str) -> Option<String> {
-    cluster.tree().node(path).map(|node| String::from_utf8_lossy(&node.data).into_owned())
-}
-
 /// What the notices of a list say, in order.
 fn said(cluster: &ModelCluster, list: &str) -> Vec<String> {
     let tree = cluster.tree().known();
@@ -113,7 +109,7 @@ async fn told(notices: &mut Notices, is_wanted: impl Fn(&SecurityImage) -> bool)
 }
 
 async fn write(member: &ZooKeeperMember, records: Vec<Record>) -> Result<Outcome, CommitError> {
-    let outcomes = member.write(vec![Unit { records, at: 1 }]).await?;
+    let outcomes = member.write(vec![unit(records)]).await?;
     Ok(outcomes.into_iter().next().expect("one outcome per unit"))
 }
 
@@ -121,18 +117,17 @@ async fn write(member: &ZooKeeperMember, records: Vec<Record>) -> Result<Outcome
 #[tokio::test]
 async fn a_broker_knows_who_may_what_before_it_is_registered() {
     let (cluster, _broker) = ruled().await;
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let member = open_member(&cluster, 2);
     assert_eq!(*member.security().await.expect("read"), SecurityImage::default());
-    let other = ZooKeeperMember::open(Arc::new(cluster.connector(3)));
+    let other = open_member(&cluster, 3);
     other.cluster_id(Some("c")).await.expect("created");
     let deny = acl("orders", "User:mallory", 2);
     let records = [added(deny.clone()), scram("ann"), quota("ann", Some(1000.0)), token(5)];
     for record in records.clone() {
         assert!(matches!(write(&other, vec![record]).await, Ok(Outcome::Committed(_))));
     }
-    let mut expected = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-    expected.replay_all(&records).expect("they fit");
-    assert_eq!(*member.security().await.expect("read"), expected.image().security, "ids included");
+    let expected = Image::from_records(Dialect::ZOOKEEPER, &records).expect("they fit");
+    assert_eq!(*member.security().await.expect("read"), expected.security, "ids included");
 
     // Changes come by notice, and after a break all of it is read again.
     let mut notices = member.notices().await.expect("notices");
@@ -154,14 +149,14 @@ async fn a_broker_knows_who_may_what_before_it_is_registered() {
     write(&other, vec![token(9)]).await.expect("written");
     let now = told(&mut notices, |security| security.delegation_tokens["t"].expiration_timestamp == 9).await;
     assert!(now.acls.contains_key(&deny.id));
-    let new = ZooKeeperMember::open(Arc::new(cluster.connector(4)));
+    let new = open_member(&cluster, 4);
     assert!(new.security().await.is_err());
 }
 
 #[tokio::test]
 async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
     let (cluster, _broker) = ruled().await;
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let member = open_member(&cluster, 2);
     member.cluster_id(Some("c")).await.expect("created");
     let (deny, allow) = (acl("orders", "User:mallory", 2), acl("orders", "User:ann", 3));
     write(&member, vec![added(deny.clone()), added(allow.clone())]).await.expect("written");
@@ -179,29 +174,21 @@ async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
     let unknown = removed(&acl("nobody", "User:knows", 3));
     assert!(matches!(write(&member, vec![unknown]).await, Ok(Outcome::Conflict { .. })));
 
-    let quorum = ZooKeeperMirror::new(Arc::new(cluster.connector(3000)));
-    seize(&quorum).await;
+    let quorum = open_mirror(&cluster, 3000);
+    seize(&quorum, 3000, 4).await.expect("seized");
     assert_eq!(write(&member, vec![scram("ann")]).await, Err(CommitError::Fenced), "a quorum rules");
-}
-
-async fn seize(quorum: &ZooKeeperMirror) -> kedge_metadata_store::Claim {
-    let control = quorum.inspect().await.expect("ZooKeeper answers");
-    let zk_version = control.controller_epoch_zk_version.expect("somebody ruled once");
-    quorum.seize(3000, KRaftEpoch(4), zk_version).await.expect("seized")
 }
 
 /// S2 to S4 of Kafka's own mirror: no notice of tokens, a name with a slash or a parent that is missing ends all mirroring.
 #[tokio::test]
 async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
     let (cluster, _broker) = ruled().await;
-    let quorum = ZooKeeperMirror::new(Arc::new(cluster.connector(3000)));
-    let claim = seize(&quorum).await;
+    let quorum = open_mirror(&cluster, 3000);
+    let claim = seize(&quorum, 3000, 4).await.expect("seized");
     quorum.barrier_and_relist(&claim).await.expect("listed");
     let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
     let mut mirror = async |records: Vec<Record>| {
-        let mut delta = Delta::new(&image);
-        delta.replay_all(&records).expect("they fit");
-        image = delta.apply().0;
+        image = image.with_records(&records).expect("they fit");
         let plan = MirrorPlan { image: Arc::new(image.clone()), records };
         quorum.apply(&claim, plan).await.expect("ZooKeeper answers")
     };
@@ -336,14 +323,12 @@ async fn the_mirror_has_acls_where_the_authorizer_has_them() {
     let quorum = ZooKeeperMirror::new(separate_acls(&tree, &acls, 3000));
     quorum.stage().await.expect("read");
     write(&member, vec![added(acl("late", "User:mallory", 2))]).await.expect("written");
-    let claim = seize(&quorum).await;
+    let claim = seize(&quorum, 3000, 4).await.expect("seized");
     let copied = quorum.barrier_and_relist(&claim).await.expect("listed").image;
     assert_eq!(copied.security.acls.len(), 2);
     let with = |user: &str| {
         let records = vec![added(acl("orders", user, 3)), quota(user, Some(1.0))];
-        let mut delta = Delta::new(&copied);
-        delta.replay_all(&records).expect("they fit");
-        MirrorPlan { image: Arc::new(delta.apply().0), records }
+        MirrorPlan { image: Arc::new(copied.with_records(&records).expect("they fit")), records }
     };
 
     // Half of a multi is not taken for all of it.
@@ -396,7 +381,7 @@ async fn a_tool_changes_credentials_and_nothing_else() {
 #[tokio::test]
 async fn the_security_reader_follows_changes_across_sessions_and_keeps_acls_that_it_cannot_read() {
     let (cluster, _broker) = ruled().await;
-    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    let member = open_member(&cluster, 2);
     let mut reader = SecurityReader::new(Arc::new(cluster.connector(3000)));
     let mut known = SecurityImage::default();
     reader.refresh(&mut known).await.unwrap();
@@ -420,13 +405,12 @@ async fn the_security_reader_follows_changes_across_sessions_and_keeps_acls_that
 #[tokio::test]
 async fn the_mirror_names_a_record_of_the_znode_that_is_too_large() {
     let (cluster, _broker) = ruled().await;
-    let quorum = ZooKeeperMirror::new(Arc::new(cluster.connector(3000)));
-    let claim = seize(&quorum).await;
+    let quorum = open_mirror(&cluster, 3000);
+    let claim = seize(&quorum, 3000, 4).await.expect("seized");
     let large: Vec<Record> =
         (0..50).map(|n| added(acl("orders", &format!("User:{n}{}", "x".repeat(30_000)), 3))).collect();
     let records = [&large[..], &[added(acl("other", "User:ann", 3)), scram("ann"), token(1)]].concat();
-    let mut delta = Delta::new(&Image::empty(Dialect::kraft(MetadataVersion::LATEST)));
-    delta.replay_all(&records).unwrap();
-    let outcomes = quorum.apply(&claim, MirrorPlan { image: Arc::new(delta.apply().0), records }).await.unwrap();
+    let image = Arc::new(Image::from_records(Dialect::kraft(MetadataVersion::LATEST), &records).unwrap());
+    let outcomes = quorum.apply(&claim, MirrorPlan { image, records }).await.unwrap();
     assert!(matches!(&outcomes[..], [Outcome::NotHeld(record), Outcome::TooLarge] if large.contains(record)));
 }

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use kedge_metadata_state::{
     Image, Record,
-    image::ConfigResourceType,
-    records::{
-        AccessControlEntryRecord, ClientQuotaRecord, ConfigRecord, MetadataRecord, client_quota_record::EntityData,
-    },
+    records::{AccessControlEntryRecord, ClientQuotaRecord, MetadataRecord, client_quota_record::EntityData},
 };
-use kedge_metadata_store::{Candidate, ControllerTerm, Fence, LoadError, Member, MetadataStore, Mirror, Outcome, Unit};
-use kedge_zookeeper::{ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore, model_client::ModelCluster, zk::Op, znodes};
+use kedge_metadata_store::{ControllerTerm, LoadError, Member, MetadataStore, Mirror, Outcome};
+use kedge_zookeeper::{ZooKeeperStore, model_client::ModelCluster, zk::Op, znodes};
+
+use crate::{
+    model::{candidate, commit, data_at, empty_cluster, open_member, open_mirror, open_store, try_commit, unit},
+    support::topic_config,
+};
 
 const TOPIC_CONFIG: &str = "/config/topics/orders";
 const UNDECODABLE: [&str; 4] = [
@@ -21,8 +23,7 @@ const UNDECODABLE: [&str; 4] = [
 ];
 
 fn cluster_with(path: &str, data: &str) -> ModelCluster {
-    let cluster = ModelCluster::new(true);
-    cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, ""))).expect("an empty tree");
+    let cluster = empty_cluster(true);
     for (end, _) in path.match_indices('/').skip(1) {
         if cluster.tree().node(&path[..end]).is_none() {
             cluster.outside_write(&[Op::create(&path[..end], "")]).expect("a parent");
@@ -34,19 +35,10 @@ fn cluster_with(path: &str, data: &str) -> ModelCluster {
 }
 
 async fn controller(cluster: &ModelCluster) -> (ZooKeeperStore, ControllerTerm, Arc<Image>) {
-    let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("elected");
+    let store = open_store(cluster, 1);
+    let term = store.campaign(candidate(1)).await.expect("elected");
     let (image, ..) = store.load().await.expect("loaded");
     (store, term, image)
-}
-
-async fn commit(store: &ZooKeeperStore, term: &ControllerTerm, record: Record) -> Outcome {
-    let units = vec![Unit { records: vec![record], at: 1 }];
-    store.commit(Fence::ControllerTerm(term), units).await.expect("an outcome").remove(0)
-}
-
-fn data_at(cluster: &ModelCluster, path: &str) -> Vec<u8> {
-    cluster.tree().node(path).expect("it exists").data.clone()
 }
 
 #[tokio::test]
@@ -54,7 +46,7 @@ async fn an_undecodable_config_blocks_the_copy() {
     for path in [TOPIC_CONFIG, "/config/brokers/<default>", "/config/users/ann"] {
         for data in UNDECODABLE {
             let cluster = cluster_with(path, data);
-            let mirror = ZooKeeperMirror::new(Arc::new(cluster.connector(3000)));
+            let mirror = open_mirror(&cluster, 3000);
             // The second call decodes only what has changed.
             for _ in 0..2 {
                 let error = mirror.stage().await.err();
@@ -96,25 +88,22 @@ async fn an_undecodable_config_disables_unclean_elections() {
 
 #[tokio::test]
 async fn a_controller_changes_an_undecodable_config_only_after_its_repair() {
-    let change = Record::from(MetadataRecord::Config(ConfigRecord {
-        resource_type: ConfigResourceType::Topic as i8,
-        resource_name: "orders".to_owned(),
-        name: "segment.ms".to_owned(),
-        value: Some("1000".to_owned()),
-    }));
+    let change = topic_config("orders", "segment.ms", Some("1000"));
     for data in UNDECODABLE {
         let cluster = cluster_with(TOPIC_CONFIG, data);
         let (store, term, _) = controller(&cluster).await;
         for _ in 0..2 {
-            assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Conflict { .. }), "{data}");
+            let outcome = try_commit(&store, &term, vec![change.clone()]).await;
+            assert!(matches!(outcome, Outcome::Conflict { .. }), "{data}");
         }
-        assert_eq!(data_at(&cluster, TOPIC_CONFIG), data.as_bytes());
+        assert_eq!(data_at(&cluster, TOPIC_CONFIG).as_deref(), Some(data));
 
         let repaired = r#"{"version":1,"config":{"retention.ms":"-1"}}"#;
         cluster.outside_write(&[Op::set(TOPIC_CONFIG, repaired, None)]).expect("without a notification");
-        assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Conflict { .. }));
-        assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Committed(_)));
-        let config = znodes::decode_config(&data_at(&cluster, TOPIC_CONFIG)).expect("valid");
+        assert!(matches!(try_commit(&store, &term, vec![change.clone()]).await, Outcome::Conflict { .. }));
+        commit(&store, &term, vec![change.clone()]).await;
+        let config =
+            znodes::decode_config(data_at(&cluster, TOPIC_CONFIG).expect("it exists").as_bytes()).expect("valid");
         assert_eq!(config.into_keys().collect::<Vec<_>>(), ["retention.ms", "segment.ms"]);
     }
 }
@@ -144,8 +133,8 @@ async fn a_controller_starts_beside_undecodable_acls_and_quotas_and_does_not_ove
     for (path, change) in security_changes() {
         let cluster = cluster_with(path, "{");
         let (store, term, _) = controller(&cluster).await;
-        assert!(matches!(commit(&store, &term, change).await, Outcome::Conflict { .. }), "{path}");
-        assert_eq!(data_at(&cluster, path), b"{");
+        assert!(matches!(try_commit(&store, &term, vec![change]).await, Outcome::Conflict { .. }), "{path}");
+        assert_eq!(data_at(&cluster, path).as_deref(), Some("{"));
     }
 }
 
@@ -154,11 +143,11 @@ async fn a_broker_does_not_overwrite_undecodable_acls_or_quotas() {
     for (path, change) in security_changes() {
         let cluster = cluster_with(path, "");
         let _controller = controller(&cluster).await;
-        let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+        let member = open_member(&cluster, 2);
         member.security().await.expect("read");
         cluster.outside_write(&[Op::set(path, "{", None)]).expect("written");
-        let outcomes = member.write(vec![Unit { records: vec![change], at: 1 }]).await.expect("an outcome");
+        let outcomes = member.write(vec![unit(vec![change])]).await.expect("an outcome");
         assert!(matches!(outcomes[..], [Outcome::Conflict { .. }]), "{path}: {outcomes:?}");
-        assert_eq!(data_at(&cluster, path), b"{");
+        assert_eq!(data_at(&cluster, path).as_deref(), Some("{"));
     }
 }

@@ -257,16 +257,8 @@ fn documents_a_healthy_cluster_rarely_shows() {
         security_protocol,
     };
     let broker = BrokerRegistration {
-        broker_id: 1,
-        broker_epoch: -1,
-        incarnation_id: kedge_metadata_state::TopicId::ZERO,
         listeners: vec![endpoint("SECURE", "::1", 3), endpoint("INTERNAL", "h\"ost", 1)],
-        features: BTreeMap::new(),
-        rack: None,
-        fenced: false,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: false,
-        directories: Vec::new(),
+        ..BrokerRegistration::new(1, -1)
     };
     let progress = Progress {
         kraft_controller_id: 3000,

@@ -2,15 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kedge_metadata_state::{
-    Record, TopicId,
-    records::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord},
-};
+use kedge_metadata_state::{Record, TopicId};
 use kedge_metadata_store::{Candidate, Fence, Member, MetadataStore, Outcome, Unit};
 use kedge_real_parts::{
     JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
-use kedge_zookeeper::{Ensemble, ZooKeeperStore, member::ZooKeeperMember};
+use kedge_zookeeper::{ZooKeeperStore, member::ZooKeeperMember};
+
+use crate::{
+    harness::ensemble_at,
+    support::{partition, topic, topic_config},
+};
 
 const AT_MS: i64 = 1_700_000_000_000;
 const N_PARTITIONS: i32 = 3;
@@ -22,30 +24,13 @@ fn topic_id() -> TopicId {
 
 /// Partition states after `elections` elections; each is a write of its znode.
 fn partitions(elections: i32) -> Vec<Record> {
-    let partition = |partition_id| PartitionRecord {
-        partition_id,
-        topic_id: topic_id(),
-        replicas: vec![1],
-        isr: vec![1],
-        leader: 1,
-        leader_epoch: elections,
-        partition_epoch: elections,
-        directories: vec![TopicId::ZERO],
-        ..PartitionRecord::default()
-    };
-    (0..N_PARTITIONS).map(|partition_id| MetadataRecord::Partition(partition(partition_id)).into()).collect()
+    (0..N_PARTITIONS).map(|partition_id| partition(topic_id(), partition_id, &[1], elections)).collect()
 }
 
 fn topic_with_a_config() -> Vec<Record> {
-    let topic = TopicRecord { name: "written-by-kedge".to_owned(), topic_id: topic_id() };
-    let config = ConfigRecord {
-        resource_type: 2,
-        resource_name: topic.name.clone(),
-        name: "retention.ms".to_owned(),
-        value: Some("7200000".to_owned()),
-    };
-    let head: [Record; 2] = [MetadataRecord::Topic(topic).into(), MetadataRecord::Config(config).into()];
-    head.into_iter().chain(partitions(0)).collect()
+    let mut records = topic("written-by-kedge", topic_id(), N_PARTITIONS, &[1]);
+    records.insert(1, topic_config("written-by-kedge", "retention.ms", Some("7200000")));
+    records
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -53,11 +38,7 @@ async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
     let site = TestSite::new("apache-reads-our-tree").unwrap();
     let servers = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let connect = servers.connect_string("/spike");
-    let ensemble = Arc::new(Ensemble {
-        connect: connect.clone(),
-        session_timeout: Duration::from_secs(6),
-        access: Default::default(),
-    });
+    let ensemble = Arc::new(ensemble_at(connect.clone(), 6));
 
     let member = ZooKeeperMember::open(ensemble.clone());
     assert_eq!(member.cluster_id(Some(TEST_CLUSTER_ID)).await.unwrap().as_deref(), Some(TEST_CLUSTER_ID));

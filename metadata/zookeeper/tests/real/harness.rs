@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use kedge_metadata_state::{BrokerId, Delta, Record};
+use kedge_metadata_state::{BrokerId, Record};
 use kedge_metadata_store::{
     MetadataStore,
     suite::{Ability, Fault, Harness},
@@ -13,13 +13,15 @@ use kedge_real_parts::{TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use kedge_zookeeper::{
     Ensemble, ZooKeeperStore,
     member::create_top_level,
-    plan::{PlanInput, PlanMode, ZNODE_BYTES_MAX, plan},
-    tree::{Tree, read_image},
+    plan::ZNODE_BYTES_MAX,
+    tree::Tree,
     zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+use crate::support;
 
 /// The ensemble that runs now: one version at a time, the next one when a case asks for it.
 struct Servers {
@@ -63,6 +65,11 @@ fn servers<T>(version: ZooKeeperVersion, use_them: impl FnOnce(&mut Servers) -> 
             Servers { version, ensemble, n_cases: 0 }
         }))
     })
+}
+
+/// How a client that does not log in reaches these servers.
+pub fn ensemble_at(connect: String, session_timeout_seconds: u64) -> Ensemble {
+    Ensemble { connect, session_timeout: Duration::from_secs(session_timeout_seconds), access: Default::default() }
 }
 
 /// Client connections of all servers.
@@ -191,8 +198,7 @@ impl<const VERSION: usize> Real<VERSION> {
     }
 
     fn ensemble(chroot: &str) -> Ensemble {
-        let connect = servers(Self::version(), |servers| servers.ensemble.connect_string(chroot));
-        Ensemble { connect, session_timeout: Duration::from_secs(6), access: Default::default() }
+        ensemble_at(servers(Self::version(), |servers| servers.ensemble.connect_string(chroot)), 6)
     }
 
     /// A session of its own.
@@ -209,13 +215,8 @@ impl<const VERSION: usize> Real<VERSION> {
 
     /// The servers learn of an end at once only if the client says so; to the store it is the same.
     async fn expire(&self, node_id: BrokerId) {
-        let ended: Vec<Arc<dyn Zk>> = {
-            let mut sessions = self.sessions.lock();
-            let (ended, kept) = sessions.drain(..).partition(|(owner, _)| *owner == node_id);
-            *sessions = kept;
-            Vec::from_iter(Vec::<(BrokerId, Arc<dyn Zk>)>::into_iter(ended).map(|(_, zk)| zk))
-        };
-        for zk in ended {
+        let ended: Vec<_> = self.sessions.lock().extract_if(.., |(owner, _)| *owner == node_id).collect();
+        for (_, zk) in ended {
             zk.close().await;
         }
     }
@@ -236,21 +237,7 @@ impl<const VERSION: usize> Real<VERSION> {
 
     async fn foreign_ops(&self, records: &[Record]) -> Vec<Op> {
         self.outsider.sync().await.expect("connected");
-        let shadow = self.tree().await;
-        let before = read_image(&shadow).image;
-        let mut delta = Delta::new(&before);
-        delta.replay_all(records).expect("the edit fits the image");
-        let (after, touched) = delta.apply();
-        let input = PlanInput {
-            before: &before,
-            after: &after,
-            touched: &touched,
-            records,
-            shadow: &shadow,
-            controller_epoch: 1,
-            mode: PlanMode::Authority,
-        };
-        plan(input).expect("the edit can be planned").stages.into_iter().flatten().flatten().collect()
+        support::foreign_ops(&self.tree().await, records)
     }
 }
 

@@ -7,3 +7,5 @@ mod long_real_ensemble;
 mod real_ensemble;
 mod real_move;
 mod real_security;
+#[path = "../support/mod.rs"]
+mod support;

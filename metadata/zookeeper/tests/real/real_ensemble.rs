@@ -14,13 +14,12 @@ use kedge_metadata_store::{
 };
 use kedge_real_parts::{TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use kedge_zookeeper::{
-    Ensemble,
     follow::Follow as _,
     zk::{CreateKind, Found, Op, Read, ZkConnector, ZkError, ZkEvent},
 };
 use tokio::runtime::Builder;
 
-use crate::harness::{Real, n_connections, write_outside};
+use crate::harness::{Real, ensemble_at, n_connections, write_outside};
 
 /// Places in `ZooKeeperVersion::ALL`.
 const V3_4_14: usize = 1;
@@ -137,11 +136,7 @@ async fn a_large_tree_takes_one_connection<const VERSION: usize>() {
 async fn a_session_outlives_an_ensemble_that_was_away() {
     let site = TestSite::new("zookeeper-away").expect("a site");
     let mut server = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::ALL[V3_9_5]).expect("a server");
-    let ensemble = Ensemble {
-        connect: server.connect_string(""),
-        session_timeout: Duration::from_secs(4),
-        access: Default::default(),
-    };
+    let ensemble = ensemble_at(server.connect_string(""), 4);
     let (zk, mut events) = ensemble.connect().await.expect("connected");
     let (path, _) = zk.create("/here", b"", CreateKind::Ephemeral).await.expect("created");
     server.kill_server(0);
@@ -180,11 +175,7 @@ fn a_node_that_stops_while_it_follows_a_tree_does_not_panic() {
 
     let site = TestSite::new("zookeeper-followed").expect("a site");
     let server = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::ALL[V3_9_5]).expect("a server");
-    let ensemble = Ensemble {
-        connect: server.connect_string(""),
-        session_timeout: Duration::from_secs(6),
-        access: Default::default(),
-    };
+    let ensemble = ensemble_at(server.connect_string(""), 6);
     for _ in 0..40 {
         let runtime = Builder::new_multi_thread().worker_threads(4).thread_name(THREAD_NAME).enable_all().build();
         let runtime = runtime.expect("a runtime");

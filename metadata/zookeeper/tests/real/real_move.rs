@@ -4,63 +4,26 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{
-    Delta, Image, Record, TopicId,
+    Record,
     diff::{DiffScope, diff},
-    records::{ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord},
 };
 use kedge_metadata_store::{
     CampaignError, Candidate, ClaimError, CommitError, Fence, KRaftEpoch, Member, MetadataStore, MigrationZnode,
-    Mirror, MirrorPlan, Outcome, PartitionPad, Progress, Takeover, Unit,
+    Mirror, MirrorPlan, Outcome, PartitionPad, Takeover, Unit,
 };
 use kedge_real_parts::{TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use kedge_zookeeper::{
-    Ensemble, ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
+    ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
     zk::{CreateKind, Op, Zk, ZkConnector},
     znodes,
 };
 
+use crate::{
+    harness::ensemble_at,
+    support::{TOPIC_ID, elect, mirrored_up_to, partition, topic, topic_config},
+};
+
 const AT_MS: i64 = 1_700_000_000_000;
-
-fn topic_id() -> TopicId {
-    TopicId::from_bytes([7; 16])
-}
-
-fn partition(partition_id: i32) -> Record {
-    let record = PartitionRecord {
-        partition_id,
-        topic_id: topic_id(),
-        replicas: vec![1, 2],
-        isr: vec![1, 2],
-        leader: 1,
-        leader_epoch: 0,
-        partition_epoch: 0,
-        directories: vec![TopicId::ZERO; 2],
-        ..PartitionRecord::default()
-    };
-    MetadataRecord::Partition(record).into()
-}
-
-fn config(value: &str) -> Record {
-    let record = ConfigRecord {
-        resource_type: 2,
-        resource_name: "orders".to_owned(),
-        name: "retention.ms".to_owned(),
-        value: Some(value.to_owned()),
-    };
-    MetadataRecord::Config(record).into()
-}
-
-fn elect(leader: i32) -> Record {
-    let record =
-        PartitionChangeRecord { partition_id: 0, topic_id: topic_id(), leader, ..PartitionChangeRecord::default() };
-    MetadataRecord::PartitionChange(record).into()
-}
-
-fn after(image: &Image, records: &[Record]) -> Image {
-    let mut delta = Delta::new(image);
-    delta.replay_all(records).expect("they fit");
-    delta.apply().0
-}
 
 fn unit(records: Vec<Record>) -> Vec<Unit> {
     vec![Unit { records, at: AT_MS }]
@@ -87,11 +50,7 @@ async fn a_zookeeper_3_4_that_starts_late_is_known_for_what_it_is() {
     let site = TestSite::new("zookeeper-late").unwrap();
     let mut servers = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_4_14).unwrap();
     servers.stop_all().unwrap();
-    let ensemble = Ensemble {
-        connect: servers.connect_string("/late"),
-        session_timeout: Duration::from_secs(20),
-        access: Default::default(),
-    };
+    let ensemble = ensemble_at(servers.connect_string("/late"), 20);
     let connecting = tokio::spawn(async move { ensemble.connect().await });
     tokio::time::sleep(Duration::from_millis(300)).await;
     tokio::task::block_in_place(|| servers.restart_all()).unwrap();
@@ -105,14 +64,14 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let site = TestSite::new("zookeeper-move").unwrap();
     let servers = ZooKeeperEnsemble::start(&site, 1, version).unwrap();
     let connect = servers.connect_string("/move");
-    let ensemble = Arc::new(Ensemble { connect, session_timeout: Duration::from_secs(6), access: Default::default() });
+    let ensemble = Arc::new(ensemble_at(connect, 6));
     let member = ZooKeeperMember::open(ensemble.clone());
     member.cluster_id(Some("sEUuMxlBQ_WiQ237kbOW6w")).await.unwrap();
     let broker = ZooKeeperStore::open(ensemble.clone());
     let term = broker.campaign(Candidate { node_id: 1, at: AT_MS }).await.unwrap();
     broker.load().await.unwrap();
-    let topic = TopicRecord { name: "orders".to_owned(), topic_id: topic_id() };
-    let records = vec![MetadataRecord::Topic(topic).into(), config("9"), partition(0), partition(1)];
+    let mut records = topic("orders", TOPIC_ID, 2, &[1, 2]);
+    records.insert(1, topic_config("orders", "retention.ms", Some("9")));
     let outcomes = broker.commit(Fence::ControllerTerm(&term), unit(records)).await.unwrap();
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     // A partition that its controller has not led yet.
@@ -143,20 +102,22 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let seen = leader.inspect().await.unwrap().controller_epoch_zk_version.unwrap();
     let mut claim_of_5 = leader.seize(3001, KRaftEpoch(5), seen).await.unwrap();
     let listed = leader.barrier_and_relist(&claim_of_5).await.unwrap();
-    assert_eq!(listed.image.topics.partition(&topic_id(), 1).unwrap().partition_epoch, -1);
-    let wanted = after(&listed.image, &[partition(1), elect(2), elect(1), elect(2), config("10")]);
+    assert_eq!(listed.image.topics.partition(&TOPIC_ID, 1).unwrap().partition_epoch, -1);
+    let changes = [
+        partition(TOPIC_ID, 1, &[1, 2], 0),
+        elect(2),
+        elect(1),
+        elect(2),
+        topic_config("orders", "retention.ms", Some("10")),
+    ];
+    let wanted = listed.image.with_records(changes).expect("they fit");
     let plan = MirrorPlan { image: Arc::new(wanted.clone()), records: Vec::new() };
     let fenced = quorum.apply(&claim, plan.clone()).await;
     assert_eq!(fenced, Err(CommitError::Fenced), "the former leader's mirror is over");
     let outcomes = leader.apply(&claim_of_5, plan).await.unwrap();
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     assert!(data_at(&*outsider, &state_of_1).await.unwrap().contains("\"leader\":1"));
-    let progress = Progress {
-        kraft_controller_id: 3001,
-        kraft_controller_epoch: 5,
-        kraft_metadata_offset: 77,
-        kraft_metadata_epoch: 5,
-    };
+    let progress = mirrored_up_to(77, 3001, 5);
     leader.set_progress(&mut claim_of_5, progress).await.unwrap();
     let mirrored = leader.barrier_and_relist(&claim_of_5).await.unwrap();
     assert!(diff(&mirrored.image, &wanted, DiffScope::Shared).is_empty());
@@ -164,7 +125,7 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let pad = PartitionPad { topic_name: "orders".to_owned(), partition_id: 0, partition_epoch: 150 };
     leader.pad(&claim_of_5, vec![pad]).await.unwrap();
     let padded = leader.stage().await.unwrap();
-    assert_eq!(padded.image.topics.partition(&topic_id(), 0).unwrap().partition_epoch, 150);
+    assert_eq!(padded.image.topics.partition(&TOPIC_ID, 0).unwrap().partition_epoch, 150);
     let read = member.configs(Vec::from_iter(znodes::config_resource("topics/orders"))).await.unwrap();
     assert_eq!(read[0].overrides, [("retention.ms".to_owned(), "10".to_owned())].into());
 

@@ -3,14 +3,14 @@
 //!
 //! `KEDGE_HANDOVER_SEEDS=100..200` runs other seeds.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use kedge_metadata_state::split_mix::Random;
 use kedge_raft::crash_points::HANDOVER_NAMES;
 use tokio::time::{sleep, timeout};
 
 use super::mixed::{Mixed, is_passive};
-use crate::support::seeds;
+use crate::support::{Counts, simulate};
 
 const STEPS: usize = 120;
 
@@ -20,7 +20,7 @@ struct Run {
     /// A `take` that was planned, and may reach a voter much later.
     generation: Option<i32>,
     /// How often each command succeeded.
-    counts: BTreeMap<&'static str, usize>,
+    counts: Counts,
 }
 
 impl Run {
@@ -94,9 +94,9 @@ impl Run {
     }
 }
 
-async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
+async fn run(seed: u64) -> Counts {
     let mixed = Mixed::start(if seed.is_multiple_of(3) { 5 } else { 3 }).await;
-    let mut run = Run { mixed, random: Random::new(seed), generation: None, counts: BTreeMap::new() };
+    let mut run = Run { mixed, random: Random::new(seed), generation: None, counts: Counts::new() };
     for _ in 0..STEPS {
         run.step().await;
         sleep(Duration::from_millis([0, 10, 300, 1_500][run.below(4)])).await;
@@ -109,16 +109,5 @@ async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
 
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
-    let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in seeds("KEDGE_HANDOVER_SEEDS") {
-        eprintln!("seed {seed}");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        for (what, count) in runtime.block_on(run(seed)) {
-            *totals.entry(what).or_default() += count;
-        }
-    }
-    eprintln!("{totals:?}");
-    for what in ["release", "apache", "seal", "take", "write"] {
-        assert!(totals.get(what) > Some(&0), "no {what} succeeded: {totals:?}");
-    }
+    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "write"], run);
 }

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc, time::Duration};
 
-use kedge_metadata_state::{Record, records::*};
+use kedge_metadata_state::{Image, Record, records::*};
 use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
 use kedge_protocol::Uuid;
 use kedge_raft::{
@@ -27,6 +27,14 @@ pub fn timeouts() -> Timeouts {
     }
 }
 
+/// Shows the nodes' log if `RUST_LOG` is set.
+pub fn log_if_asked() {
+    if std::env::var_os("RUST_LOG").is_some() {
+        let filter = tracing_subscriber::EnvFilter::from_default_env();
+        let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
+    }
+}
+
 pub struct Cluster {
     dir: TempDir,
     pub network: Arc<InProcessNetwork>,
@@ -46,10 +54,7 @@ impl Cluster {
 
     /// The same with other settings.
     pub async fn start_with(voter_ids: &[i32], adjust: fn(&mut RaftNodeConfig)) -> Cluster {
-        if std::env::var_os("RUST_LOG").is_some() {
-            let filter = tracing_subscriber::EnvFilter::from_default_env();
-            let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
-        }
+        log_if_asked();
         let began = tokio::time::Instant::now();
         let cluster = Cluster {
             dir: TempDir::new().expect("a temporary directory"),
@@ -96,6 +101,12 @@ impl Cluster {
         self.network.unplug(node_id);
         let node = self.nodes.lock().remove(&node_id).expect("the voter runs");
         node.kill().await;
+    }
+
+    /// Kills a voter and starts it again.
+    pub async fn restart(&self, node_id: i32) -> RaftNode {
+        self.kill(node_id).await;
+        self.start_node(node_id).await
     }
 
     /// The disk of a node that does not run is lost.
@@ -156,6 +167,20 @@ impl Cluster {
         .await
     }
 
+    /// Waits until a voter has caught up, and checks that it has the bytes of the others and the image of `leader`.
+    pub async fn assert_recovers(&self, node_id: i32, leader: &RaftStore, case: &str) {
+        self.converge().await;
+        self.shared_bytes();
+        assert_eq!(image_of(&self.store(node_id)).await, image_of(leader).await, "{case}");
+    }
+
+    /// Commits a topic under a new controller term.
+    pub async fn crown_and_commit(&self, topic_number: u64) -> Arc<RaftStore> {
+        let (_, store, term) = self.crown().await;
+        commit(&store, &term, vec![topic_unit(topic_number)]).await;
+        store
+    }
+
     /// Every running node has applied as much as the one that has most.
     pub async fn converge(&self) -> i64 {
         until("all nodes apply the same", || {
@@ -179,6 +204,10 @@ impl Cluster {
         }
         all.into_iter().next().expect("a node")
     }
+}
+
+pub async fn image_of(store: &RaftStore) -> Arc<Image> {
+    store.load().await.expect("the store loads").0
 }
 
 /// The log from an offset that it is known to keep.
@@ -226,12 +255,31 @@ pub async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T> + Sen
 }
 
 /// The seeds of a simulation: those in this environment variable, or a few.
-pub fn seeds(variable: &str) -> Range<u64> {
+fn seeds(variable: &str) -> Range<u64> {
     let Ok(seeds) = std::env::var(variable) else {
         return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
     };
     let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
     first.parse().unwrap()..end.parse().unwrap()
+}
+
+/// How often each kind of step of a simulation has succeeded.
+pub type Counts = BTreeMap<&'static str, usize>;
+
+/// Runs a simulation for each seed on a paused clock, and checks that each `expected` step succeeded in some run.
+pub fn simulate(seeds_variable: &str, expected: &[&str], run: impl AsyncFn(u64) -> Counts) {
+    let mut totals = Counts::new();
+    for seed in seeds(seeds_variable) {
+        eprintln!("seed {seed}");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        for (what, count) in runtime.block_on(run(seed)) {
+            *totals.entry(what).or_default() += count;
+        }
+    }
+    eprintln!("{totals:?}");
+    for what in expected {
+        assert!(totals.get(*what) > Some(&0), "no {what} succeeded: {totals:?}");
+    }
 }
 
 pub fn topic_id(number: u64) -> Uuid {

@@ -34,7 +34,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::support::{eventually, read_kept, timeouts, topic_id, topic_unit, until};
+use crate::support::{eventually, log_if_asked, read_kept, timeouts, topic_id, topic_unit, until};
 
 pub(super) const NODE_IDS: [i32; 5] = [1, 2, 3, 4, 5];
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -97,10 +97,7 @@ async fn run_controller(node: RaftNode, slot: Arc<Mutex<Option<Arc<ControllerTer
 
 impl Quorum {
     fn new() -> Quorum {
-        if std::env::var_os("RUST_LOG").is_some() {
-            let filter = tracing_subscriber::EnvFilter::from_default_env();
-            let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
-        }
+        log_if_asked();
         let began = tokio::time::Instant::now();
         let mut quorum = Quorum {
             dir: TempDir::new().unwrap(),

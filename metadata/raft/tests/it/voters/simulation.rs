@@ -2,14 +2,14 @@
 //!
 //! `KEDGE_VOTERS_SEEDS=100..200` runs other seeds. A seed decides the commands and the faults, but not the order in which tasks run.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use kedge_metadata_state::{split_mix::Random, voters::Voter};
 use kedge_metadata_store::voter_change::VoterChange;
 use tokio::{task::JoinSet, time::sleep};
 
 use super::quorum::{CHANGE_TIMEOUT, NODE_IDS, Quorum};
-use crate::support::{eventually, seeds};
+use crate::support::{Counts, eventually, simulate};
 
 const STEPS: usize = 100;
 
@@ -18,7 +18,7 @@ struct Run {
     random: Random,
     /// Commands run while the faults go on. Each ends with its name if it has succeeded.
     commands: JoinSet<Option<&'static str>>,
-    counts: BTreeMap<&'static str, usize>,
+    counts: Counts,
 }
 
 impl Run {
@@ -104,14 +104,14 @@ impl Run {
     }
 }
 
-async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
+async fn run(seed: u64) -> Counts {
     let first_ids = &NODE_IDS[..=(seed % 3) as usize];
     let quorum = match seed % 2 {
         0 => Quorum::formatted(first_ids).await,
         _ => Quorum::of_static_voters(first_ids).await,
     };
     eventually("the quorum is dynamic", async || quorum.upgrade().await.ok()).await;
-    let mut run = Run { quorum, random: Random::new(seed), commands: JoinSet::new(), counts: BTreeMap::new() };
+    let mut run = Run { quorum, random: Random::new(seed), commands: JoinSet::new(), counts: Counts::new() };
     run.settle().await;
     for _ in 0..STEPS {
         run.step().await;
@@ -127,16 +127,5 @@ async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
 
 #[test]
 fn no_order_of_voter_changes_and_faults_loses_an_acknowledged_change() {
-    let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in seeds("KEDGE_VOTERS_SEEDS") {
-        eprintln!("seed {seed}");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        for (what, count) in runtime.block_on(run(seed)) {
-            *totals.entry(what).or_default() += count;
-        }
-    }
-    eprintln!("{totals:?}");
-    for what in ["add", "remove", "remove the leader", "lost disk", "write"] {
-        assert!(totals.contains_key(what), "no {what} succeeded: {totals:?}");
-    }
+    simulate("KEDGE_VOTERS_SEEDS", &["add", "remove", "remove the leader", "lost disk", "write"], run);
 }

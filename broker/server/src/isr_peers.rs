@@ -100,7 +100,7 @@ mod tests {
     use std::sync::Arc;
 
     use kedge_metadata_state::{
-        Authority, Delta, Dialect, Record, Uuid,
+        Authority, Dialect, Record, Uuid,
         image::{BrokerRegistration, Endpoint},
         records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
     };
@@ -132,10 +132,9 @@ mod tests {
             records
                 .push(BrokerRegistration { listeners, ..BrokerRegistration::from_record(&record) }.to_record().into());
         }
-        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-        records.into_iter().for_each(|record| delta.replay(&Record::Metadata(record)).unwrap());
+        let image = Image::from_records(Dialect::ZOOKEEPER, records.into_iter().map(Record::Metadata)).unwrap();
         let stamp = SourceStamp { authority: Authority::ZooKeeper, controller_epoch: 1, metadata_offset: -1 };
-        Published { image: Arc::new(delta.apply().0), stamp }
+        Published { image: Arc::new(image), stamp }
     }
 
     #[tokio::test(start_paused = true)]

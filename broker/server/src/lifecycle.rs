@@ -260,18 +260,7 @@ mod tests {
             state: watch::Sender::new(BrokerState::NotRunning),
             replicas: Arc::new(replicas),
         };
-        let broker = BrokerRegistration {
-            broker_id: 1,
-            broker_epoch: -1,
-            incarnation_id: Default::default(),
-            listeners: Vec::new(),
-            features: Default::default(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
-        };
+        let broker = BrokerRegistration::new(1, -1);
         let lines = LinesForTest::default();
         let _captured = lines.capture();
         let refused = lifecycle.register(&Registration { broker, jmx_port: -1, previous_broker_epoch: None }).await;

@@ -40,6 +40,12 @@ impl Bench {
         self.log.append_as_leader(&batch(now_ms, count), OPTIONS).unwrap()
     }
 
+    fn append_batches(&self, batches: usize, records_each: i32) {
+        for _ in 0..batches {
+            self.append(records_each);
+        }
+    }
+
     fn reopen(&mut self, clean: bool) {
         let config = (*self.log.config().unwrap()).clone();
         self.log = open(&self.cache, self.directory.path(), &config, clean);
@@ -114,9 +120,7 @@ fn log_append_time_is_stamped_with_a_new_crc() {
 #[test]
 fn reads_start_at_the_batch_and_stop_at_the_bound() {
     let bench = Bench::new(LogConfig { index_interval_bytes: 100, ..Default::default() });
-    for _ in 0..20 {
-        bench.append(5);
-    }
+    bench.append_batches(20, 5);
     let one = batch(0, 5).len();
     assert_eq!(bench.fetch(7, one, 100, true), [(5, 9)]);
     assert_eq!(bench.fetch(10, 3 * one, 100, false), [(10, 14), (15, 19), (20, 24)]);
@@ -154,9 +158,7 @@ fn small_limits_cut_or_stretch_as_kafka_does() {
 #[test]
 fn segments_roll_by_size_and_reads_cross_them() {
     let bench = Bench::small_segments();
-    for _ in 0..12 {
-        bench.append(5);
-    }
+    bench.append_batches(12, 5);
     let bases = bench.log.segment_base_offsets();
     assert!(bases.len() > 3, "{bases:?}");
     let mut next = 0;
@@ -280,9 +282,7 @@ fn eight_days_cut_a_deleted_topic_and_no_compacted_one() {
         config.set("cleanup.policy", policy).unwrap();
         assert_eq!(config.retention_ms, 7 * DAY_MS, "Kafka's default");
         let bench = Bench::new(config);
-        for _ in 0..12 {
-            bench.append(5);
-        }
+        bench.append_batches(12, 5);
         bench.log.set_high_watermark(60);
         bench.clock.advance(7 * DAY_MS - 1_000);
         assert_eq!(bench.log.apply_retention().unwrap(), 0, "{policy}: not before seven days");
@@ -307,9 +307,7 @@ fn eight_days_cut_a_deleted_topic_and_no_compacted_one() {
 #[test]
 fn retention_never_passes_the_high_watermark_and_keeps_enough_bytes() {
     let bench = Bench::new(LogConfig { segment_bytes: 1_000, retention_bytes: 2_000, ..Default::default() });
-    for _ in 0..12 {
-        bench.append(5);
-    }
+    bench.append_batches(12, 5);
     let bases = bench.log.segment_base_offsets();
     bench.log.set_high_watermark(bases[1] + 1);
     bench.clock.advance(8 * DAY_MS);
@@ -327,9 +325,7 @@ fn delete_records_moves_the_start_for_any_policy() {
     let mut config = LogConfig { segment_bytes: 1_000, ..Default::default() };
     config.set("cleanup.policy", "compact").unwrap();
     let bench = Bench::new(config);
-    for _ in 0..12 {
-        bench.append(5);
-    }
+    bench.append_batches(12, 5);
     bench.log.set_high_watermark(40);
     let error = bench.log.advance_log_start_offset(41).unwrap_err();
     assert_eq!(error.error_code(), ErrorCode::OFFSET_OUT_OF_RANGE);
@@ -444,9 +440,7 @@ fn flush_follows_its_configs() {
 #[test]
 fn a_missing_index_is_rebuilt_and_a_lying_one_does_not_hide_records() {
     let mut bench = Bench::small_segments();
-    for _ in 0..12 {
-        bench.append(5);
-    }
+    bench.append_batches(12, 5);
     bench.log.close().unwrap();
     let directory = bench.directory.path().to_path_buf();
     let index = |base_offset| directory.join(format!("{base_offset:020}.index"));

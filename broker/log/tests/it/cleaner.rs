@@ -2,17 +2,13 @@
 //! record of every key is what it was, at the same offset.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::support::fault_file_system;
-use crate::support::lose_power;
 use bytes::Bytes;
-use kedge_log::{AppendOptions, AppendOrigin, CleanerMemory, Clock, FileCache, LogConfig, ManualClock, PartitionLog};
+use kedge_log::{AppendOptions, AppendOrigin, CleanerMemory, Clock, LogConfig, PartitionLog};
 use kedge_protocol::batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, RecordIter, decompress, rewrite};
 
-use crate::support::{FaultFileSystem, Random, fast_directory, open_log};
+use crate::support::{Disk, Random, START_MS, lose_power, of_client};
 
-const START_MS: i64 = 1_700_000_000_000;
 const DELETE_RETENTION_MS: i64 = 500;
 const IDEMPOTENT_PRODUCER: i64 = 7;
 
@@ -27,11 +23,7 @@ struct Written {
 
 struct Run {
     rng: Random,
-    directory: tempfile::TempDir,
-    file_system: Arc<FaultFileSystem>,
-    cache: Arc<FileCache>,
-    clock: Arc<ManualClock>,
-    config: LogConfig,
+    disk: Disk,
     log: PartitionLog,
     written: BTreeMap<i64, Written>,
     /// By transaction; None while it is open.
@@ -48,10 +40,7 @@ struct Run {
 impl Run {
     fn new(seed: u64) -> Run {
         let mut rng = Random::new(seed);
-        let directory = fast_directory();
-        let file_system = fault_file_system();
-        let clock = Arc::new(ManualClock::new(START_MS));
-        let cache = FileCache::new(file_system.clone(), clock.clone(), 3 + rng.below(20) as usize);
+        let open_files_max = 3 + rng.below(20) as usize;
         let config = LogConfig {
             segment_bytes: 600 + rng.below(2_000) as u32,
             index_interval_bytes: rng.below(400) as u32,
@@ -61,14 +50,11 @@ impl Run {
             file_delete_delay_ms: rng.below(2) as i64 * 50,
             ..Default::default()
         };
-        let log = open_log(&cache, directory.path(), &config, false, 0);
+        let disk = Disk::new(START_MS, open_files_max, config);
+        let log = disk.open(false, 0);
         Run {
             rng,
-            directory,
-            file_system,
-            cache,
-            clock,
-            config,
+            disk,
             log,
             written: BTreeMap::new(),
             aborted: Vec::new(),
@@ -81,7 +67,7 @@ impl Run {
     }
 
     fn step(&mut self) {
-        self.clock.advance(1 + self.rng.below(40) as i64);
+        self.disk.clock.advance(1 + self.rng.below(40) as i64);
         match self.rng.below(100) {
             0..62 => self.append_data(),
             62..75 => self.append_in_transaction(),
@@ -91,8 +77,8 @@ impl Run {
                 self.leader_epochs.push((leader_epoch, self.log.log_end_offset()));
                 self.log.assign_leader_epoch(leader_epoch);
             }
-            84..88 => self.cache.close_idle(self.rng.below(100) as i64),
-            88..92 => drop(self.cache.remove_deleted().unwrap()),
+            84..88 => self.disk.cache.close_idle(self.rng.below(100) as i64),
+            88..92 => drop(self.disk.cache.remove_deleted().unwrap()),
             92..94 => self.clean(),
             _ => self.append_data(),
         }
@@ -111,7 +97,7 @@ impl Run {
                 let is_aborted = self.rng.percent(50);
                 let control_type = if is_aborted { ControlType::Abort } else { ControlType::Commit };
                 let mut marker = BatchBuilder::new(0).producer(producer_id, 0, -1).transactional().control();
-                marker.append_control(self.clock.now_ms(), control_type, &[0, 0, 0, 0, 0, 3]);
+                marker.append_control(self.disk.clock.now_ms(), control_type, &[0, 0, 0, 0, 0, 3]);
                 self.store(&marker.build(), AppendOrigin::Coordinator);
                 self.aborted[transaction] = Some(is_aborted);
                 self.open.remove(&producer_id);
@@ -140,7 +126,7 @@ impl Run {
         for _ in 0..count {
             let key = format!("key {}", self.rng.below(12));
             let value = self.rng.percent(75).then(|| "v".repeat(self.rng.below(60) as usize));
-            let timestamp_ms = self.clock.now_ms() - self.rng.below(20) as i64;
+            let timestamp_ms = self.disk.clock.now_ms() - self.rng.below(20) as i64;
             let header = ("header", Some(key.as_bytes()));
             builder.append(timestamp_ms, Some(key.as_bytes()), value.as_ref().map(String::as_bytes), &[header]);
             records.push(Written { key, value, timestamp_ms, transaction });
@@ -247,7 +233,7 @@ impl Run {
         let untouched = self.written.range(dirty..).map(|(offset, _)| offset);
         assert!(untouched.clone().all(|offset| records.contains_key(offset)), "seed {seed}: lost above {dirty}");
         for _ in 0..3 {
-            let timestamp_ms = self.clock.now_ms() - self.rng.below(400) as i64;
+            let timestamp_ms = self.disk.clock.now_ms() - self.rng.below(400) as i64;
             let found = self.log.offset_for_timestamp(timestamp_ms).unwrap();
             let expected = self.times.iter().find(|(_, written_ms)| *written_ms >= timestamp_ms);
             assert_eq!(found.map(|found| (found.record_offset, found.timestamp_ms)), expected.copied(), "seed {seed}");
@@ -283,7 +269,7 @@ impl Run {
     fn reopen(&mut self, clean: bool, recovery_point: i64) {
         let high_watermark = self.log.high_watermark();
         self.log.release();
-        self.log = open_log(&self.cache, self.directory.path(), &self.config, clean, recovery_point);
+        self.log = self.disk.open(clean, recovery_point);
         self.log.set_high_watermark(high_watermark);
     }
 }
@@ -302,12 +288,11 @@ fn the_newest_record_of_every_key_outlives_any_death() {
             run.log.flush().unwrap();
             let memory = run.memory();
             // A cleaning of some segments changes files some fifty times.
-            run.file_system.faults.die_after(run.rng.below(60) as i64);
+            run.disk.file_system.faults.die_after(run.rng.below(60) as i64);
             let cleaned = run.log.clean(run.cleaned_to, memory, &|_| true);
-            if run.file_system.faults.never_fail() {
+            if run.disk.file_system.faults.never_fail() {
                 deaths += 1;
-                let mut rng = Random::new(seed ^ round);
-                lose_power(&run.file_system, &mut rng);
+                lose_power(&run.disk.file_system, &mut Random::new(seed ^ round));
                 // The checkpoint may be as old as it likes.
                 let recovery_point = run.rng.below(run.log.recovery_point() as u64 + 1) as i64;
                 run.reopen(false, recovery_point);
@@ -326,7 +311,7 @@ fn the_newest_record_of_every_key_outlives_any_death() {
 
 /// What must be so when nothing runs.
 fn assert_tidy(run: &Run) {
-    let names: Vec<String> = std::fs::read_dir(run.directory.path())
+    let names: Vec<String> = std::fs::read_dir(run.disk.directory.path())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
@@ -337,7 +322,7 @@ fn assert_tidy(run: &Run) {
 fn dirty_run(seed: u64) -> Run {
     let mut run = Run::new(seed);
     for _ in 0..200 {
-        run.clock.advance(10);
+        run.disk.clock.advance(10);
         run.append_data();
     }
     run.log.roll().unwrap();
@@ -410,7 +395,7 @@ fn readers_and_writers_notice_nothing() {
     let run = dirty_run(5);
     let before = run.log.read(0, 1 << 20, i64::MAX, true).unwrap();
     let bytes = before.read_bytes().unwrap();
-    let (log, cache) = (&run.log, &run.cache);
+    let (log, cache) = (&run.log, &run.disk.cache);
     let is_over = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {
         for reader in 0..2 {
@@ -439,8 +424,7 @@ fn readers_and_writers_notice_nothing() {
         for round in 0..40 {
             for key in 0..20 {
                 let batch = crate::support::batch(START_MS + round, 1 + key % 3, 40, None);
-                let options = AppendOptions { leader_epoch: 9, origin: AppendOrigin::Client, zstd_allowed: true };
-                log.set_high_watermark(log.append_as_leader(&batch, options).unwrap().last_offset + 1);
+                log.set_high_watermark(log.append_as_leader(&batch, of_client(9)).unwrap().last_offset + 1);
             }
             log.roll().unwrap();
             let cleaned = log.clean(cleaned_to, CleanerMemory::default(), &|_| true).unwrap();
@@ -459,7 +443,7 @@ fn a_follower_of_a_compacted_log_ends_where_it_ends() {
     let mut run = dirty_run(8);
     run.clean();
     let directory = tempfile::tempdir().unwrap();
-    let follower = open_log(&run.cache, directory.path(), &run.config, false, 0);
+    let follower = run.disk.open_in(directory.path(), false, 0);
     while follower.log_end_offset() < run.log.log_end_offset() {
         let bytes = run.log.read(follower.log_end_offset(), 500, i64::MAX, true).unwrap().read_bytes().unwrap();
         assert!(follower.append_as_follower(&bytes).unwrap().is_some());
@@ -479,9 +463,9 @@ fn failing_disks_lose_nothing() {
     for seed in 0..60 {
         let mut run = dirty_run(seed);
         run.log.flush().unwrap();
-        run.file_system.faults.fail_after(seed as i64);
+        run.disk.file_system.faults.fail_after(seed as i64);
         let cleaned = run.log.clean(None, CleanerMemory::default(), &|_| true);
-        run.file_system.faults.never_fail();
+        run.disk.file_system.faults.never_fail();
         if let Err(error) = cleaned {
             assert!(error.is_storage(), "{error}");
             failures += 1;

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use crate::support::fault_file_system;
 use kedge_log::{
-    AppendOptions, AppendOrigin, Clock, DirPath, FileCache, LogConfig, LogError, LogFile, ManualClock, OpenLog,
-    OsFileSystem, PartitionLog, TopicPartition,
+    Clock, DirPath, FileCache, LogConfig, LogError, LogFile, ManualClock, OpenLog, OsFileSystem, PartitionLog,
+    TopicPartition,
 };
 use kedge_protocol::{MonotonicTime, batch::BatchIter};
 
-use crate::support::{batch, interrupt_after};
+use crate::support::{batch, fault_file_system, interrupt_after, of_client};
 
 #[test]
 fn readers_see_whole_batches_in_order_while_everything_moves() {
@@ -50,9 +49,8 @@ fn readers_see_whole_batches_in_order_while_everything_moves() {
                 assert_eq!(next_offset, log.log_end_offset());
             });
         }
-        let options = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
         for index in 0..3_000 {
-            let info = log.append_as_leader(&batch(1_700_000_000_000, 1 + index % 4, 50, None), options).unwrap();
+            let info = log.append_as_leader(&batch(1_700_000_000_000, 1 + index % 4, 50, None), of_client(0)).unwrap();
             log.set_high_watermark(info.last_offset + 1);
             if index % 50 == 0 {
                 clock.advance(1_000);
@@ -71,7 +69,6 @@ fn readers_see_whole_batches_in_order_while_everything_moves() {
 
 #[test]
 fn what_is_appended_in_the_middle_of_a_read_stays_above_the_high_watermark() {
-    let options = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
     for reads in 0..4 {
         let directory = tempfile::tempdir().unwrap();
         let clock = Arc::new(ManualClock::new(1_700_000_000_000));
@@ -80,14 +77,14 @@ fn what_is_appended_in_the_middle_of_a_read_stays_above_the_high_watermark() {
             let open = OpenLog::new(cache, directory.path().to_path_buf(), TopicPartition::new("orders", 0));
             PartitionLog::open(open).unwrap().0
         };
-        open().append_as_leader(&batch(1_700_000_000_000, 5, 50, None), options).unwrap();
+        open().append_as_leader(&batch(1_700_000_000_000, 5, 50, None), of_client(0)).unwrap();
         // Opened anew it does not know where the batch ends.
         let log = Arc::new(open());
         log.set_high_watermark(5);
         let committed_bytes = log.size_bytes() as usize;
         let appended = log.clone();
         interrupt_after(reads, move || {
-            appended.append_as_leader(&batch(1_700_000_000_000, 5, 50, None), options).unwrap();
+            appended.append_as_leader(&batch(1_700_000_000_000, 5, 50, None), of_client(0)).unwrap();
         });
         for _ in 0..2 {
             assert_eq!(log.read(0, 10_000, 5, true).unwrap().size_bytes, committed_bytes, "after {reads} reads");

@@ -2,24 +2,16 @@
 //! stops too. No synced record is ever lost, no batch with a bad CRC is ever served, look-ups by time find what is there, nothing
 //! panics. And the same with writes and syncs that fail while the log is in use.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
-use kedge_log::{AppendOptions, AppendOrigin, Clock, FileCache, LogConfig, ManualClock, PartitionLog};
+use kedge_log::{Clock, LogConfig, PartitionLog};
 use kedge_protocol::batch::{BatchHeader, BatchIter};
 
-use crate::support::{FaultFileSystem, Random, batch, fast_directory, fault_file_system, lose_power, open_log};
-
-const START_MS: i64 = 1_700_000_000_000;
+use crate::support::{Disk, Random, START_MS, batch, lose_power, of_client};
 
 /// A log under test and what must be in it.
 struct Run {
     rng: Random,
-    directory: tempfile::TempDir,
-    file_system: Arc<FaultFileSystem>,
-    cache: Arc<FileCache>,
-    clock: Arc<ManualClock>,
-    config: LogConfig,
+    disk: Disk,
     log: PartitionLog,
     /// Stored bytes of each batch with its first and last offset.
     batches: Vec<(i64, i64, Bytes)>,
@@ -32,35 +24,20 @@ struct Run {
 impl Run {
     fn new(seed: u64) -> Run {
         let mut rng = Random::new(seed);
-        let directory = fast_directory();
-        let file_system = fault_file_system();
-        let clock = Arc::new(ManualClock::new(START_MS));
-        let cache = FileCache::new(file_system.clone(), clock.clone(), 3 + rng.below(20) as usize);
+        let open_files_max = 3 + rng.below(20) as usize;
         let config = LogConfig {
             segment_bytes: 1_500 + rng.below(4_000) as u32,
             index_interval_bytes: rng.below(600) as u32,
             ..Default::default()
         };
-        let log = open_log(&cache, directory.path(), &config, false, 0);
-        let (batches, synced_offset, next_sequence, leader_epoch) = (Vec::new(), 0, 0, 0);
-        Run {
-            rng,
-            directory,
-            file_system,
-            cache,
-            clock,
-            config,
-            log,
-            batches,
-            synced_offset,
-            next_sequence,
-            leader_epoch,
-        }
+        let disk = Disk::new(START_MS, open_files_max, config);
+        let log = disk.open(false, 0);
+        Run { rng, disk, log, batches: Vec::new(), synced_offset: 0, next_sequence: 0, leader_epoch: 0 }
     }
 
     /// One random operation; an error is what a planted failure may cause.
     fn step(&mut self) -> kedge_log::Result<()> {
-        self.clock.advance(1 + self.rng.below(50) as i64);
+        self.disk.clock.advance(1 + self.rng.below(50) as i64);
         match self.rng.below(100) {
             0..70 => self.append(),
             70..85 => {
@@ -75,7 +52,7 @@ impl Run {
             }
             93..97 => self.truncate(),
             _ => {
-                self.cache.close_idle(self.rng.below(100) as i64);
+                self.disk.cache.close_idle(self.rng.below(100) as i64);
                 Ok(())
             }
         }
@@ -84,10 +61,8 @@ impl Run {
     fn append(&mut self) -> kedge_log::Result<()> {
         let count = 1 + self.rng.below(6);
         let producer = self.rng.percent(50).then_some((7, 0, self.next_sequence));
-        let sent = batch(self.clock.now_ms(), count, self.rng.below(120) as usize, producer);
-        let options =
-            AppendOptions { leader_epoch: self.leader_epoch, origin: AppendOrigin::Client, zstd_allowed: true };
-        let info = self.log.append_as_leader(&sent, options)?;
+        let sent = batch(self.disk.clock.now_ms(), count, self.rng.below(120) as usize, producer);
+        let info = self.log.append_as_leader(&sent, of_client(self.leader_epoch))?;
         assert!(!info.is_duplicate);
         if producer.is_some() {
             self.next_sequence += count;
@@ -105,13 +80,16 @@ impl Run {
         self.synced_offset = self.synced_offset.min(end_offset);
         self.log.truncate_to(end_offset)?;
         self.batches.truncate(index);
-        let last = self.log.producers().first().and_then(|(_, entry)| Some(entry.batches.back()?.last_sequence));
-        self.next_sequence = last.map_or(0, |last_sequence| last_sequence + 1);
+        self.next_sequence = self.last_sequence().map_or(0, |last_sequence| last_sequence + 1);
         Ok(())
     }
 
+    fn last_sequence(&self) -> Option<i32> {
+        Some(self.log.producers().first()?.1.batches.back()?.last_sequence)
+    }
+
     fn flip_indexes(&mut self) {
-        for entry in std::fs::read_dir(self.directory.path()).unwrap() {
+        for entry in std::fs::read_dir(self.disk.directory.path()).unwrap() {
             let path = entry.unwrap().path();
             let extension = path.extension().and_then(|extension| extension.to_str());
             if matches!(extension, Some("index" | "timeindex" | "snapshot")) && self.rng.percent(50) {
@@ -126,7 +104,7 @@ impl Run {
     }
 
     fn reopen(&mut self, clean: bool, recovery_point: i64) {
-        self.log = open_log(&self.cache, self.directory.path(), &self.config, clean, recovery_point);
+        self.log = self.disk.open(clean, recovery_point);
     }
 
     /// Reads the whole log from every batch on: the synced front is byte for byte what was stored, the rest has good CRCs, and
@@ -183,8 +161,7 @@ impl Run {
             assert_eq!(found, expected.map(|header| header.base_offset), "seed {seed}: look-up of {timestamp_ms}");
         }
         let last_sent = headers.iter().rev().find(|header| header.producer_id == 7);
-        let known = self.log.producers().first().and_then(|(_, entry)| Some(entry.batches.back()?.last_sequence));
-        assert_eq!(known, last_sent.map(|header| header.last_sequence()), "seed {seed}: producer");
+        assert_eq!(self.last_sequence(), last_sent.map(|header| header.last_sequence()), "seed {seed}: producer");
     }
 
     fn after_hole(&self, record_offset: i64) -> i64 {
@@ -208,8 +185,7 @@ impl Run {
             self.batches.push((view.header.base_offset, view.header.last_offset(), bytes.clone()));
             next_offset = view.header.next_offset();
         }
-        let last = self.log.producers().first().and_then(|(_, entry)| Some(entry.batches.back()?.last_sequence));
-        self.next_sequence = last.map_or(0, |last_sequence| last_sequence + 1);
+        self.next_sequence = self.last_sequence().map_or(0, |last_sequence| last_sequence + 1);
         self.leader_epoch = self.log.latest_leader_epoch().unwrap_or(0);
     }
 }
@@ -227,8 +203,7 @@ fn a_thousand_power_failures_lose_nothing_synced() {
             let recovery_point = run.rng.below(run.log.recovery_point() as u64 + 1) as i64;
             let recovery_point = if run.rng.percent(50) { run.log.recovery_point() } else { recovery_point };
             run.log.release();
-            let mut rng = Random::new(seed ^ 0xdead);
-            lose_power(&run.file_system, &mut rng);
+            lose_power(&run.disk.file_system, &mut Random::new(seed ^ 0xdead));
             run.flip_indexes();
             run.reopen(false, recovery_point);
             recovered_tails += i64::from(run.log.log_end_offset() > run.synced_offset);
@@ -255,7 +230,7 @@ fn a_time_index_entry_that_lost_its_sign_is_not_believed() {
     }
     run.log.close().unwrap();
     let active = run.log.segment_base_offsets().pop().unwrap();
-    let path = run.directory.path().join(format!("{active:020}.timeindex"));
+    let path = run.disk.directory.path().join(format!("{active:020}.timeindex"));
     let mut bytes = std::fs::read(&path).unwrap();
     let sign_at = bytes.len() - 4;
     bytes[sign_at] ^= 0x80;
@@ -273,29 +248,28 @@ fn failing_writes_and_syncs_lose_nothing_synced() {
         let mut run = Run::new(seed);
         for _ in 0..60 {
             if run.rng.percent(10) {
-                run.file_system.faults.fail_after(run.rng.below(6) as i64);
+                run.disk.file_system.faults.fail_after(run.rng.below(6) as i64);
             }
             if let Err(error) = run.step() {
                 assert!(error.is_storage(), "seed {seed}: {error}");
                 failures += 1;
                 if !run.log.is_offline() && run.rng.percent(70) {
                     // The log goes on, as it was before the failure.
-                    run.file_system.faults.never_fail();
+                    run.disk.file_system.faults.never_fail();
                     run.adopt();
                     run.verify(seed);
                     continue;
                 }
                 let recovery_point = run.log.recovery_point();
                 run.log.release();
-                run.file_system.faults.never_fail();
-                let mut rng = Random::new(seed ^ 0xbeef);
-                lose_power(&run.file_system, &mut rng);
+                run.disk.file_system.faults.never_fail();
+                lose_power(&run.disk.file_system, &mut Random::new(seed ^ 0xbeef));
                 run.reopen(false, recovery_point);
                 run.verify(seed);
                 run.adopt();
             }
         }
-        run.file_system.faults.never_fail();
+        run.disk.file_system.faults.never_fail();
         run.verify(seed);
     }
     assert!(failures > 500, "{failures} failures were planted and met");

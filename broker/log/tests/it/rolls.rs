@@ -1,15 +1,13 @@
 //! Recovery soon after a roll: a segment that lost its end ends the log, and a legitimate gap does not.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{fs, path::PathBuf};
 
-use kedge_log::{CleanerMemory, FileCache, LogConfig, ManualClock, PartitionLog};
+use kedge_log::{CleanerMemory, LogConfig, PartitionLog};
 
-use crate::support::{FaultFileSystem, batch, fast_directory, fault_file_system, open_log};
+use crate::support::{Disk, batch, files_with_extension};
 
 struct Fixture {
-    directory: tempfile::TempDir,
-    file_system: Arc<FaultFileSystem>,
-    cache: Arc<FileCache>,
+    disk: Disk,
 }
 
 fn batch_bytes() -> u64 {
@@ -28,28 +26,25 @@ fn append(log: &PartitionLog, offsets: &[i64]) {
 impl Fixture {
     /// An unsynced log with two batches in each segment.
     fn with(offsets: &[i64]) -> (Fixture, PartitionLog) {
-        let file_system = fault_file_system();
-        let cache = FileCache::new(file_system.clone(), Arc::new(ManualClock::new(1_000)), 64);
-        let fixture = Fixture { directory: fast_directory(), file_system, cache };
+        let config = LogConfig { segment_bytes: 2 * batch_bytes() as u32, cleanup_compact: true, ..Default::default() };
+        let fixture = Fixture { disk: Disk::new(1_000, 64, config) };
         let log = fixture.recover();
         append(&log, offsets);
         (fixture, log)
     }
 
     fn recover(&self) -> PartitionLog {
-        let config = LogConfig { segment_bytes: 2 * batch_bytes() as u32, cleanup_compact: true, ..Default::default() };
-        open_log(&self.cache, self.directory.path(), &config, false, 0)
+        self.disk.open(false, 0)
     }
 
     fn shorten(&self, base_offset: i64, batches: u64) {
-        let path = self.directory.path().join(format!("{base_offset:020}.log"));
+        let path = self.disk.directory.path().join(format!("{base_offset:020}.log"));
         fs::File::options().write(true).open(path).unwrap().set_len(batches * batch_bytes()).unwrap();
     }
 
     /// The files that Apache Kafka removes when it loads the directory.
     fn temporary_files(&self) -> Vec<PathBuf> {
-        let paths = fs::read_dir(self.directory.path()).unwrap().map(|entry| entry.unwrap().path());
-        paths.filter(|path| path.extension().is_some_and(|extension| extension == "deleted")).collect()
+        files_with_extension(self.disk.directory.path(), "deleted")
     }
 }
 
@@ -71,7 +66,7 @@ fn the_log_ends_where_a_rolled_segment_lost_whole_batches() {
 #[test]
 fn a_roll_does_not_sync_and_a_flush_leaves_only_kafkas_files() {
     let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4]);
-    assert_eq!(fixture.file_system.faults.take_waits(), 0);
+    assert_eq!(fixture.disk.file_system.faults.take_waits(), 0);
     log.flush().unwrap();
     assert!(fixture.temporary_files().is_empty());
 }
@@ -121,9 +116,9 @@ fn truncation_before_the_flush_is_not_taken_for_a_loss() {
 fn a_crash_during_a_truncation_leaves_no_gap() {
     for changes in 0.. {
         let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4, 5, 6]);
-        fixture.file_system.faults.die_after(changes);
+        fixture.disk.file_system.faults.die_after(changes);
         let truncated = log.truncate_to(1);
-        fixture.file_system.faults.never_fail();
+        fixture.disk.file_system.faults.never_fail();
         let log = fixture.recover();
         assert_eq!(log.size_bytes(), log.log_end_offset() as u64 * batch_bytes(), "after {changes} changes");
         if truncated.is_ok() {

@@ -9,14 +9,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use kedge_log::{
-    AppendOptions, AppendOrigin, CleanerMemory, FileCache, LogConfig, LogManager, LogManagerConfig, ManualClock,
-    OpenLog, OsFileSystem, PartitionLog, TopicPartition,
+    CleanerMemory, FileCache, LogConfig, LogManager, LogManagerConfig, ManualClock, OpenLog, OsFileSystem,
+    PartitionLog, TopicPartition,
 };
 use kedge_protocol::{Uuid, batch::BatchBuilder};
 
-use crate::support::CreateWithDefaults;
-
-const OPTIONS: AppendOptions = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
+use crate::support::{CreateWithDefaults, of_client};
 
 struct Counting;
 
@@ -57,7 +55,7 @@ fn a_cleaning_has_a_bounded_share_in_the_looks_at_all_logs() {
             let log = logs.create_with_defaults(&TopicPartition::new("states", partition as i32), None, None).unwrap();
             let mut batch = BatchBuilder::new(0);
             batch.append(0, Some(b"key"), Some(b"value"), &[]);
-            log.append_as_leader(&batch.build(), OPTIONS).unwrap();
+            log.append_as_leader(&batch.build(), of_client(0)).unwrap();
             log.set_high_watermark(1);
             log.roll().unwrap();
         }
@@ -110,7 +108,7 @@ fn who_keeps_up_with_a_log_is_served_without_a_search() {
     let batch = builder.build();
     let before = bytes_read();
     for offset in 0..200 {
-        log.append_as_leader(&batch, OPTIONS).unwrap();
+        log.append_as_leader(&batch, of_client(0)).unwrap();
         assert_eq!(log.read(offset, 1 << 20, i64::MAX, true).unwrap().size_bytes, batch.len());
     }
     let read = bytes_read() - before;

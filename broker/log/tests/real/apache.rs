@@ -16,9 +16,8 @@ use kedge_real_parts::{
     JavaTool, KafkaConfig, KafkaNode, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
-use crate::support::{CreateWithDefaults, batch, configure_all};
+use crate::support::{CreateWithDefaults, START_MS, batch, configure_all, files_with_extension, of_client};
 
-const START_MS: i64 = 1_700_000_000_000;
 const TOPIC: &str = "swap";
 
 fn open(dir: &Path, defaults: LogConfig) -> (LogManager, OpenReport) {
@@ -34,8 +33,7 @@ fn swap(partition: i32) -> TopicPartition {
 }
 
 fn lead(log: &PartitionLog, records: &Bytes, leader_epoch: i32) -> i64 {
-    let options = AppendOptions { leader_epoch, origin: AppendOrigin::Client, zstd_allowed: true };
-    log.append_as_leader(records, options).unwrap().last_offset
+    log.append_as_leader(records, of_client(leader_epoch)).unwrap().last_offset
 }
 
 fn dump(site: &TestSite, files: &[PathBuf], arguments: &[&str]) -> String {
@@ -50,16 +48,6 @@ fn dump(site: &TestSite, files: &[PathBuf], arguments: &[&str]) -> String {
         assert!(!text.contains(complaint), "{complaint}: {text}");
     }
     text
-}
-
-fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut files: Vec<PathBuf> = std::fs::read_dir(directory)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.extension().is_some_and(|found| found == extension))
-        .collect();
-    files.sort();
-    files
 }
 
 #[test]
@@ -89,18 +77,18 @@ fn dump_log_segments_reads_ours_without_complaint() {
     assert!(manager.shutdown_clean(-1).is_empty());
     let partition = dir.join("swap-0");
 
-    let text = dump(&site, &files(&partition, "log"), &["--deep-iteration", "--print-data-log"]);
+    let text = dump(&site, &files_with_extension(&partition, "log"), &["--deep-iteration", "--print-data-log"]);
     assert_eq!(text.matches("isvalid: true").count(), 220, "one line a batch");
     let records = text.lines().filter(|line| line.starts_with('|')).count();
     assert_eq!(records as i64, log_end_offset);
     assert_eq!(text.matches("endTxnMarker: COMMIT coordinatorEpoch: 3").count(), 10);
-    let indexes = [files(&partition, "index"), files(&partition, "timeindex")].concat();
+    let indexes = [files_with_extension(&partition, "index"), files_with_extension(&partition, "timeindex")].concat();
     assert_eq!(indexes.len(), 2 * segments);
     dump(&site, &indexes, &["--deep-iteration"]);
     dump(&site, &indexes, &["--verify-index-only"]);
     let text = dump(&site, &indexes, &["--index-sanity-check"]);
     assert_eq!(text.matches("passed sanity check").count(), indexes.len(), "{text}");
-    let text = dump(&site, &files(&partition, "snapshot"), &[]);
+    let text = dump(&site, &files_with_extension(&partition, "snapshot"), &[]);
     assert!(text.contains("producerId: 5 producerEpoch: 0") && text.contains("lastSequence: 599"), "{text}");
     assert!(text.contains("coordinatorEpoch: 3"), "{text}");
 }
@@ -142,7 +130,7 @@ fn seen(log: &PartitionLog) -> Seen {
 /// Leader epochs with the offset each starts at, straight from the batch headers on disk.
 fn epochs_on_disk(partition: &Path) -> Vec<(i32, i64)> {
     let mut epochs: Vec<(i32, i64)> = Vec::new();
-    for file in files(partition, "log") {
+    for file in files_with_extension(partition, "log") {
         let bytes = std::fs::read(file).unwrap();
         for view in BatchIter::new(&bytes) {
             let header = view.unwrap().header;

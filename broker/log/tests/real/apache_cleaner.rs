@@ -13,7 +13,7 @@ use kedge_protocol::Uuid;
 use kedge_protocol::batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, RecordIter, decompress, rewrite};
 use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
 
-use crate::support::{Random, configure_all};
+use crate::support::{Random, configure_all, files_with_extension};
 
 const TOPIC: &str = "table";
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -82,11 +82,8 @@ fn write(log: &PartitionLog, seed: u64, now_ms: i64) {
 
 /// What is left in a partition's directory: a line for each batch with its records.
 fn left(directory: &Path) -> Vec<String> {
-    let mut paths: Vec<_> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-    paths.sort();
     let mut lines = Vec::new();
-    for path in paths {
+    for path in files_with_extension(directory, "log") {
         let bytes = std::fs::read(path).unwrap();
         for view in BatchIter::new(&bytes) {
             let view = view.unwrap();

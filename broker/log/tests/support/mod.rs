@@ -5,13 +5,15 @@
 use std::cell::Cell;
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use bytes::Bytes;
 use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
-use kedge_log::{FileCache, LogConfig, LogManager, OpenLog, PartitionLog, TopicPartition};
+use kedge_log::{
+    AppendOptions, AppendOrigin, FileCache, LogConfig, LogManager, ManualClock, OpenLog, PartitionLog, TopicPartition,
+};
 pub(crate) use kedge_protocol::split_mix::Random;
 use kedge_protocol::{Uuid, batch::BatchBuilder};
 use parking_lot::Mutex;
@@ -216,17 +218,47 @@ pub(crate) fn old_messages(magic: u8, first_offset: i64, count: i64) -> Vec<u8> 
     bytes
 }
 
-/// The log that a simulation works on.
-pub(crate) fn open_log(
-    cache: &Arc<FileCache>,
-    path: &Path,
-    config: &LogConfig,
-    clean_shutdown: bool,
-    recovery_point: i64,
-) -> PartitionLog {
-    let open = OpenLog::new(cache.clone(), path.to_path_buf(), TopicPartition::new("orders", 0));
-    let open = OpenLog { config: config.clone(), clean_shutdown, recovery_point, ..open };
-    PartitionLog::open(open).unwrap().0
+/// How a client's batch is appended under a leader epoch.
+pub(crate) const fn of_client(leader_epoch: i32) -> AppendOptions {
+    AppendOptions { leader_epoch, origin: AppendOrigin::Client, zstd_allowed: true }
+}
+
+pub(crate) const START_MS: i64 = 1_700_000_000_000;
+
+/// The directory of one log, on a file system with planted faults and a clock that the test moves.
+pub(crate) struct Disk {
+    pub(crate) directory: tempfile::TempDir,
+    pub(crate) file_system: Arc<FaultFileSystem>,
+    pub(crate) cache: Arc<FileCache>,
+    pub(crate) clock: Arc<ManualClock>,
+    pub(crate) config: LogConfig,
+}
+
+impl Disk {
+    pub(crate) fn new(now_ms: i64, open_files_max: usize, config: LogConfig) -> Disk {
+        let file_system = fault_file_system();
+        let clock = Arc::new(ManualClock::new(now_ms));
+        let cache = FileCache::new(file_system.clone(), clock.clone(), open_files_max);
+        Disk { directory: fast_directory(), file_system, cache, clock, config }
+    }
+
+    pub(crate) fn open(&self, clean_shutdown: bool, recovery_point: i64) -> PartitionLog {
+        self.open_in(self.directory.path(), clean_shutdown, recovery_point)
+    }
+
+    /// A log in another directory, with the same cache and configs.
+    pub(crate) fn open_in(&self, path: &Path, clean_shutdown: bool, recovery_point: i64) -> PartitionLog {
+        let open = OpenLog::new(self.cache.clone(), path.to_path_buf(), TopicPartition::new("orders", 0));
+        PartitionLog::open(OpenLog { config: self.config.clone(), clean_shutdown, recovery_point, ..open }).unwrap().0
+    }
+}
+
+/// The files of a directory that have this extension, sorted.
+pub(crate) fn files_with_extension(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let mut paths: Vec<PathBuf> = paths.filter(|path| has_extension(path, extension)).collect();
+    paths.sort();
+    paths
 }
 
 /// A directory in memory, where there is some: a simulation makes and removes some 100,000 files.

@@ -172,51 +172,38 @@ mod tests {
     use super::*;
 
     /// The files of the tutorials, word for word.
-    fn tutorial(name: &str, text: &str) -> String {
+    fn tutorial(name: &str, file: &str) -> String {
+        let path = format!("{}/../../compat-tests/tutorials/{file}.properties", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).unwrap();
         let (text, problem) =
-            report(&Properties::parse(text).unwrap(), &[], name, || "kafka1.example.com".to_owned(), Detail::Changed);
+            report(&Properties::parse(&text).unwrap(), &[], name, || "kafka1.example.com".to_owned(), Detail::Changed);
         assert_eq!(problem, None);
         text
     }
 
     #[test]
     fn tut0_four_keys_on_an_external_zookeeper() {
-        insta::assert_snapshot!(tutorial(
-            "tut0",
-            include_str!("../../../../compat-tests/tutorials/tut0-broker.properties")
-        ));
+        insta::assert_snapshot!(tutorial("tut0", "tut0-broker"));
     }
 
     #[test]
     fn tut1_master_with_21_old_keys() {
-        insta::assert_snapshot!(tutorial(
-            "tut1-master",
-            include_str!("../../../../compat-tests/tutorials/tut1-master.properties")
-        ));
+        insta::assert_snapshot!(tutorial("tut1-master", "tut1-master"));
     }
 
     #[test]
     fn tut1_first_slave() {
-        insta::assert_snapshot!(tutorial(
-            "tut1-slave1",
-            include_str!("../../../../compat-tests/tutorials/tut1-slave1.properties")
-        ));
+        insta::assert_snapshot!(tutorial("tut1-slave1", "tut1-slave1"));
     }
 
     #[test]
     fn tut1_second_slave() {
-        insta::assert_snapshot!(tutorial(
-            "tut1-slave2",
-            include_str!("../../../../compat-tests/tutorials/tut1-slave2.properties")
-        ));
+        insta::assert_snapshot!(tutorial("tut1-slave2", "tut1-slave2"));
     }
 
     #[test]
     fn tut3_a_combined_kraft_node() {
-        insta::assert_snapshot!(tutorial(
-            "tut3",
-            include_str!("../../../../compat-tests/tutorials/tut3-server.properties")
-        ));
+        insta::assert_snapshot!(tutorial("tut3", "tut3-server"));
     }
 
     #[test]

@@ -119,18 +119,22 @@ mod tests {
 
     use super::*;
 
-    /// The messages that pass the filter, of one debug line from each of three loggers.
-    fn logged(filter: &str) -> Vec<String> {
+    /// The last word of each line that passes the filter.
+    fn passing(filter: impl Into<tracing_subscriber::EnvFilter>, events: impl FnOnce()) -> Vec<String> {
         let written = LinesForTest::default();
         let sink = written.clone();
-        let subscriber =
-            tracing_subscriber::fmt().with_env_filter(parse(filter).unwrap()).with_writer(move || sink.clone());
-        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), || {
+        let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(move || sink.clone());
+        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), events);
+        written.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+    }
+
+    /// The messages that pass the filter, of one debug line from each of three loggers.
+    fn logged(filter: &str) -> Vec<String> {
+        passing(parse(filter).unwrap(), || {
             debug!(target: "kedge_net::listener", "listener");
             debug!(target: "kafka.authorizer.logger", "authorizer");
             debug!(target: "kedge_log::manager::bulk", "bulk");
-        });
-        written.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+        })
     }
 
     #[test]
@@ -164,15 +168,11 @@ mod tests {
     #[test]
     fn no_filter_shows_the_zookeeper_session_password() {
         for filter in ["trace", "zookeeper=trace", "info,zookeeper_async::io=info", "info, zookeeper_async.io=debug"] {
-            let written = LinesForTest::default();
-            let sink = written.clone();
-            let parsed = parse(&with_library_defaults(filter)).unwrap();
-            let subscriber = tracing_subscriber::fmt().with_env_filter(parsed).with_writer(move || sink.clone());
-            tracing::subscriber::with_default(subscriber.finish(), || {
+            let messages = passing(parse(&with_library_defaults(filter)).unwrap(), || {
                 info!(target: "zookeeper_async::io", "password");
                 warn!(target: "zookeeper_async::io", "disconnected");
             });
-            assert!(written.text().contains("disconnected") && !written.text().contains("password"), "{filter}");
+            assert_eq!(messages, ["disconnected"], "{filter}");
         }
     }
 
@@ -184,18 +184,13 @@ mod tests {
 
     /// The messages of the Raft library that are logged with a user's filter.
     fn raft_messages(filter: &str) -> Vec<String> {
-        let lines = LinesForTest::default();
-        let sink = lines.clone();
-        let subscriber =
-            tracing_subscriber::fmt().with_env_filter(with_quiet_raft(filter)).with_writer(move || sink.clone());
-        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), || {
+        passing(with_quiet_raft(filter), || {
             error!(target: "openraft::replication", "retry");
             warn!(target: "openraft::engine::handler::replication_handler", "progress");
             info!(target: "openraft::core::raft_core", "step");
             warn!(target: "openraft::core::raft_core", "warning");
             error!(target: "openraft::core::raft_core", "fatal");
-        });
-        lines.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+        })
     }
 
     #[test]

@@ -217,16 +217,10 @@ mod tests {
             quorum: armed.subscribe(),
             registration: Registration {
                 broker: BrokerRegistration {
-                    broker_id: 1,
-                    broker_epoch: -1,
                     incarnation_id: Uuid::ONE,
-                    listeners: Vec::new(),
-                    features: Default::default(),
-                    rack: None,
                     fenced: true,
-                    in_controlled_shutdown: false,
-                    is_migrating_zk_broker: false,
                     directories,
+                    ..BrokerRegistration::new(1, -1)
                 },
                 jmx_port: -1,
                 previous_broker_epoch: None,

@@ -475,8 +475,14 @@ mod tests {
         builder.build()
     }
 
-    /// A controller that answers each fetch by its offset.
-    async fn voter(answer: impl Fn(i64) -> PartitionData + Send + Sync + 'static) -> RunningListener {
+    fn no_op() -> Vec<u8> {
+        let mut frame = Vec::new();
+        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut frame).unwrap();
+        frame
+    }
+
+    /// The APIs of a controller that answers each fetch by its offset.
+    fn fetches(answer: impl Fn(i64) -> PartitionData + Send + Sync + 'static) -> ApiTable {
         let mut apis = ApiTable::new();
         apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
             let partition = answer(request.topics[0].partitions[0].fetch_offset);
@@ -484,6 +490,10 @@ mod tests {
             let response = FetchResponse { responses: vec![topic].into(), ..Default::default() };
             async move { response.into() }
         });
+        apis
+    }
+
+    async fn voter(apis: ApiTable) -> RunningListener {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
         listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
     }
@@ -502,12 +512,12 @@ mod tests {
     #[tokio::test]
     async fn a_voter_that_is_frozen_does_not_hold_up_the_others() {
         let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let well = voter(|_| PartitionData {
+        let well = fetches(|_| PartitionData {
             current_leader: LeaderIdAndEpoch { leader_id: 2, leader_epoch: 1 },
             high_watermark: 0,
             ..Default::default()
         });
-        let well = well.await;
+        let well = voter(well).await;
         let mut source = observe([(1, frozen.local_addr().unwrap()), (2, well.local_address)]);
         let event = timeout(REQUEST_TIMEOUT, source.next()).await.expect("sooner than the frozen one is given up");
         assert!(matches!(event, SourceEvent::CaughtUp { .. }), "{event:?}");
@@ -516,21 +526,19 @@ mod tests {
     /// The observer ended at the first batch with a wrong CRC, and the broker led on for good with its last image.
     #[tokio::test]
     async fn a_damaged_answer_is_asked_for_again_and_an_unreadable_record_is_the_end() {
-        let mut no_op = Vec::new();
-        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut no_op).unwrap();
-        let whole = batch(0, &no_op);
+        let whole = batch(0, &no_op());
         let mut damaged = whole.to_vec();
         *damaged.last_mut().unwrap() ^= 1;
         // The first one is only read for who leads.
         let answers = [Bytes::new(), damaged.into(), whole, batch(1, b"no record")];
         let answers = Mutex::new(answers.into_iter());
-        let voter = voter(move |fetch_offset| PartitionData {
+        let apis = fetches(move |fetch_offset| PartitionData {
             current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
             high_watermark: fetch_offset + 1,
             records: answers.lock().next().map(Records::Bytes),
             ..Default::default()
         });
-        let voter = voter.await;
+        let voter = voter(apis).await;
         let mut source = observe([(1, voter.local_address)]);
         let mut next = async || timeout(Duration::from_secs(20), source.next()).await.expect("it goes on");
         let event = next().await;
@@ -546,24 +554,17 @@ mod tests {
     /// The controller saw a healthy broker, and gave it partitions that it never heard of.
     #[tokio::test(start_paused = true)]
     async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that_answers_heartbeats() {
-        let mut no_op = Vec::new();
-        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut no_op).unwrap();
         let is_damaged = Arc::new(AtomicBool::new(true));
-        let mut apis = ApiTable::new();
         let serves_damage = is_damaged.clone();
-        apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
-            let fetch_offset = request.topics[0].partitions[0].fetch_offset;
-            let mut records = batch(fetch_offset, &no_op).to_vec();
+        let mut apis = fetches(move |fetch_offset| {
+            let mut records = batch(fetch_offset, &no_op()).to_vec();
             *records.last_mut().unwrap() ^= u8::from(serves_damage.load(Ordering::Relaxed));
-            let partition = PartitionData {
+            PartitionData {
                 current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
                 high_watermark: fetch_offset + 1,
                 records: Some(Records::Bytes(records.into())),
                 ..Default::default()
-            };
-            let topic = FetchableTopicResponse { partitions: vec![partition], ..Default::default() };
-            let response = FetchResponse { responses: vec![topic].into(), ..Default::default() };
-            async move { response.into() }
+            }
         });
         apis.serve(0..=1, |_, request: BrokerHeartbeatRequest| async move {
             BrokerHeartbeatResponse { is_fenced: request.want_fence, ..Default::default() }.into()
@@ -618,8 +619,7 @@ mod tests {
                 let _ = sender.try_send(request.replica_state.replica_id);
                 async { FetchResponse::default().into() }
             });
-            let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
+            let voter = voter(apis).await;
             let _source = observe([(voter_id, voter.local_address)]);
             assert_eq!(timeout(Duration::from_secs(20), replica_ids.recv()).await.unwrap(), Some(expected));
         }

@@ -218,18 +218,7 @@ mod tests {
     /// One partition on brokers 1 and 2, led by 2.
     fn image(fenced: bool, isr: &[BrokerId], adding: &[BrokerId]) -> Image {
         let mut image = Image::empty(Dialect::ZOOKEEPER);
-        let broker = BrokerRegistration {
-            broker_id: 1,
-            broker_epoch: 1,
-            incarnation_id: Uuid::ZERO,
-            listeners: Vec::new(),
-            features: BTreeMap::new(),
-            rack: None,
-            fenced,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
-        };
+        let broker = BrokerRegistration { fenced, ..BrokerRegistration::new(1, 1) };
         image.cluster.brokers.insert(1, Arc::new(broker));
         let partition = PartitionImage {
             replicas: vec![1, 2],

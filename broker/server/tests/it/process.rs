@@ -4,6 +4,7 @@ mod console_tools;
 
 use std::{
     collections::BTreeSet,
+    fmt::Display,
     fs,
     io::{Read, Write},
     net::{Ipv4Addr, TcpListener, TcpStream},
@@ -40,24 +41,15 @@ fn on_free_ports(command: &mut Command) -> String {
     format!("127.0.0.1:{client}")
 }
 
-/// `kedge server` as one combined node in `dir`, its log in `dir/logs/server.log`.
-fn node(dir: &Path) -> Command {
-    reachable_node(dir).0
-}
-
-/// The same, and where it listens.
+/// `kedge server` as one combined node in `dir`, its log in `dir/logs/server.log`; and where it listens.
 fn reachable_node(dir: &Path) -> (Command, String) {
-    let (mut command, address) = silent_reachable_node(dir);
+    let (mut command, address) = silent_node(dir);
     command.arg("--log-file").arg(dir.join("logs/server.log"));
     (command, address)
 }
 
-/// A node whose log goes to standard output.
-fn silent_node(dir: &Path) -> Command {
-    silent_reachable_node(dir).0
-}
-
-fn silent_reachable_node(dir: &Path) -> (Command, String) {
+/// The same with its log on standard output.
+fn silent_node(dir: &Path) -> (Command, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kedge"));
     command.arg("server");
     let address = on_free_ports(&mut command);
@@ -77,19 +69,25 @@ fn after_shell(line: &str, command: &Command) -> Running {
 struct Running(Child);
 
 impl Running {
+    /// Starts a node, and waits until its log says that it serves.
+    fn start(command: &mut Command, log: &Path) -> Running {
+        let node = Running(command.spawn().unwrap());
+        wait_for_line(log, "Kafka Server started");
+        node
+    }
+
+    /// Stops a node with SIGTERM, which must succeed.
+    fn stop(self) {
+        self.signal(Signal::TERM);
+        assert_eq!(self.exit_code(), Some(0));
+    }
+
     fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.0), signal).unwrap();
     }
 
     fn exit_code(mut self) -> Option<i32> {
-        let until = Instant::now() + TIMEOUT;
-        while Instant::now() < until {
-            if let Some(status) = self.0.try_wait().unwrap() {
-                return status.code();
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        panic!("the node does not end")
+        poll(|| self.0.try_wait().unwrap()).expect("the node does not end").code()
     }
 }
 
@@ -101,29 +99,36 @@ impl Drop for Running {
     }
 }
 
-fn wait_for_line(log: &Path, line: &str) {
+/// Repeats `attempt` until it gives a value, for at most [`TIMEOUT`].
+fn poll<T>(mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     let until = Instant::now() + TIMEOUT;
     loop {
-        let text = fs::read_to_string(log).unwrap_or_default();
-        if text.contains(line) {
-            return;
+        match attempt() {
+            None if Instant::now() < until => std::thread::sleep(Duration::from_millis(20)),
+            outcome => return outcome,
         }
-        assert!(Instant::now() < until, "{line:?} does not come in {}:\n{text}", log.display());
-        std::thread::sleep(Duration::from_millis(20));
     }
+}
+
+/// Waits until what `read` returns contains `expected`.
+fn wait_for_text(source: impl Display, expected: &str, read: impl Fn() -> String) {
+    let found = poll(|| read().contains(expected).then_some(()));
+    assert!(found.is_some(), "{expected:?} does not come in {source}:\n{}", read());
+}
+
+fn wait_for_line(log: &Path, line: &str) {
+    wait_for_text(log.display(), line, || fs::read_to_string(log).unwrap_or_default());
 }
 
 #[test]
 fn sighup_opens_the_log_anew_and_sigterm_stops() {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("logs/server.log");
-    let node = Running(node(dir.path()).spawn().unwrap());
-    wait_for_line(&log, "Kafka Server started");
+    let node = Running::start(&mut reachable_node(dir.path()).0, &log);
     fs::rename(&log, log.with_extension("1")).unwrap();
     node.signal(Signal::HUP);
     wait_for_line(&log, "SIGHUP received; reopened the log file");
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    node.stop();
     let text = fs::read_to_string(&log).unwrap();
     assert!(
         text.contains("Terminating process due to signal SIGTERM") && text.contains("shut down completed"),
@@ -137,12 +142,11 @@ fn sighup_opens_the_log_anew_and_sigterm_stops() {
 fn an_inherited_ignored_stays_ignored() {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("logs/server.log");
-    let node = after_shell("trap '' HUP INT", &node(dir.path()));
+    let node = after_shell("trap '' HUP INT", &reachable_node(dir.path()).0);
     wait_for_line(&log, "Kafka Server started");
     node.signal(Signal::HUP);
     node.signal(Signal::INT);
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    node.stop();
     let text = fs::read_to_string(&log).unwrap();
     assert!(!text.contains("SIGHUP") && !text.contains("SIGINT"), "{text}");
     assert!(text.contains("Terminating process due to signal SIGTERM"), "{text}");
@@ -185,7 +189,7 @@ fn a_controller_whose_log_fails_ends() {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("server.log");
     let admin = free_port();
-    let mut node = silent_node(dir.path());
+    let mut node = silent_node(dir.path()).0;
     node.arg("--override").arg(format!("kedge.admin.listen=127.0.0.1:{admin}"));
     // The limit below is one on files, so the log goes out by a pipe; and it must be an error, not a signal.
     let to_file = Command::new("cat").stdin(Stdio::piped()).stdout(fs::File::create(&log).unwrap()).spawn().unwrap();
@@ -254,10 +258,8 @@ fn an_unformatted_node_does_not_start() {
     let log = dir.path().join("server.log");
     command.args(["server", file, "--log-file"]).arg(&log);
     on_free_ports(&mut command);
-    let node = Running(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap());
-    wait_for_line(&log, "Kafka Server started");
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    let node = Running::start(command.stdin(Stdio::null()).stdout(Stdio::null()), &log);
+    node.stop();
     let segment = data.join("__cluster_metadata-0/00000000000000000000.log");
     let dumped = kedge(&["dump-log", "--cluster-metadata-decoder", "--files", segment.to_str().unwrap()]);
     let dumped = text(&dumped.stdout);
@@ -309,8 +311,7 @@ fn a_zookeeper_broker_does_not_join_a_quorum_that_has_not_migrated_it() {
     let mut arguments = command.get_args().map(|argument| argument.to_str().unwrap().to_owned());
     let voters = arguments.find(|argument| argument.starts_with("controller.quorum.voters=")).unwrap();
     drop(arguments);
-    let _quorum = Running(command.spawn().unwrap());
-    wait_for_line(&dir.path().join("logs/server.log"), "Kafka Server started");
+    let _quorum = Running::start(&mut command, &dir.path().join("logs/server.log"));
     // Without any topic the broker would leave its logs alone.
     create_topic(&address, "other", 1);
     let identity = fs::read_to_string(dir.path().join("data/meta.properties")).unwrap();
@@ -365,8 +366,7 @@ fn a_node_lives_within_its_limit_of_open_files() {
     let crowd: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(&address).unwrap()).collect();
     assert!(produce(&address, "many", 600, 60_000));
     drop(crowd);
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    node.stop();
     let text = fs::read_to_string(&log).unwrap();
     assert!(!text.contains("Too many open files") && !text.contains(" ERROR "), "{text}");
     assert!(dir.path().join("data/.kafka_cleanshutdown").exists());
@@ -381,14 +381,11 @@ fn a_node_goes_on_without_one_disk_and_ends_without_any() {
         let (mut command, address) = reachable_node(dir.path());
         let dirs = ["data", "other"].map(|name| dir.path().join(name).display().to_string()).join(",");
         command.args(["--override", &format!("log.dirs={dirs}")]);
-        let node = Running(command.spawn().unwrap());
-        wait_for_line(&log, "Kafka Server started");
-        (node, address)
+        (Running::start(&mut command, &log), address)
     };
     let (node, address) = start();
     create_topic(&address, "orders", 1);
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    node.stop();
     fs::remove_file(&log).unwrap();
     assert!(dir.path().join("data/orders-0").exists(), "the first of two empty directories is taken");
 
@@ -429,9 +426,7 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
         ] {
             command.args(["--override", entry]);
         }
-        let node = Running(command.spawn().unwrap());
-        wait_for_line(&log, "Kafka Server started");
-        (node, address)
+        (Running::start(&mut command, &log), address)
     };
     let (node, address) = start();
     create_topic(&address, "orders", 1);
@@ -453,15 +448,11 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
         assert_eq!(answer.topics[0].partitions[0].error_code, 0);
     }
     let partition = dir.path().join("data/__consumer_offsets-0");
-    let until = Instant::now() + TIMEOUT;
-    while log_bytes(&partition) > 12_000 {
-        assert!(Instant::now() < until, "{} bytes are left of some 80,000", log_bytes(&partition));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    let shrunk = poll(|| (log_bytes(&partition) <= 12_000).then_some(()));
+    assert!(shrunk.is_some(), "{} bytes are left of some 80,000", log_bytes(&partition));
     let metrics = get(admin, "/metrics");
     served_as_documented(&metrics);
-    node.signal(Signal::TERM);
-    assert_eq!(node.exit_code(), Some(0));
+    node.stop();
     let said = fs::read_to_string(&log).unwrap();
     assert!(said.contains("[LogCleaner] cleaned a log") && !said.contains(" ERROR "), "{said}");
     fs::remove_file(&log).unwrap();
@@ -514,7 +505,7 @@ fn a_daemon_keeps_the_log_of_a_running_or_an_earlier_node() {
     let log = dir.path().join("logs/kafkaServer.out");
     fs::create_dir(dir.path().join("logs")).unwrap();
     fs::write(&log, "an earlier node\n").unwrap();
-    start(&silent_node(dir.path()).get_args().skip(1).collect::<Vec<_>>());
+    start(&silent_node(dir.path()).0.get_args().skip(1).collect::<Vec<_>>());
     wait_for_line(&log, "Kafka Server started");
     assert_eq!(fs::read_to_string(log.with_extension("out.previous")).unwrap(), "an earlier node\n");
     start(&["--nonsense".as_ref()]);
@@ -615,15 +606,7 @@ impl BackedUpCluster {
     }
 
     fn wait_for_readiness(&self, expected: &str) {
-        let until = Instant::now() + TIMEOUT;
-        loop {
-            let answer = get(self.admin_port, "/readyz");
-            if answer.contains(expected) {
-                return;
-            }
-            assert!(Instant::now() < until, "/readyz answers {answer}");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        wait_for_text("/readyz", expected, || get(self.admin_port, "/readyz"));
     }
 }
 

@@ -7,7 +7,10 @@ use kedge_controller::{
     deletion::{self, TopicSelector},
 };
 use kedge_controller_shell::runtime::{self, CommitListener, ControllerConfig, ControllerHandle};
-use kedge_metadata_state::{BrokerId, Image, TopicId, TopicIdPartition, Touched, image::Endpoint};
+use kedge_metadata_state::{
+    BrokerId, Image, TopicIdPartition, Touched,
+    image::{BrokerRegistration, Endpoint},
+};
 use kedge_metadata_store::{Member, Position, Registration};
 use kedge_net::clock::SystemClock;
 use kedge_zookeeper::{
@@ -78,18 +81,8 @@ fn registration(broker_id: BrokerId) -> Registration {
         port: 9092 + broker_id as u16,
         security_protocol: 0,
     }];
-    let broker = kedge_metadata_state::image::BrokerRegistration {
-        broker_id,
-        broker_epoch: -1,
-        incarnation_id: TopicId::ZERO,
-        listeners,
-        features: Default::default(),
-        rack: None,
-        fenced: false,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: true,
-        directories: Vec::new(),
-    };
+    let broker =
+        BrokerRegistration { listeners, is_migrating_zk_broker: true, ..BrokerRegistration::new(broker_id, -1) };
     Registration { broker, jmx_port: -1, previous_broker_epoch: None }
 }
 

@@ -50,9 +50,7 @@ impl Cluster {
             next_offset: 0,
             random,
         });
-        let mut delta = Delta::new(image);
-        delta.replay_all(decision.records()).unwrap();
-        *image = delta.apply().0;
+        *image = image.with_records(decision.records()).unwrap();
         decision.response
     }
 

@@ -3,13 +3,9 @@
 use kedge_log::WantedLog;
 
 use super::*;
-use crate::support::{FaultFileSystem, Random, fast_directory, fault_file_system, lose_power};
+use crate::support::{FaultFileSystem, Random, lose_power};
 
 const MANY: i32 = 400;
-
-fn bench() -> Bench {
-    Bench { root: fast_directory(), ..Bench::new() }
-}
 
 fn prepare(logs: &LogManager, count: i32) {
     let wanted = |partition| WantedLog { topic_partition: orders(partition), topic_id: TOPIC_ID, directory_id: None };
@@ -23,15 +19,15 @@ fn create(logs: &LogManager, count: i32) {
 }
 
 /// Logs with two batches of a producer each.
-fn filled(bench: &Bench, disk: &Arc<FaultFileSystem>, count: i32) -> LogManager {
-    let (logs, _) = bench.try_open_on(disk.clone(), bench.config(&["a"])).unwrap();
+fn filled(bench: &Bench, count: i32) -> (LogManager, Arc<FaultFileSystem>) {
+    let (logs, disk) = bench.open_faulty(&["a"]);
     prepare(&logs, count);
     create(&logs, count);
     for partition in 0..count {
         append(&logs, partition, 2, 3, Some((7, 0, 0)));
         append(&logs, partition, 1, 4, Some((7, 0, 2)));
     }
-    logs
+    (logs, disk)
 }
 
 fn files_of(bench: &Bench) -> String {
@@ -43,8 +39,8 @@ fn files_of(bench: &Bench) -> String {
 #[test]
 fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
     let waits = |count| {
-        let (bench, disk) = (bench(), fault_file_system());
-        let logs = filled(&bench, &disk, count);
+        let bench = Bench::fast();
+        let (logs, disk) = filled(&bench, count);
         let to_make = disk.faults.take_waits();
         assert!(logs.shutdown_clean(-1).is_empty());
         (to_make, disk.faults.take_waits())
@@ -55,9 +51,8 @@ fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
 #[test]
 fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
     let waits = |is_linked| {
-        let bench = bench();
-        let disk = fault_file_system();
-        let logs = filled(&bench, &disk, MANY + 1);
+        let bench = Bench::fast();
+        let (logs, disk) = filled(&bench, MANY + 1);
         if is_linked {
             std::fs::rename(bench.path("a/orders-0"), bench.path("elsewhere")).unwrap();
             std::os::unix::fs::symlink(bench.path("elsewhere"), bench.path("a/orders-0")).unwrap();
@@ -72,8 +67,10 @@ fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
 #[test]
 fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
     let left = |count| {
-        let (bench, disk) = (bench(), fault_file_system());
-        assert!(filled(&bench, &disk, count).shutdown_clean(-1).is_empty());
+        let bench = Bench::fast();
+        let (logs, disk) = filled(&bench, count);
+        assert!(logs.shutdown_clean(-1).is_empty());
+        drop(logs);
         lose_power(&disk, &mut Random::new(1));
         let recovery_points = std::fs::read_to_string(bench.path("a/recovery-point-offset-checkpoint")).unwrap();
         assert!(recovery_points.contains("orders 0 3\n"), "{recovery_points}");
@@ -86,8 +83,8 @@ fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
 fn power_may_fail_at_any_point_of_a_stop() {
     // A log takes five changes, and one more for the rename.
     for (seed, changes) in (0..).zip((0..i64::from(MANY) * 6 + 100).step_by(271)) {
-        let (bench, disk) = (bench(), fault_file_system());
-        let logs = filled(&bench, &disk, MANY);
+        let bench = Bench::fast();
+        let (logs, disk) = filled(&bench, MANY);
         logs.get(&orders(0)).unwrap().flush().unwrap();
         disk.faults.die_after(changes);
         let is_clean = logs.shutdown_clean(-1).is_empty();
@@ -106,8 +103,8 @@ fn power_may_fail_at_any_point_of_a_stop() {
 #[test]
 fn no_power_failure_leaves_half_a_topic_id() {
     for (seed, changes) in (0..).zip((0..i64::from(MANY) * 3 + 10).step_by(150)) {
-        let (bench, disk) = (bench(), fault_file_system());
-        let (logs, _) = bench.try_open_on(disk.clone(), bench.config(&["a"])).unwrap();
+        let bench = Bench::fast();
+        let (logs, disk) = bench.open_faulty(&["a"]);
         disk.faults.die_after(changes);
         prepare(&logs, MANY);
         drop(logs);
@@ -118,8 +115,8 @@ fn no_power_failure_leaves_half_a_topic_id() {
 
 #[test]
 fn after_a_volume_has_failed_each_file_answers_for_itself() {
-    let (bench, disk) = (bench(), fault_file_system());
-    let (logs, _) = bench.try_open_on(disk.clone(), bench.config(&["a"])).unwrap();
+    let bench = Bench::fast();
+    let (logs, disk) = bench.open_faulty(&["a"]);
     disk.faults.fail_after(i64::from(MANY));
     prepare(&logs, MANY);
     create(&logs, MANY);
@@ -130,8 +127,8 @@ fn after_a_volume_has_failed_each_file_answers_for_itself() {
 
 #[test]
 fn prepared_logs_are_spread_over_the_directories() {
-    let bench = bench();
-    let (logs, _) = bench.try_open_on(fault_file_system(), bench.config(&["a", "b"])).unwrap();
+    let bench = Bench::fast();
+    let (logs, _) = bench.open_faulty(&["a", "b"]);
     create(&logs, 10);
     prepare(&logs, 2 * MANY + 10);
     create(&logs, 2 * MANY + 10);
@@ -140,7 +137,7 @@ fn prepared_logs_are_spread_over_the_directories() {
 
 #[test]
 fn a_flush_pass_that_has_rested_hears_of_a_roll_and_of_flush_ms() {
-    let bench = bench();
+    let bench = Bench::fast();
     let (logs, _) = bench.open(&["a"]);
     create(&logs, 1);
     let log = logs.get(&orders(0)).unwrap();
@@ -166,8 +163,8 @@ fn a_flush_pass_that_has_rested_hears_of_a_roll_and_of_flush_ms() {
 
 #[test]
 fn a_prepared_log_does_not_begin_where_a_deleted_one_of_its_name_did() {
-    let (bench, disk) = (bench(), fault_file_system());
-    let logs = filled(&bench, &disk, 1);
+    let bench = Bench::fast();
+    let (logs, _) = filled(&bench, 1);
     let log = logs.get(&orders(0)).unwrap();
     log.set_high_watermark(3);
     log.advance_log_start_offset(2).unwrap();

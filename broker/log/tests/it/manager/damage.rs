@@ -2,18 +2,18 @@
 
 use std::{collections::BTreeMap, path::Path, path::PathBuf, time::Duration};
 
-use kedge_log::{AppendOptions, AppendOrigin, CleanerMemory, LogConfig, LogManager, PartitionLog};
+use kedge_log::{CleanerMemory, LogConfig, LogManager, PartitionLog};
 use kedge_protocol::{ErrorCode, batch::BatchIter};
 
 use super::{Bench, START_MS, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, batch, configure_all, fast_directory};
+use crate::support::{CreateWithDefaults, batch, configure_all, files_with_extension, of_client};
 
 /// Of four records each, so every log ends at offset 40.
 const BATCHES: i32 = 10;
 
 /// Two partitions with several segments each, in these directories, after a clean shutdown.
 fn stopped_cleanly(dirs: &[&str]) -> Bench {
-    let bench = Bench { root: fast_directory(), ..Bench::new() };
+    let bench = Bench::fast();
     let (manager, _) = bench.open(dirs);
     for partition in 0..2 {
         let log = manager.create_with_defaults(&orders(partition), Some(TOPIC_ID), None).unwrap();
@@ -37,10 +37,6 @@ fn files_in(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         }
     }
     files
-}
-
-fn paths_with_extension(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    files_in(directory).into_keys().filter(|path| path.extension().is_some_and(|it| it == extension)).collect()
 }
 
 fn zero_from(path: &Path, position: usize) {
@@ -76,7 +72,7 @@ fn a_truncation_into_a_damaged_segment_changes_nothing() {
 fn a_log_that_cannot_be_opened_is_kept_as_it_is_and_the_others_are_served() {
     let unreadable_topic_id = |directory: &Path| zero_from(&directory.join("partition.metadata"), 0);
     let unreadable_producers = |directory: &Path| {
-        paths_with_extension(directory, "snapshot").iter().for_each(|path| std::fs::remove_file(path).unwrap());
+        files_with_extension(directory, "snapshot").iter().for_each(|path| std::fs::remove_file(path).unwrap());
         zero_from(&directory.join("00000000000000000000.log"), 100);
     };
     for damage in [unreadable_topic_id, unreadable_producers] {
@@ -138,7 +134,7 @@ fn no_flipped_bit_outside_the_crc_causes_a_panic() {
     let bench = stopped_cleanly(&["d1"]);
     std::fs::remove_dir_all(bench.path("d1/orders-1")).unwrap();
     let intact = files_in(&bench.path("d1"));
-    for segment in paths_with_extension(&bench.path("d1"), "log") {
+    for segment in files_with_extension(&bench.path("d1/orders-0"), "log") {
         let positions: Vec<usize> = BatchIter::new(&intact[&segment]).map(|batch| batch.unwrap().position).collect();
         // As the byte in the header, and the bit in it.
         let bits = [(0, 6), (3, 0), (4, 7), (6, 0), (7, 2), (7, 5), (8, 6), (11, 3), (12, 7), (12, 6), (15, 0)];
@@ -177,9 +173,8 @@ fn use_in_every_way(manager: &LogManager, log: &PartitionLog) {
     configure_all(manager, &LogConfig { cleanup_compact: true, index_interval_bytes: 1, ..manager.defaults() });
     check(log.clean(None, CleanerMemory::default(), &|_| true).err());
     check(manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).and_then(|(_, it)| it.err()));
-    let options = AppendOptions { leader_epoch: 2, origin: AppendOrigin::Client, zstd_allowed: true };
     for end_offset in [38, 20, 6] {
-        check(log.append_as_leader(&batch(START_MS, 4, 20, None), options).err());
+        check(log.append_as_leader(&batch(START_MS, 4, 20, None), of_client(2)).err());
         check(log.truncate_to(end_offset).err());
     }
     check(log.apply_retention().err());
@@ -194,9 +189,8 @@ fn damage_that_a_truncation_meets_half_way_does_not_count_as_a_failed_disk() {
     let (manager, _) = bench.try_open(config).unwrap();
     let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
     // With equal timestamps, the newest record is in the first batch, and the search for a newer one begins there.
-    let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
     for _ in 0..BATCHES {
-        log.append_as_leader(&batch(START_MS, 4, 20, None), options).unwrap();
+        log.append_as_leader(&batch(START_MS, 4, 20, None), of_client(1)).unwrap();
     }
     log.set_high_watermark(40);
     log.advance_log_start_offset(24).unwrap();

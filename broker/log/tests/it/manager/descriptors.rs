@@ -1,17 +1,15 @@
 //! Too few file descriptors: refused, done again later, and never taken for a failing disk.
 
-use kedge_log::{AppendOptions, AppendOrigin};
 use kedge_protocol::Uuid;
 
 use super::{Bench, START_MS, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, batch, fault_file_system};
+use crate::support::{CreateWithDefaults, batch, of_client};
 
 /// `ulimit -n`, or connections, may leave the logs with fewer descriptors than the cache may hold.
 #[test]
 fn running_out_of_descriptors_is_no_disk_error() {
     let bench = Bench::new();
-    let file_system = fault_file_system();
-    let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
+    let (manager, file_system) = bench.open_faulty(&["d1"]);
     file_system.faults.add_descriptors(8 - (1 << 20));
     for partition in 0..40 {
         manager.create_with_defaults(&orders(partition), Some(TOPIC_ID), None).unwrap();
@@ -33,8 +31,7 @@ fn running_out_of_descriptors_is_no_disk_error() {
         assert!(error.is_out_of_descriptors() && !error.is_storage(), "{error}");
     };
     refused(log.flush());
-    let options = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
-    refused(log.append_as_leader(&batch(START_MS, 1, 20, None), options).map(drop));
+    refused(log.append_as_leader(&batch(START_MS, 1, 20, None), of_client(0)).map(drop));
     refused(manager.create_with_defaults(&orders(99), None, None).map(drop));
     manager.delete(&orders(39)).unwrap();
     file_system.faults.add_descriptors(8);
@@ -56,8 +53,7 @@ fn a_truncation_without_descriptors_is_done_again() {
     for left in 0..6 {
         for starts_anew in [false, true] {
             let bench = Bench::new();
-            let file_system = fault_file_system();
-            let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
+            let (manager, file_system) = bench.open_faulty(&["d1"]);
             let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
             (0..10).for_each(|_| append(&manager, 0, 4, 0, None));
             log.flush().unwrap();
@@ -95,8 +91,7 @@ fn a_truncation_without_descriptors_is_done_again() {
 #[test]
 fn a_partition_that_could_not_be_opened_stays_in_its_directory() {
     let bench = Bench::new();
-    let file_system = fault_file_system();
-    let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1", "d2"])).unwrap();
+    let (manager, file_system) = bench.open_faulty(&["d1", "d2"]);
     file_system.faults.add_descriptors(-(1 << 20));
     for partition in 0..2 {
         assert!(manager.create_with_defaults(&orders(partition), None, None).is_err());
@@ -132,8 +127,7 @@ fn what_a_failed_append_left_does_not_cost_later_segments() {
 fn a_roll_without_descriptors_leaves_no_segment() {
     for extension in ["snapshot", "index", "timeindex", "log"] {
         let bench = Bench::new();
-        let file_system = fault_file_system();
-        let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
+        let (manager, file_system) = bench.open_faulty(&["d1"]);
         let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
         append(&manager, 0, 2, 0, None);
         file_system.faults.refuse_to_create(Some(extension));
@@ -151,7 +145,7 @@ fn an_empty_segment_inside_another_costs_no_records() {
     for batches in [3, 20] {
         for stop in ["clean", "crash", "crash after a checkpoint"] {
             let bench = Bench::new();
-            let (manager, _) = bench.try_open_on(fault_file_system(), bench.config(&["d1"])).unwrap();
+            let (manager, _) = bench.open_faulty(&["d1"]);
             let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
             (0..batches).for_each(|_| append(&manager, 0, 2, 0, None));
             let segments = log.segment_base_offsets();
@@ -172,8 +166,7 @@ fn an_empty_segment_inside_another_costs_no_records() {
 #[test]
 fn a_write_back_error_is_reported_before_an_idle_segment_is_closed() {
     let bench = Bench::new();
-    let file_system = fault_file_system();
-    let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
+    let (manager, file_system) = bench.open_faulty(&["d1"]);
     let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
     append(&manager, 0, 2, 0, None);
     file_system.faults.fail_after(0);

@@ -3,17 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::fault_file_system;
-use crate::support::lose_power;
 use bytes::Bytes;
 use kedge_log::{CleanerMemory, LogManager, PartitionLog};
 
 use super::{Bench, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, Random, batch, fast_directory, interrupt_after};
-
-fn fast_bench() -> Bench {
-    Bench { root: fast_directory(), ..Bench::new() }
-}
+use crate::support::{CreateWithDefaults, Random, batch, interrupt_after, lose_power, of_client};
 
 /// All of it, from its first record on.
 fn content(log: &PartitionLog) -> Vec<Bytes> {
@@ -41,8 +35,8 @@ fn move_to(manager: &LogManager, dir: usize) -> kedge_log::Result<()> {
 fn a_crash_between_any_two_changes_loses_nothing() {
     let dirs = ["d1", "d2"];
     for changes in 0.. {
-        let (bench, files) = (fast_bench(), fault_file_system());
-        let (manager, _) = bench.try_open_on(files.clone(), bench.config(&dirs)).unwrap();
+        let bench = Bench::fast();
+        let (manager, files) = bench.open_faulty(&dirs);
         let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
         for leader_epoch in [0, 0, 1, 3, 3, 3] {
             append(&manager, 0, 4, leader_epoch, None);
@@ -78,7 +72,7 @@ fn a_crash_between_any_two_changes_loses_nothing() {
 #[test]
 fn a_copy_ends_as_its_source_whatever_befalls_that() {
     for seed in 0..150 {
-        let (bench, mut rng) = (fast_bench(), Random::new(seed));
+        let (bench, mut rng) = (Bench::fast(), Random::new(seed));
         let (manager, _) = bench.open(&["d1", "d2"]);
         let source = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
         manager.create_future(&orders(0), manager.dirs()[1].directory_id).unwrap();
@@ -117,10 +111,8 @@ fn cut(log: &Arc<PartitionLog>, records: i64, leader_epoch: i32) -> impl FnOnce(
     let log = log.clone();
     move || {
         log.truncate_to((log.log_end_offset() - records).max(log.log_start_offset())).unwrap();
-        let options =
-            kedge_log::AppendOptions { leader_epoch, origin: kedge_log::AppendOrigin::Client, zstd_allowed: true };
         for _ in 0..3 {
-            log.append_as_leader(&batch(super::START_MS, 1, 5, None), options).unwrap();
+            log.append_as_leader(&batch(super::START_MS, 1, 5, None), of_client(leader_epoch)).unwrap();
         }
     }
 }

@@ -14,14 +14,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use kedge_log::{
-    AppendOptions, AppendOrigin, FileSystem, LogConfig, LogError, LogManager, LogManagerConfig, ManualClock,
-    MetaProperties, OpenReport, OsFileSystem, TopicPartition,
+    FileSystem, LogConfig, LogError, LogManager, LogManagerConfig, ManualClock, MetaProperties, OpenReport,
+    OsFileSystem, TopicPartition,
 };
 use kedge_protocol::Uuid;
 
-use crate::support::{CreateWithDefaults, batch, configure_all, old_messages};
+use crate::support::{
+    CreateWithDefaults, FaultFileSystem, START_MS, batch, configure_all, fast_directory, fault_file_system, of_client,
+    old_messages,
+};
 
-const START_MS: i64 = 1_700_000_000_000;
 const TOPIC_ID: Uuid = Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0);
 
 struct Bench {
@@ -32,6 +34,11 @@ struct Bench {
 impl Bench {
     fn new() -> Bench {
         Bench { root: tempfile::tempdir().unwrap(), clock: Arc::new(ManualClock::new(START_MS)) }
+    }
+
+    /// In memory, for tests with many files.
+    fn fast() -> Bench {
+        Bench { root: fast_directory(), ..Bench::new() }
     }
 
     fn config(&self, dirs: &[&str]) -> LogManagerConfig {
@@ -60,6 +67,12 @@ impl Bench {
         (manager, report)
     }
 
+    /// A manager on a file system in which the test plants faults.
+    fn open_faulty(&self, dirs: &[&str]) -> (LogManager, Arc<FaultFileSystem>) {
+        let file_system = fault_file_system();
+        (self.try_open_on(file_system.clone(), self.config(dirs)).unwrap().0, file_system)
+    }
+
     fn path(&self, name: &str) -> std::path::PathBuf {
         self.root.path().join(name)
     }
@@ -79,9 +92,9 @@ fn orders(partition: i32) -> TopicPartition {
 }
 
 fn append(manager: &LogManager, partition: i32, count: i32, leader_epoch: i32, producer: Option<(i64, i16, i32)>) {
-    let options = AppendOptions { leader_epoch, origin: AppendOrigin::Client, zstd_allowed: true };
     let log = manager.get(&orders(partition)).unwrap();
-    log.append_as_leader(&batch(START_MS + log.log_end_offset(), count, 20, producer), options).unwrap();
+    log.append_as_leader(&batch(START_MS + log.log_end_offset(), count, 20, producer), of_client(leader_epoch))
+        .unwrap();
 }
 
 /// Every file below `path`: small text as it is, the rest in hex.

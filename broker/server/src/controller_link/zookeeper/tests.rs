@@ -1,5 +1,7 @@
 //! Two ZooKeeper-mode brokers over loopback: one rules and pushes, both take in what it pushes; the tree is in memory.
 
+use std::collections::BTreeMap;
+
 use kedge_controller::Random;
 use kedge_controller_shell::{
     api as controller_api,
@@ -11,7 +13,9 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, ConfigResource, Endpoint, LeaderRecoveryState},
     records::MetadataRecord,
 };
-use kedge_metadata_store::{EntityConfigs, LeaderAndIsr, Outcome, Position, Unit, memory::MemoryCluster};
+use kedge_metadata_store::{
+    ConsumerPartition, EntityConfigs, LeaderAndIsr, Outcome, Position, Unit, memory::MemoryCluster,
+};
 use kedge_net::{
     clock::SystemClock,
     connector,
@@ -74,14 +78,10 @@ impl Member for FakeMember {
     async fn controller(&self) -> Result<kedge_metadata_store::ControllerZnode, MemberError> {
         Ok(kedge_metadata_store::ControllerZnode::default())
     }
-    async fn consumer_offset(&self, _: &kedge_metadata_store::ConsumerPartition) -> Result<Option<i64>, MemberError> {
+    async fn consumer_offset(&self, _: &ConsumerPartition) -> Result<Option<i64>, MemberError> {
         Ok(None)
     }
-    async fn set_consumer_offset(
-        &self,
-        _: &kedge_metadata_store::ConsumerPartition,
-        _: i64,
-    ) -> Result<(), MemberError> {
+    async fn set_consumer_offset(&self, _: &ConsumerPartition, _: i64) -> Result<(), MemberError> {
         Ok(())
     }
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
@@ -94,13 +94,10 @@ impl Member for FakeMember {
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
         Ok(Vec::new())
     }
-    async fn topic_ids(&self, _: Vec<String>) -> Result<std::collections::BTreeMap<String, TopicId>, MemberError> {
+    async fn topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         unreachable!("these controllers name ids")
     }
-    async fn original_topic_ids(
-        &self,
-        _: Vec<String>,
-    ) -> Result<std::collections::BTreeMap<String, TopicId>, MemberError> {
+    async fn original_topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         unreachable!("no topic is created again")
     }
     async fn change_isrs(&self, _: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
@@ -161,23 +158,14 @@ struct Broker {
 }
 
 fn registration(broker_id: BrokerId, broker_epoch: i64, port: u16) -> BrokerRegistration {
-    BrokerRegistration {
-        broker_id,
-        broker_epoch,
-        incarnation_id: Uuid::ZERO,
-        listeners: vec![Endpoint {
-            listener_name: LISTENER.to_owned(),
-            host: "127.0.0.1".to_owned(),
-            port,
-            security_protocol: 0,
-        }],
-        features: Default::default(),
-        rack: None,
-        fenced: false,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: true,
-        directories: Vec::new(),
-    }
+    let listener =
+        Endpoint { listener_name: LISTENER.to_owned(), host: "127.0.0.1".to_owned(), port, security_protocol: 0 };
+    let registration = BrokerRegistration::new(broker_id, broker_epoch);
+    BrokerRegistration { listeners: vec![listener], is_migrating_zk_broker: true, ..registration }
+}
+
+fn heartbeat(offline_log_dirs: Vec<Uuid>) -> Heartbeat {
+    Heartbeat { current_metadata_offset: -1, want_fence: false, want_shut_down: false, offline_log_dirs }
 }
 
 fn czxid(broker_id: BrokerId) -> i64 {
@@ -271,9 +259,8 @@ async fn start_broker(
 async fn publish(mut source: RpcSource, image: Arc<ImageCell>) {
     loop {
         if let SourceEvent::Records { stamp, records } = source.next().await {
-            let mut delta = Delta::new(&image.load().image);
-            delta.replay_all(&records).expect("the source's records fit");
-            image.store(Published { image: Arc::new(delta.apply().0), stamp });
+            let next = image.load().image.with_records(records).expect("the source's records fit");
+            image.store(Published { image: Arc::new(next), stamp });
         }
     }
 }
@@ -423,12 +410,7 @@ async fn a_controlled_shutdown_hands_leaderships_over() {
     create_orders(&cluster).await;
     let leaver = &cluster.brokers[1 - cluster.ruler];
     let own_id = leaver.link.config.broker_id;
-    let beat = Heartbeat {
-        current_metadata_offset: -1,
-        want_fence: false,
-        want_shut_down: false,
-        offline_log_dirs: Vec::new(),
-    };
+    let beat = heartbeat(Vec::new());
     let reply = leaver.link.heartbeat(beat.clone()).await.unwrap();
     assert_eq!((reply.is_caught_up, reply.is_fenced, reply.should_shut_down), (true, false, false));
     let reply = leaver.link.heartbeat(Heartbeat { want_shut_down: true, ..beat }).await.unwrap();
@@ -453,13 +435,7 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     let before = partitions();
     let (lost, ..) = *before.iter().find(|(_, leader, _)| *leader == own_id).expect("leaders are spread");
     other.replicas.failed.lock().push(lost);
-    let failed = [Uuid::from_bytes([5; 16])];
-    let beat = Heartbeat {
-        current_metadata_offset: -1,
-        want_fence: false,
-        want_shut_down: false,
-        offline_log_dirs: failed.to_vec(),
-    };
+    let beat = heartbeat(vec![Uuid::from_bytes([5; 16])]);
     other.link.heartbeat(beat.clone()).await.unwrap();
     other.link.heartbeat(beat).await.unwrap();
     assert_eq!(*other.member.log_dir_notices.lock(), [own_id], "told once");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::{
-    BrokerEpoch, Delta, Dialect, Record, TopicId, Uuid,
+    BrokerEpoch, Dialect, Record, TopicId, Uuid,
     image::{ConfigResource, PartitionImage},
     records::{MetadataRecord, PartitionRecord, TopicRecord},
 };
@@ -20,6 +20,7 @@ use super::*;
 const OWN_ID: BrokerId = 1;
 const OWN_EPOCH: i64 = 100;
 const ORDERS: TopicId = Uuid::from_bytes([7; 16]);
+const OTHER_ID: TopicId = Uuid::from_bytes([8; 16]);
 
 fn link(authority: Authority) -> Arc<LinkCell> {
     let broker_epoch = BrokerEpoch { authority, value: OWN_EPOCH };
@@ -37,9 +38,8 @@ fn start_on(base: &Image, tree: Option<Arc<dyn TopicsInTree>>) -> (RpcInlet, tok
     tokio::spawn(async move {
         loop {
             if let SourceEvent::Records { records, .. } = source.next().await {
-                let mut delta = Delta::new(&sender.borrow());
-                delta.replay_all(&records).expect("the source's records fit");
-                sender.send_replace(delta.apply().0);
+                let next = sender.borrow().with_records(records).expect("the source's records fit");
+                sender.send_replace(next);
             }
         }
     });
@@ -62,11 +62,12 @@ fn role(leader_epoch: i32, partition_epoch: i32) -> LeaderAndIsrPartitionState {
 }
 
 fn leader_and_isr(state: LeaderAndIsrPartitionState) -> LeaderAndIsrRequest {
-    let topic = LeaderAndIsrTopicState {
-        topic_name: "orders".to_owned(),
-        topic_id: ORDERS,
-        partition_states: vec![state].into(),
-    };
+    leader_and_isr_with_id(ORDERS, state)
+}
+
+fn leader_and_isr_with_id(topic_id: TopicId, state: LeaderAndIsrPartitionState) -> LeaderAndIsrRequest {
+    let topic =
+        LeaderAndIsrTopicState { topic_name: "orders".to_owned(), topic_id, partition_states: vec![state].into() };
     LeaderAndIsrRequest {
         controller_id: 2,
         controller_epoch: 5,
@@ -243,12 +244,7 @@ async fn a_deletion_by_stop_replica_removes_the_topic_nothing_else_does() {
         assert_eq!((stopped[0].error, stopped[0].delete), (ErrorCode::NONE, true), "{case}");
         assert_eq!(orders(&image), None, "{case}");
         // Made anew under another id: epochs start again.
-        let mut anew = leader_and_isr(role(0, 0));
-        let moved = anew
-            .topic_states
-            .into_iter()
-            .map(|topic| LeaderAndIsrTopicState { topic_id: Uuid::from_bytes([8; 16]), ..topic });
-        anew.topic_states = moved.collect();
+        let anew = leader_and_isr_with_id(OTHER_ID, role(0, 0));
         assert_eq!(inlet.leader_and_isr(&anew).await.unwrap()[0].error, ErrorCode::NONE, "{case}");
     }
     let (inlet, image) = start(&empty());
@@ -279,19 +275,11 @@ async fn a_topic_that_a_full_request_does_not_name_is_hidden_and_kept() {
 async fn an_invented_topic_id_costs_no_log() {
     let (inlet, image) = start(&empty());
     inlet.leader_and_isr(&leader_and_isr(role(3, 6))).await.unwrap();
-    let mut request = leader_and_isr(role(9, 9));
-    let moved = request
-        .topic_states
-        .into_iter()
-        .map(|topic| LeaderAndIsrTopicState { topic_id: Uuid::from_bytes([8; 16]), ..topic });
-    request.topic_states = moved.collect();
+    let request = leader_and_isr_with_id(OTHER_ID, role(9, 9));
     assert_eq!(inlet.leader_and_isr(&request).await.unwrap()[0].error, ErrorCode::INCONSISTENT_TOPIC_ID);
     let mut request = update_metadata(told(2, 9, 9, &[1, 2]), &[1, 2]);
-    let moved = request
-        .topic_states
-        .into_iter()
-        .map(|topic| UpdateMetadataTopicState { topic_id: Uuid::from_bytes([8; 16]), ..topic });
-    request.topic_states = moved.collect();
+    let topics = request.topic_states.into_iter();
+    request.topic_states = topics.map(|topic| UpdateMetadataTopicState { topic_id: OTHER_ID, ..topic }).collect();
     inlet.update_metadata(&request).await.unwrap();
     assert_eq!(orders(&image).unwrap().leader_epoch, 3);
 }
@@ -347,9 +335,7 @@ async fn equal_content_is_no_event_and_another_authoritys_epoch_does_not_count()
         partition_epoch: 6,
         ..Default::default()
     });
-    let mut delta = Delta::new(&empty());
-    delta.replay_all(&[Record::from(topic), Record::from(partition)]).unwrap();
-    let base = delta.apply().0;
+    let base = empty().with_records([topic, partition].map(Record::from)).unwrap();
     let (mut source, inlet) = RpcSource::start(OWN_ID, &base, link(Authority::KRaft), None);
     // The authority changes under a running broker: its epoch is KRaft's, and everything is known.
     let mut request = leader_and_isr(role(3, 6));
@@ -469,19 +455,15 @@ async fn a_topic_without_a_local_replica_needs_its_configs_only_when_it_gets_one
 
 #[tokio::test]
 async fn a_recreated_topic_gets_its_own_configs_and_a_late_notice_does_not_undo_them() {
-    const RECREATED: TopicId = Uuid::from_bytes([8; 16]);
-    for sent_id in [RECREATED, TopicId::ZERO] {
+    for sent_id in [OTHER_ID, TopicId::ZERO] {
         let (tree, inlet, image) = FakeTree::start(Stored::Retention("1"));
         inlet.update_metadata(&update_metadata(told(2, 4, 4, &[2]), &[1, 2])).await.unwrap();
         let resources = image.borrow().configs.by_resource.keys().cloned().collect();
         let late_notice = tree.configs(resources).await.unwrap();
-        tree.set(RECREATED, Stored::Retention("-1"));
-        let mut request = leader_and_isr(role(0, 0));
-        let topics = request.topic_states.into_iter();
-        request.topic_states = topics.map(|topic| LeaderAndIsrTopicState { topic_id: sent_id, ..topic }).collect();
-        inlet.leader_and_isr(&request).await.unwrap();
+        tree.set(OTHER_ID, Stored::Retention("-1"));
+        inlet.leader_and_isr(&leader_and_isr_with_id(sent_id, role(0, 0))).await.unwrap();
         inlet.configs(late_notice).await;
-        assert_eq!(image.borrow().topics.by_name["orders"], RECREATED);
+        assert_eq!(image.borrow().topics.by_name["orders"], OTHER_ID);
         assert_eq!(retention(&image).as_deref(), Some("-1"));
     }
 }

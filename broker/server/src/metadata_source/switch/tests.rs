@@ -110,6 +110,11 @@ fn state(state: ZkMigrationState) -> Record {
     MetadataRecord::ZkMigrationState(ZkMigrationStateRecord { zk_migration_state: state as i8 }).into()
 }
 
+/// The log after the copy of ZooKeeper's metadata.
+fn copy() -> Vec<Record> {
+    [topic(), vec![state(ZkMigrationState::Migration)]].concat()
+}
+
 fn broker_rules(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> TreeView {
     TreeView { controller: ControllerZnode { controller_id, kraft_controller_epoch }, is_current: true }
 }
@@ -122,9 +127,8 @@ fn new_process() -> SharedMembership {
 fn serving_process() -> SharedMembership {
     let membership = new_process();
     let registration = MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id: OWN_ID, ..Default::default() });
-    let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-    delta.replay(&registration.into()).unwrap();
-    assert!(membership.update(|membership| membership.on_image(&delta.apply().0)));
+    let image = Image::from_records(Dialect::ZOOKEEPER, [Record::from(registration)]).unwrap();
+    assert!(membership.update(|membership| membership.on_image(&image)));
     membership
 }
 
@@ -144,9 +148,7 @@ struct Bench {
 
 impl Bench {
     fn new() -> Bench {
-        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-        delta.replay_all(&topic()).unwrap();
-        let base = Arc::new(delta.apply().0);
+        let base = Arc::new(Image::from_records(Dialect::ZOOKEEPER, topic()).unwrap());
         let zookeeper = SourceStamp { authority: Authority::ZooKeeper, controller_epoch: 3, metadata_offset: -1 };
         let image = Arc::new(ImageCell::new(Published { image: base.clone(), stamp: zookeeper }));
         let link = Arc::new(LinkCell::new(Linked {
@@ -205,9 +207,7 @@ impl Bench {
             let before = self.image.load();
             match event {
                 SourceEvent::Records { stamp, records } => {
-                    let mut delta = Delta::new(&before.image);
-                    delta.replay_all(&records).unwrap();
-                    self.image.store(Published { image: Arc::new(delta.apply().0), stamp });
+                    self.image.store(Published { image: Arc::new(before.image.with_records(records).unwrap()), stamp });
                     shown.push("records");
                 }
                 SourceEvent::Image { stamp, image } => {
@@ -222,6 +222,11 @@ impl Bench {
         shown
     }
 
+    async fn write_and_run(&mut self, metadata_offset: i64, records: Vec<Record>) {
+        self.write(metadata_offset, records).await;
+        self.run().await;
+    }
+
     fn authority(&self) -> Authority {
         assert_eq!(self.link.load().broker_epoch.authority, self.image.load().image.dialect.authority);
         self.image.load().image.dialect.authority
@@ -230,10 +235,13 @@ impl Bench {
     /// Fwd2 to Fwd4, as this broker sees it.
     async fn move_forward(&mut self) {
         self.tree.view.send_replace(broker_rules(Some(3000), 7));
-        let mut records = topic();
-        records.push(state(ZkMigrationState::Migration));
-        self.write(10, records).await;
-        self.run().await;
+        self.write_and_run(10, copy()).await;
+    }
+
+    async fn moved_forward() -> Bench {
+        let mut bench = Bench::new();
+        bench.move_forward().await;
+        bench
     }
 
     async fn push(&self, is_kraft_controller: bool) -> Result<(), ErrorCode> {
@@ -259,8 +267,7 @@ async fn a_log_before_the_copy_is_watched_and_not_followed() {
 
 #[tokio::test(start_paused = true)]
 async fn the_copy_is_followed_as_a_whole_and_the_link_goes_with_it() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     assert_eq!(bench.authority(), Authority::KRaft);
     // Until the amended registration is answered, Fetch says −1.
     assert_eq!(bench.link.load().broker_epoch.value, -1);
@@ -274,10 +281,7 @@ async fn the_copy_is_followed_as_a_whole_and_the_link_goes_with_it() {
 #[tokio::test(start_paused = true)]
 async fn while_a_broker_rules_the_tree_the_log_is_not_followed() {
     let mut bench = Bench::new();
-    let mut records = topic();
-    records.push(state(ZkMigrationState::Migration));
-    bench.write(10, records).await;
-    bench.run().await;
+    bench.write_and_run(10, copy()).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     // The claim is seen later than the copy.
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
@@ -289,8 +293,7 @@ async fn while_a_broker_rules_the_tree_the_log_is_not_followed() {
 async fn a_broker_that_switches_late_follows_the_deletions_since_the_copy() {
     let mut bench = Bench::new();
     let removal = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS });
-    bench.write(10, [topic(), vec![state(ZkMigrationState::Migration), removal.into()]].concat()).await;
-    bench.run().await;
+    bench.write_and_run(10, [copy(), vec![removal.into()]].concat()).await;
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
     assert_eq!(bench.run().await, ["image", "caught up"]);
     assert!(bench.image.load().image.topics.by_id.is_empty());
@@ -303,11 +306,7 @@ async fn a_record_that_does_not_fit_is_left_out_alone() {
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
     let misfit =
         MetadataRecord::Partition(PartitionRecord { topic_id: Uuid::from_bytes([8; 16]), ..Default::default() });
-    let mut records = vec![misfit.into()];
-    records.extend(topic());
-    records.push(state(ZkMigrationState::Migration));
-    bench.write(10, records).await;
-    bench.run().await;
+    bench.write_and_run(10, [vec![misfit.into()], copy()].concat()).await;
     assert_eq!(bench.authority(), Authority::KRaft);
 }
 
@@ -315,9 +314,7 @@ async fn a_record_that_does_not_fit_is_left_out_alone() {
 #[tokio::test(start_paused = true)]
 async fn a_log_that_cannot_be_read_to_its_end_is_not_followed() {
     let mut bench = Bench::new();
-    let mut records = topic();
-    records.push(state(ZkMigrationState::Migration));
-    bench.write(10, records).await;
+    bench.write(10, copy()).await;
     bench.log.send(SourceEvent::Fault(SourceFault::Unreadable("test".to_owned()))).await.unwrap();
     bench.run().await;
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
@@ -329,26 +326,22 @@ async fn a_log_that_cannot_be_read_to_its_end_is_not_followed() {
 async fn a_log_that_lacks_a_local_replica_blocks() {
     let mut bench = Bench::new();
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
-    bench.write(10, vec![state(ZkMigrationState::Migration)]).await;
-    bench.run().await;
+    bench.write_and_run(10, vec![state(ZkMigrationState::Migration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     assert_eq!(bench.progress.blocked(), ["KM504 orders"]);
     // The repair is followed.
-    bench.write(12, topic()).await;
-    bench.run().await;
+    bench.write_and_run(12, topic()).await;
     assert_eq!((bench.authority(), bench.progress.blocked()), (Authority::KRaft, Vec::new()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     // Somebody took the tree that was not given back.
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
     bench.run().await;
     assert_eq!(bench.authority(), Authority::KRaft);
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     assert_eq!(bench.link.load().broker_epoch.value, CZXID);
     assert_eq!(bench.image.load().image.topics.partition(&ORDERS, 0).unwrap().leader_epoch, 4);
@@ -363,16 +356,14 @@ async fn a_process_without_roles_takes_none_from_the_log_into_a_rollback() {
     bench.source.parts.membership = new_process();
     bench.move_forward().await;
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(*bench.image.load().image, Image::empty(Dialect::ZOOKEEPER));
 }
 
 /// A controller never repeats a request that was answered, even with an error.
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_has_not_seen_the_rollback_makes_the_controller_send_again() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
     bench.run().await;
     assert_eq!(bench.push(false).await, Err(crate::metadata_source::rpc::ASK_AGAIN));
@@ -380,10 +371,8 @@ async fn a_broker_that_has_not_seen_the_rollback_makes_the_controller_send_again
 
 #[tokio::test(start_paused = true)]
 async fn a_push_of_the_successor_waits_for_the_way_back() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    let mut bench = Bench::moved_forward().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     let inlet = bench.inlet.clone();
     let request =
         UpdateMetadataRequest { controller_id: 2, controller_epoch: 8, broker_epoch: CZXID, ..Default::default() };
@@ -397,54 +386,42 @@ async fn a_push_of_the_successor_waits_for_the_way_back() {
 
 #[tokio::test(start_paused = true)]
 async fn a_second_move_reads_the_log_from_its_beginning_and_waits_for_its_end() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     bench.log = bench.later_logs.lock().remove(0);
     // History first: MIGRATION is in it, and is not the end.
     bench.tree.view.send_replace(broker_rules(Some(3000), 9));
-    let mut history = topic();
-    history.push(state(ZkMigrationState::Migration));
-    bench.log.send(SourceEvent::Records { stamp: stamp(10), records: history }).await.unwrap();
+    bench.log.send(SourceEvent::Records { stamp: stamp(10), records: copy() }).await.unwrap();
     bench.run().await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
-    bench.write(30, vec![state(ZkMigrationState::Migration)]).await;
-    bench.run().await;
+    bench.write_and_run(30, vec![state(ZkMigrationState::Migration)]).await;
     assert_eq!((bench.authority(), bench.progress.switches()), (Authority::KRaft, 3));
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_end_of_the_mirror_closes_the_session_once() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
-    bench.write(41, vec![state(ZkMigrationState::PostMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(41, vec![state(ZkMigrationState::PostMigration)]).await;
     assert_eq!(*bench.tree.calls.lock(), ["close"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     let address = |connect: &str| undo::zookeeper_connect_record(Some(connect.to_owned()));
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
-    bench.write(41, vec![address("second")]).await;
-    bench.run().await;
+    bench.write_and_run(41, vec![address("second")]).await;
     assert_eq!(*bench.tree.undo_addresses.lock(), [""; 0], "ZooKeeper is still being written");
-    bench.write(42, vec![state(ZkMigrationState::Migration)]).await;
-    bench.run().await;
+    bench.write_and_run(42, vec![state(ZkMigrationState::Migration)]).await;
     assert_eq!(*bench.tree.undo_addresses.lock(), ["second"]);
 
-    let mut delta = Delta::new(&bench.image.load().image);
-    delta.replay(&address("third")).unwrap();
-    bench.log.send(SourceEvent::Image { stamp: stamp(90), image: Arc::new(delta.apply().0) }).await.unwrap();
+    let image = Arc::new(bench.image.load().image.with_records([address("third")]).unwrap());
+    bench.log.send(SourceEvent::Image { stamp: stamp(90), image }).await.unwrap();
     bench.log.send(SourceEvent::CaughtUp { stamp: stamp(90) }).await.unwrap();
     bench.run().await;
     assert_eq!(*bench.tree.undo_addresses.lock(), ["second", "third"]);
@@ -453,12 +430,10 @@ async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it
 
 #[tokio::test(start_paused = true)]
 async fn a_registration_that_is_answered_during_the_way_back_counts() {
-    let mut bench = Bench::new();
-    bench.move_forward().await;
+    let mut bench = Bench::moved_forward().await;
     bench.tree.asked_before_registered.store(1, Ordering::SeqCst);
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
-    bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
-    bench.run().await;
+    bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!((bench.authority(), bench.link.load().broker_epoch.value), (Authority::ZooKeeper, CZXID));
 }
 
@@ -474,8 +449,7 @@ async fn another_log_is_read_from_its_beginning() {
     ];
     for cause in causes {
         let mut bench = Bench::new();
-        bench.write(500, vec![state(ZkMigrationState::PreMigration)]).await;
-        bench.run().await;
+        bench.write_and_run(500, vec![state(ZkMigrationState::PreMigration)]).await;
         assert_eq!(bench.progress.observed_offset(), 500);
         cause(&bench);
         bench.run().await;

@@ -69,7 +69,7 @@ pub(crate) fn write_tool_log4j(site: &TestSite) -> Result<PathBuf, PartsError> {
 #[derive(Clone, Debug)]
 pub struct JavaTool {
     site: TestSite,
-    host: Option<Host>,
+    host: Host,
     class_path: ClassPath,
     main_class: String,
     args: Vec<String>,
@@ -82,7 +82,7 @@ impl JavaTool {
     pub fn new(site: &TestSite, main_class: &str) -> JavaTool {
         JavaTool {
             site: site.clone(),
-            host: None,
+            host: Host::loopback(),
             class_path: ClassPath::Kafka3_9_2,
             main_class: main_class.to_owned(),
             args: Vec::new(),
@@ -115,14 +115,17 @@ impl JavaTool {
         JavaTool::with_bootstrap(site, "org.apache.kafka.tools.GetOffsetShell", bootstrap)
     }
 
-    /// `kafka-leader-election`.
-    pub fn leader_election(site: &TestSite, bootstrap: &str) -> JavaTool {
-        JavaTool::with_bootstrap(site, "org.apache.kafka.tools.LeaderElectionCommand", bootstrap)
-    }
-
-    /// `kafka-broker-api-versions`.
-    pub fn broker_api_versions(site: &TestSite, bootstrap: &str) -> JavaTool {
-        JavaTool::with_bootstrap(site, "kafka.admin.BrokerApiVersionsCommand", bootstrap)
+    /// `kafka-producer-perf-test`, without a limit on the throughput. Further arguments continue `--producer-props`.
+    pub fn producer_performance(
+        site: &TestSite,
+        bootstrap: &str,
+        topic: &str,
+        records: usize,
+        size: usize,
+    ) -> JavaTool {
+        let line = format!("--topic {topic} --num-records {records} --record-size {size} --throughput -1");
+        let tool = JavaTool::new(site, "org.apache.kafka.tools.ProducerPerformance").args(line.split(' '));
+        tool.args(["--producer-props", &format!("bootstrap.servers={bootstrap}")])
     }
 
     /// `kafka-metadata-quorum`; add `describe --status` or `describe --replication`.
@@ -175,7 +178,7 @@ impl JavaTool {
     /// Runs it on that host.
     #[must_use]
     pub fn on(mut self, host: &Host) -> JavaTool {
-        self.host = Some(host.clone());
+        self.host = host.clone();
         self
     }
 
@@ -225,9 +228,6 @@ impl JavaTool {
         let log4j = write_tool_log4j(&self.site)?;
         let mut command = java_command(self.class_path, &[TOOL_HEAP.to_owned(), log4j_flag(&log4j)])?;
         command.arg(&self.main_class).args(&self.args);
-        Ok(match &self.host {
-            Some(host) => host.command(command),
-            None => command,
-        })
+        Ok(self.host.command(command))
     }
 }

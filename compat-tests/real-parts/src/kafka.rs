@@ -29,7 +29,6 @@ pub struct KafkaConfig {
     directory: PathBuf,
     host: Host,
     properties: Properties,
-    heap_mebibytes: u32,
     as_shipped: bool,
     loggers: Properties,
     version: ClassPath,
@@ -125,7 +124,6 @@ impl KafkaConfig {
             directory,
             host: Host::loopback(),
             properties,
-            heap_mebibytes: HEAP_MEBIBYTES,
             as_shipped: false,
             loggers: Properties::new(),
             version: ClassPath::Kafka3_9_2,
@@ -181,19 +179,12 @@ impl KafkaConfig {
         self
     }
 
-    /// Sets the heap; 256 MiB by default.
-    #[must_use]
-    pub fn with_heap_mebibytes(mut self, heap_mebibytes: u32) -> KafkaConfig {
-        self.heap_mebibytes = heap_mebibytes;
-        self
-    }
-
     /// Gives the virtual machine the heap and the flags of Kafka's own start scripts, instead of those that make a short life cheap:
     /// for measuring.
     #[must_use]
     pub fn as_shipped(mut self) -> KafkaConfig {
         self.as_shipped = true;
-        self.with_heap_mebibytes(SHIPPED_HEAP_MEBIBYTES)
+        self
     }
 
     /// Runs the node on that host.
@@ -257,6 +248,16 @@ impl KafkaConfig {
         address.unwrap_or_else(|| panic!("{} has no listener for clients in {listeners:?}", self.name))
     }
 
+    /// `host:port` of one of its listeners.
+    ///
+    /// # Panics
+    /// If it has no listener of that name.
+    pub fn address_of(&self, listener: &str) -> String {
+        let listeners = self.properties.get("listeners").unwrap_or_default().split(',');
+        let address = listeners.filter_map(|it| it.split_once("://")).find(|(name, _)| *name == listener);
+        address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.name)).1.to_owned()
+    }
+
     /// The first of its log directories.
     pub fn log_dir(&self) -> &Path {
         Path::new(self.properties.get("log.dirs").unwrap_or_default().split(',').next().unwrap_or_default())
@@ -310,7 +311,7 @@ impl KafkaConfig {
         let log4j = self.directory.join("log4j.properties");
         std::fs::write(&log4j, format!("{SERVER_LOG4J}{}", self.loggers))
             .map_err(PartsError::io(log4j.display().to_string()))?;
-        let heap = self.heap_mebibytes;
+        let heap = if self.as_shipped { SHIPPED_HEAP_MEBIBYTES } else { HEAP_MEBIBYTES };
         let mut flags = vec![format!("-Xms{heap}m"), format!("-Xmx{heap}m"), log4j_flag(&log4j)];
         let options = self.site.variables().remove("KAFKA_OPTS").unwrap_or_default();
         flags.extend(options.split_whitespace().map(str::to_owned));

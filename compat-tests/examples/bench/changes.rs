@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use kedge_harness::{partitions::CREATE_TOPICS_VERSION, wire};
+use kedge_harness::{partitions::CREATE_TOPICS_VERSION, requests, wire};
 use kedge_protocol::messages::{
     CreateTopicsRequest, IncrementalAlterConfigsRequest,
-    create_topics_request::CreatableTopic,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 
@@ -30,9 +29,7 @@ pub(crate) fn set_retention(node: &str, names: &[String], retention_ms: u64, tim
 
 /// Asks whether a topic of that name could be created.
 pub(crate) fn validate_topic(node: &str, name: &str, timeout: Duration) -> Result<(), String> {
-    let topic =
-        CreatableTopic { name: name.to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: true };
+    let request = CreateTopicsRequest { validate_only: true, ..requests::create_topic(name) };
     let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, timeout)?;
     if answer.topics[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
 }

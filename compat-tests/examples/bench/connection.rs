@@ -1,28 +1,18 @@
 //! Requests on a connection that stays open.
 
 use std::{
-    io::{BufReader, Read, Write},
+    io::{BufReader, Write},
     net::TcpStream,
 };
 
-use kedge_protocol::{
-    Message, Request,
-    header::{self, RequestHeader},
-    wire::{Decoder, Encoder},
-};
-
-use kedge_harness::partitions::TIMEOUT;
+use kedge_harness::{partitions::TIMEOUT, wire};
+use kedge_protocol::Request;
 
 const READ_BYTES: usize = 4096;
 
 /// A request as it is sent, with its length.
 pub(crate) fn frame<R: Request>(api_version: i16, request: &R) -> Vec<u8> {
-    let client_id = Some("bench".to_owned());
-    let header = RequestHeader { api_key: R::KEY, api_version, correlation_id: 0, client_id, addressee: None };
-    let mut out = Encoder::new();
-    header::encode_request_header(&header, &mut out).unwrap();
-    request.encode(api_version, &mut out).unwrap();
-    let bytes = out.into_bytes();
+    let bytes = wire::encode("bench", api_version, request).unwrap();
     [&(bytes.len() as u32).to_be_bytes(), &bytes[..]].concat()
 }
 
@@ -40,7 +30,7 @@ impl Connection {
     /// Sends a [`frame`], and returns what stands behind the length of the response.
     pub(crate) fn exchange(&mut self, frame: &[u8]) -> Vec<u8> {
         self.0.get_mut().write_all(frame).unwrap();
-        self.read_response()
+        wire::read_response(&mut self.0).unwrap()
     }
 
     pub(crate) fn call<R: Request>(&mut self, api_version: i16, request: &R) -> R::Response {
@@ -54,16 +44,6 @@ impl Connection {
 
     /// The response to the oldest request that has none yet.
     pub(crate) fn receive<R: Request>(&mut self, api_version: i16) -> R::Response {
-        let mut input = Decoder::new(self.read_response().into());
-        header::decode_response_header(R::KEY, api_version, &mut input).unwrap();
-        R::Response::decode(api_version, &mut input).unwrap()
-    }
-
-    fn read_response(&mut self) -> Vec<u8> {
-        let mut length = [0; 4];
-        self.0.read_exact(&mut length).unwrap();
-        let mut response = vec![0; u32::from_be_bytes(length) as usize];
-        self.0.read_exact(&mut response).unwrap();
-        response
+        wire::decode::<R>(api_version, wire::read_response(&mut self.0).unwrap()).unwrap()
     }
 }

@@ -7,13 +7,13 @@ use kedge_harness::{
     SOON,
     node::{Node, Program},
     partitions::{metadata, poll},
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, ZooKeeperEnsemble, ZooKeeperVersion};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cases::Subject;
@@ -65,7 +65,7 @@ pub(crate) fn with_fast_failover(configs: Vec<KafkaConfig>) -> Vec<KafkaConfig> 
 /// Waits until the cluster has a controller and that many brokers, and returns the controller's address. Apache's controller on
 /// ZooKeeper hears of a broker a moment after that has said that it is started.
 pub(crate) fn wait_for_controller(address: &str, n_brokers: usize) -> String {
-    eventually(SOON, "every node in the cluster", || {
+    wait_for("every node in the cluster", || {
         let answer = metadata(address, &[])?;
         let controller = answer.brokers.iter().find(|broker| broker.node_id == answer.controller_id);
         match controller {
@@ -75,7 +75,6 @@ pub(crate) fn wait_for_controller(address: &str, n_brokers: usize) -> String {
             _ => Err(format!("{answer:?}")),
         }
     })
-    .unwrap()
 }
 
 /// Sends SIGTERM, and waits until the node has ended. Unlike [`Node::stop`], it looks often enough to measure that, and waits longer.

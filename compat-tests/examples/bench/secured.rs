@@ -2,13 +2,11 @@
 
 use std::path::PathBuf;
 
-use kedge_harness::node::Node;
+use kedge_harness::{node::Node, secured::SCRAM};
 use kedge_real_parts::KafkaConfig;
 use kedge_security::tls::for_test::openssl;
 
 use crate::cases::Subject;
-
-pub(crate) const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 
 pub(crate) struct Secured {
     pub(crate) node: Node,
@@ -43,7 +41,7 @@ impl Secured {
             .with("ssl.keystore.type", "PEM")
             .with("ssl.keystore.location", store)
             .with("sasl.enabled.mechanisms", "SCRAM-SHA-256")
-            .with("listener.name.scram.scram-sha-256.sasl.jaas.config", format!("{SCRAM_MODULE};"));
+            .with("listener.name.scram.scram-sha-256.sasl.jaas.config", format!("{SCRAM};"));
         Secured { node: subject.start(vec![config]).remove(0), tls, scram, client }
     }
 }

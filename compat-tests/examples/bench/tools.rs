@@ -1,9 +1,9 @@
 //! Kafka's own load tools.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use kedge_harness::SOON;
-use kedge_real_parts::{JavaProgram, JavaTool, ManagedProcess, TestSite};
+use kedge_real_parts::{JavaTool, ManagedProcess, TestSite};
 
 const DEADLINE: Duration = Duration::from_secs(180);
 /// Bytes of a record's value.
@@ -23,40 +23,14 @@ pub(crate) fn produce_sized(
     batch_size: usize,
     more: &[&str],
 ) {
-    let (records, size) = (records.to_string(), size.to_string());
-    let (server, batch_size) = (format!("bootstrap.servers={bootstrap}"), format!("batch.size={batch_size}"));
-    run(
-        site,
-        "org.apache.kafka.tools.ProducerPerformance",
-        &[
-            "--topic",
-            topic,
-            "--num-records",
-            &records,
-            "--record-size",
-            &size,
-            "--throughput",
-            "-1",
-            "--producer-props",
-        ],
-        &[&[&server, &batch_size, "acks=1", "linger.ms=5"], more].concat(),
-    );
+    let tool = JavaTool::producer_performance(site, bootstrap, topic, records, size);
+    run(tool.args([&format!("batch.size={batch_size}"), "acks=1", "linger.ms=5"]), more);
 }
 
 /// `kafka-consumer-perf-test`: that many records from the beginning.
 pub(crate) fn consume(site: &TestSite, bootstrap: &str, topic: &str, records: usize, more: &[&str]) {
-    run(
-        site,
-        "org.apache.kafka.tools.ConsumerPerformance",
-        &["--bootstrap-server", bootstrap, "--topic", topic, "--messages", &records.to_string()],
-        more,
-    );
-}
-
-/// `clients/Latency.java`.
-pub(crate) fn latency_program(site: &TestSite) -> JavaProgram {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Latency.java");
-    JavaProgram::compile(site, &source).unwrap()
+    let tool = JavaTool::new(site, "org.apache.kafka.tools.ConsumerPerformance");
+    run(tool.args(["--bootstrap-server", bootstrap, "--topic", topic, "--messages", &records.to_string()]), more);
 }
 
 /// What it says in the end: p50, p99 and the slowest, in milliseconds.
@@ -65,7 +39,6 @@ pub(crate) fn latencies_ms(mut client: ManagedProcess) -> Vec<f64> {
     line.split(' ').filter_map(|word| word.parse::<f64>().ok()).map(|us| us / 1000.0).collect()
 }
 
-fn run(site: &TestSite, main_class: &str, args: &[&str], more: &[&str]) {
-    let tool = JavaTool::new(site, main_class).args(args.iter().chain(more).copied()).deadline(DEADLINE);
-    tool.run().unwrap().success().unwrap();
+fn run(tool: JavaTool, more: &[&str]) {
+    tool.args(more.iter().copied()).deadline(DEADLINE).run().unwrap().success().unwrap();
 }

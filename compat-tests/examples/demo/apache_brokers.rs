@@ -5,18 +5,17 @@
 
 use std::process::ExitCode;
 
-use kedge_compat_tests::report::Scenario;
 use kedge_harness::{
     SOON,
     apache_move::{ApacheMove, Start},
+    cluster::Shape,
     many_topics::create_topics,
     recorder::Recorder,
-    shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
+    shown::{self, RECORDS_PER_STEP, show},
 };
 use kedge_real_parts::{ClassPath, Properties, TestSite};
 
-const BROKERS: usize = 3;
-const CONTROLLERS: usize = 3;
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
 const KAFKA_4: ClassPath = ClassPath::Kafka4_4_0;
@@ -24,9 +23,10 @@ const KAFKA_4: ClassPath = ClassPath::Kafka4_4_0;
 pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("apache_brokers").unwrap();
     let properties = Properties::new().with("min.insync.replicas", 2);
-    let mut subject = ApacheMove::prepare(&site, CONTROLLERS, &[Start::ZooKeeperMode; BROKERS], &properties, |it| it);
+    let builder = ApacheMove::builder(&site, SHAPE.n_controllers, SHAPE.n_brokers).properties(&properties);
+    let mut subject = ApacheMove::start(builder, Start::ZooKeeperMode);
     let bootstrap = subject.bootstrap();
-    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, BROKERS);
+    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
     say("Started ZooKeeper, 3 Apache Kafka 3.9 brokers and 3 Kedge controllers");
     let load = shown::load(&site, &bootstrap, &topics, &say);
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], Box::new(say));
@@ -56,22 +56,13 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let mut handover = subject.into_handover(KAFKA_4);
     handover.write_files();
     shown::end_on_apache_kafka(&mut recorder, &mut handover, &say);
-    let scenario = Scenario {
-        n_zookeeper_servers: 1,
-        n_brokers: BROKERS,
-        n_controllers: CONTROLLERS,
-        n_topics: TOPICS,
-        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
-        replication_factor: BROKERS,
-        records_per_second: RECORDS_PER_SECOND,
-        n_loaded_topics: TOPICS,
-    };
+    let scenario = shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
     let recorded = recorder.end(scenario, &handover.cluster_id, &bootstrap, &[]);
     show(&recorded, "apache-brokers-report", &site, &say)
 }
 
 fn roll(recorder: &mut Recorder, subject: &mut ApacheMove, start: Start, result: &str) {
-    for id in 1..=BROKERS as i32 {
+    for id in 1..=SHAPE.n_brokers as i32 {
         subject.roll(id, start);
         recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {id} {result}"));
     }

@@ -15,7 +15,7 @@ use kedge_harness::{
     migration::MigrationCluster,
     partitions::{Producer, Topics, metadata, poll},
     recorder::Recorder,
-    shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
+    shown::{self, RECORDS_PER_PHASE, show},
     topics::{create_on_the_wire, wait_for_full_isr},
     walk::walk,
 };
@@ -52,16 +52,8 @@ pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::S
     let name = format!("{}-migration", shown::report_name(REPORT).display());
     subject.command("report", &["--out", &name]).success().unwrap();
     say("Stopping the clients, and checking that every acknowledged record can be read");
-    let scenario = Scenario {
-        n_zookeeper_servers: SHAPE.n_zookeeper_servers,
-        n_brokers: SHAPE.n_brokers,
-        n_controllers: SHAPE.n_controllers,
-        n_topics: topics.len() + n_extra_topics,
-        n_partitions,
-        replication_factor: SHAPE.n_brokers,
-        records_per_second: RECORDS_PER_SECOND,
-        n_loaded_topics: topics.len(),
-    };
+    let loaded = shown::scenario(SHAPE, topics.len(), PARTITIONS_PER_TOPIC);
+    let scenario = Scenario { n_topics: topics.len() + n_extra_topics, n_partitions, ..loaded };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
     let exit_code = show(&recorded, REPORT, &site, &say);
     say(&format!("The report of kedge migrate report: {name}.html and {name}.json"));

@@ -16,16 +16,17 @@ use kedge_harness::{
     node_calls::active_status,
     recorder::Recorder,
     shares::{SharesWatch, all_topics, shares},
-    shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
+    shown::{self, RECORDS_PER_PHASE, show},
     topics::wait_for_full_isr,
+    wait_for,
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 use serde_json::{Value, json};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 30;
 const PARTITIONS_PER_TOPIC: usize = 5;
-const REPLICATION_FACTOR: usize = 3;
+const REPLICATION_FACTOR: usize = SHAPE.n_brokers;
 /// The number of 1 KiB records that one topic is filled with, so that there is data to reassign.
 const STOCK_RECORDS: usize = 150_000;
 /// How long the filling of that topic, or one rebalancing, may take.
@@ -46,20 +47,12 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &cluster.brokers[..2], Box::new(say));
     recorder.brokers_come_and_go();
     let watch = SharesWatch::begin(&bootstrap);
-    let mut spread = Spread::new(&site, cluster);
+    let controllers = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
+    let mut spread = Spread { cluster, controllers };
     spread.walk(&mut recorder);
     recorder.shares(watch.end());
     say("Stopping the clients, and checking that every acknowledged record can be read");
-    let scenario = Scenario {
-        n_zookeeper_servers: 0,
-        n_brokers: SHAPE.n_brokers,
-        n_controllers: SHAPE.n_controllers,
-        n_topics: TOPICS,
-        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
-        replication_factor: REPLICATION_FACTOR,
-        records_per_second: RECORDS_PER_SECOND,
-        n_loaded_topics: TOPICS - 1,
-    };
+    let scenario = Scenario { n_loaded_topics: TOPICS - 1, ..shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC) };
     let recorded = recorder.end(scenario, TEST_CLUSTER_ID, &spread.bootstrap(), &spread.cluster.brokers[..2]);
     show(&recorded, "spread-report", &site, &say)
 }
@@ -71,10 +64,8 @@ fn extra_properties() -> Properties {
 
 /// Fills a topic, so that its partitions take a while to move.
 fn stock(site: &TestSite, bootstrap: &str, topic: &str) {
-    let (records, server) = (STOCK_RECORDS.to_string(), format!("bootstrap.servers={bootstrap}"));
-    let args = ["--topic", topic, "--num-records", &records, "--record-size", "1024", "--throughput", "-1"];
-    let tool = JavaTool::new(site, "org.apache.kafka.tools.ProducerPerformance").args(args);
-    tool.args(["--producer-props", &server, "acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
+    let tool = JavaTool::producer_performance(site, bootstrap, topic, STOCK_RECORDS, 1024);
+    tool.args(["acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
 }
 
 /// The partitions whose ISR is smaller than the replication factor. The extra replica of a running reassignment need not be in sync.
@@ -89,18 +80,11 @@ fn under_replicated(bootstrap: &str) -> Result<Vec<String>, String> {
 
 /// A cluster whose brokers are added, drained and replaced.
 struct Spread {
-    site: TestSite,
     cluster: Cluster,
     controllers: Vec<String>,
 }
 
 impl Spread {
-    fn new(site: &TestSite, cluster: Cluster) -> Spread {
-        let voters = cluster.controllers[0].config.voters().split(',');
-        let controllers = voters.filter_map(|voter| Some(voter.split_once('@')?.1.to_owned())).collect();
-        Spread { site: site.clone(), cluster, controllers }
-    }
-
     fn walk(&mut self, recorder: &mut Recorder) {
         recorder.phase("three brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
@@ -141,21 +125,21 @@ impl Spread {
 
     fn add_broker(&mut self, broker_id: i32) {
         let properties = broker_properties(SHAPE.n_brokers).merged(&extra_properties());
-        let config = KafkaConfig::kraft_broker(&self.site, broker_id, self.cluster.controllers[0].config.voters());
+        let config =
+            KafkaConfig::kraft_broker(&self.cluster.site, broker_id, self.cluster.controllers[0].config.voters());
         let config = with_all(config.unwrap(), &properties).without("controlled.shutdown.enable");
-        self.cluster.brokers.push(Kedge::start(&self.site, config));
+        self.cluster.brokers.push(Kedge::start(&self.cluster.site, config));
     }
 
     /// Runs `kedge balance` and returns its output. It retries, because the controller that the command finds may just have been killed.
     fn balance(&self, args: &[&str]) -> String {
         let controllers = self.controllers.join(",");
         let args: Vec<&str> = ["balance"].iter().chain(args).copied().collect();
-        eventually(SOON, format!("kedge {}", args.join(" ")), || {
+        wait_for(format!("kedge {}", args.join(" ")), || {
             let place = ["--bootstrap-controller", &controllers];
-            let output = KedgeProcess::run(&self.site, args.iter().copied().chain(place), SOON);
+            let output = KedgeProcess::run(&self.cluster.site, args.iter().copied().chain(place), SOON);
             output.and_then(|output| output.success()).map_err(|error| error.to_string())
         })
-        .unwrap()
     }
 
     /// Kills the active controller when the first reassignment is in progress, restarts it, and waits until the rebalancing is complete.

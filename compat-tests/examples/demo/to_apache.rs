@@ -5,7 +5,6 @@
 
 use std::process::ExitCode;
 
-use kedge_compat_tests::report::Scenario;
 use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
@@ -13,13 +12,13 @@ use kedge_harness::{
     handover::Handover,
     many_topics::create_topics,
     migration::{MigrationCluster, unarmed},
+    node::Node,
     recorder::Recorder,
-    shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
+    shown::{self, RECORDS_PER_STEP, show},
+    tools::run_tool,
     topics::all_in_sync,
 };
-use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-};
+use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
@@ -31,31 +30,18 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     say(&format!("Started ZooKeeper at {}", zookeeper.connect_string(CHROOT)));
     // Kafka's default session timeout, so that a broker is fenced here only if it would be in production.
     let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
-    let mut recorder = None;
-    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
-        .zookeeper(zookeeper)
-        .properties(&properties)
-        .prepare_by(|_, configs| {
-            let (started, old) = start_on_kafka_2_0(&site, &configs, say);
-            replace_with_kedge(recorder.insert(started), &site, old)
-        });
-    let mut recorder = recorder.expect("the brokers were started");
+    let unstarted =
+        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).properties(&properties).configure();
+    let (mut recorder, old) = start_on_kafka_2_0(&site, &unstarted.brokers, say);
+    let brokers = replace_with_kedge(&mut recorder, &site, old);
+    let mut subject = unstarted.start_controllers(brokers).into();
     migrate(&mut recorder, &mut subject);
 
     let mut handover = Handover::of_cluster(subject.cluster, &subject.cluster_id, ClassPath::Kafka4_4_0);
     delete_old_version_configs(&handover);
     replace_with_kafka_4(&mut recorder, &mut handover);
     shown::end_on_apache_kafka(&mut recorder, &mut handover, &say);
-    let scenario = Scenario {
-        n_zookeeper_servers: SHAPE.n_zookeeper_servers,
-        n_brokers: SHAPE.n_brokers,
-        n_controllers: SHAPE.n_controllers,
-        n_topics: TOPICS,
-        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
-        replication_factor: SHAPE.n_brokers,
-        records_per_second: RECORDS_PER_SECOND,
-        n_loaded_topics: TOPICS,
-    };
+    let scenario = shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
     let recorded = recorder.end(scenario, &handover.cluster_id, &handover.bootstrap(), &[]);
     show(&recorded, "to-apache-report", &site, &say)
 }
@@ -79,14 +65,14 @@ fn start_on_kafka_2_0(
     (recorder, old)
 }
 
-fn replace_with_kedge(recorder: &mut Recorder, site: &TestSite, old: Vec<KafkaNode>) -> Vec<Kedge> {
+fn replace_with_kedge(recorder: &mut Recorder, site: &TestSite, old: Vec<KafkaNode>) -> Vec<Node> {
     recorder.phase("Kedge replaces the brokers");
     let replace = |(number, mut node): (i32, KafkaNode)| {
         node.stop().unwrap();
         let kedge = Kedge::start(site, node.config().clone());
         all_in_sync(&kedge.bootstrap());
         recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {number} runs Kedge"));
-        kedge
+        Node::Kedge(kedge)
     };
     (1..).zip(old).map(replace).collect()
 }
@@ -106,10 +92,8 @@ fn migrate(recorder: &mut Recorder, subject: &mut MigrationCluster) {
 fn delete_old_version_configs(handover: &Handover) {
     let bootstrap = handover.bootstrap();
     for id in &handover.broker_ids {
-        let line = format!(
-            "configs --bootstrap-server {bootstrap} --alter --broker {id} --delete-config kedge.apache.release"
-        );
-        KedgeProcess::run(&handover.site, line.split(' '), SOON).unwrap().success().unwrap();
+        let line = format!("configs --alter --broker {id} --delete-config kedge.apache.release");
+        run_tool(&handover.site, &bootstrap, &line);
     }
 }
 

@@ -1,27 +1,37 @@
 //! A migration in which the brokers stay on Apache Kafka, and the restarts that it takes.
 
-use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, eventually};
-use serde_json::Value;
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble};
 
 use super::{
-    Kedge, SOON,
+    Kedge,
     cluster::{Shape, node_id},
     handover::Handover,
     migration::{MigrationCluster, unarmed},
-    node::Node,
+    node::{Node, Program},
     topics::all_in_sync,
+    wait_for,
 };
 use crate::builder::{ClusterBuilder, Route};
 
-/// How a broker is started.
+/// The mode in which an Apache Kafka broker is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// Apache Kafka without the migration settings.
+    /// Without the migration settings.
     ZooKeeperMode,
     MigrationMode,
     /// With the file that `kedge migrate config` has written.
     KRaftMode(ClassPath),
-    Kedge,
+}
+
+impl Start {
+    /// A broker's configuration for this mode, from that for migration mode.
+    fn applied_to(self, config: &KafkaConfig) -> KafkaConfig {
+        match self {
+            Start::ZooKeeperMode => unarmed(config),
+            Start::MigrationMode => config.clone(),
+            Start::KRaftMode(version) => config.clone().with_version(version).with_kraft_file(&kraft_file(config)),
+        }
+    }
 }
 
 /// Kedge controllers, ZooKeeper, and brokers with IDs from 1.
@@ -34,29 +44,23 @@ pub struct ApacheMove {
 }
 
 impl ApacheMove {
-    /// Starts ZooKeeper, a broker for each of `starts`, and the controllers. Every node gets the properties in `extra`, and `change` is
-    /// then applied to each broker's configuration.
-    pub fn prepare(
-        site: &TestSite,
-        n_controllers: usize,
-        starts: &[Start],
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> ApacheMove {
-        let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers: starts.len() };
+    /// The options of such a cluster, with Apache Kafka 3.9 on every broker.
+    pub fn builder<'a>(site: &TestSite, n_controllers: usize, n_brokers: usize) -> ClusterBuilder<'a> {
+        let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers };
         // Kafka's default: a broker that restarts on ZooKeeper waits this long for its new registration.
-        let extra = Properties::new().with("broker.session.timeout.ms", 9_000).merged(extra);
-        let (mut brokers, mut configs) = (Vec::new(), Vec::new());
-        let operator = ClusterBuilder::new(site, Route::Separate, shape)
-            .properties(&extra)
-            .each_broker(change)
-            .prepare_by(|_, armed| {
-                configs = armed;
-                brokers = configs.iter().zip(starts).map(|(config, start)| spawn(site, config, *start)).collect();
-                brokers.iter_mut().for_each(Node::wait_until_started);
-                Vec::new()
-            });
-        ApacheMove { operator, brokers, configs }
+        ClusterBuilder::new(site, Route::Separate, shape)
+            .properties(&Properties::new().with("broker.session.timeout.ms", 9_000))
+            .program(1..=n_brokers as i32, Program::Apache(ClassPath::Kafka3_9_2))
+    }
+
+    /// Starts ZooKeeper, the brokers in this mode, and the controllers.
+    pub fn start(builder: ClusterBuilder<'_>, start: Start) -> ApacheMove {
+        let mut unstarted = builder.configure();
+        let configs = unstarted.brokers.clone();
+        unstarted.brokers = configs.iter().map(|config| start.applied_to(config)).collect();
+        let mut nodes = unstarted.start();
+        let brokers = std::mem::take(&mut nodes.brokers);
+        ApacheMove { operator: nodes.into(), brokers, configs }
     }
 
     pub fn site(&self) -> &TestSite {
@@ -82,8 +86,7 @@ impl ApacheMove {
     /// Stops a broker if it is running, and starts it again.
     pub fn restart(&mut self, id: i32, start: Start) {
         self.broker(id).stop();
-        *self.broker(id) = spawn(self.site(), self.config(id), start);
-        self.broker(id).wait_until_started();
+        *self.broker(id) = Node::Apache(start.applied_to(self.config(id)).start().unwrap());
     }
 
     /// One step of a rolling restart: it ends when the broker is in sync again.
@@ -96,35 +99,33 @@ impl ApacheMove {
     pub fn wait_until_in_sync(&self, id: i32) {
         let address = self.config(id).bootstrap();
         let lists_all = || super::shares::all_topics(&address).is_ok_and(|all| all.brokers.len() == self.configs.len());
-        eventually(SOON, format!("metadata on broker {id}"), lists_all).unwrap();
+        wait_for(format!("metadata on broker {id}"), lists_all);
         all_in_sync(&address);
     }
 
-    /// Converts the file of every Apache Kafka broker for KRaft mode. A Kedge broker keeps its file until the finalization.
+    /// The file of each Apache Kafka broker, and where its file for KRaft mode goes. A Kedge broker keeps its file until the finalization.
+    pub fn files_to_convert(&self) -> Vec<[String; 2]> {
+        let apache = self.configs.iter().zip(&self.brokers).filter(|(_, node)| !node.is_kedge());
+        let files = apache.map(|(config, _)| [config.write().unwrap(), kraft_file(config)]);
+        files.map(|pair| pair.map(|file| file.display().to_string())).collect()
+    }
+
+    /// Converts [`Self::files_to_convert`].
     pub fn write_kraft_files(&self) {
-        for (config, _) in self.configs.iter().zip(&self.brokers).filter(|(_, node)| !matches!(node, Node::Kedge(_))) {
-            let [from, to] =
-                [config.write().unwrap(), kraft_file(self.site(), config)].map(|it| it.display().to_string());
+        for [from, to] in self.files_to_convert() {
             self.operator.command("config", &["--from", &from, "--write", &to]).success().unwrap();
         }
     }
 
     /// Runs `kedge migrate VERB` as soon as its checks pass, and waits until it is complete.
     pub fn execute(&self, verb: &str) {
-        eventually(SOON, format!("{verb} is allowed"), || self.operator.command(verb, &[]).success()).unwrap();
-        self.operator
-            .command(verb, &["--execute", "--cluster", &self.operator.cluster_id, "--wait"])
-            .success()
-            .unwrap();
-    }
-
-    /// Waits until the status document satisfies `is_right`.
-    pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) {
-        self.operator.wait_for_status(what, is_right);
+        wait_for(format!("{verb} is allowed"), || self.operator.command(verb, &[]).success());
+        let args = ["--execute", "--cluster", &self.operator.cluster_id, "--wait"];
+        self.operator.command(verb, &args).success().unwrap();
     }
 
     pub fn active_controller(&mut self) -> &mut Kedge {
-        let id = eventually(SOON, "an active controller", || self.operator.status()).unwrap().node_id();
+        let id = wait_for("an active controller", || self.operator.status()).node_id();
         self.operator.cluster.controllers.iter_mut().find(|node| i64::from(node_id(&node.config)) == id).unwrap()
     }
 
@@ -136,17 +137,7 @@ impl ApacheMove {
     }
 }
 
-/// Where a broker's file for KRaft mode is written.
-pub fn kraft_file(site: &TestSite, config: &KafkaConfig) -> std::path::PathBuf {
-    site.directory().join(format!("kraft-{}.properties", node_id(config)))
-}
-
-fn spawn(site: &TestSite, config: &KafkaConfig, start: Start) -> Node {
-    let config = match start {
-        Start::Kedge => return Node::Kedge(Kedge::spawn(site, config.clone())),
-        Start::ZooKeeperMode => unarmed(config),
-        Start::MigrationMode => config.clone(),
-        Start::KRaftMode(version) => config.clone().with_version(version).with_kraft_file(&kraft_file(site, config)),
-    };
-    Node::Apache(config.start_without_waiting().unwrap())
+/// Where a broker's file for KRaft mode is written: beside its log directory.
+fn kraft_file(config: &KafkaConfig) -> std::path::PathBuf {
+    config.log_dir().with_file_name("kraft.properties")
 }

@@ -18,7 +18,6 @@ use std::{collections::BTreeMap, rc::Rc};
 use kedge_real_parts::{KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{
-    Kedge,
     cluster::{
         CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, cluster_id, controller_properties,
         node_id, with_all, with_log_dirs,
@@ -58,6 +57,18 @@ pub struct ClusterBuilder<'a> {
     is_armed: bool,
     change_broker: Change<'a>,
     change_controller: Change<'a>,
+}
+
+/// A cluster of which only ZooKeeper runs.
+pub struct Unstarted {
+    pub zookeeper: Option<ZooKeeperEnsemble>,
+    pub brokers: Vec<KafkaConfig>,
+    controllers: Vec<KafkaConfig>,
+    site: TestSite,
+    programs: BTreeMap<i32, Program>,
+    connect: String,
+    voter_addresses: Vec<String>,
+    login: Option<String>,
 }
 
 /// A running cluster, whichever programs run it.
@@ -156,29 +167,13 @@ impl<'a> ClusterBuilder<'a> {
         self.start_nodes().into()
     }
 
-    /// As [`Self::prepare`], but `start_brokers` starts the brokers from their configurations. It returns those that end up running Kedge.
-    pub fn prepare_by(
-        self,
-        start_brokers: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
-    ) -> MigrationCluster {
-        let nodes = self.launch(|zookeeper, configs| {
-            let brokers = start_brokers(zookeeper.expect("the route has ZooKeeper"), configs);
-            brokers.into_iter().map(Node::Kedge).collect()
-        });
-        nodes.into()
-    }
-
     /// Starts a cluster of any programs, and waits until each node is ready.
     pub fn start_nodes(self) -> Nodes {
-        let site = self.site.clone();
-        let programs = self.programs.clone();
-        self.launch(|_, configs| start_all(&site, &programs, configs, TEST_CLUSTER_ID))
+        self.configure().start()
     }
 
-    fn launch(
-        mut self,
-        start_brokers: impl FnOnce(Option<&ZooKeeperEnsemble>, Vec<KafkaConfig>) -> Vec<Node>,
-    ) -> Nodes {
+    /// Starts only ZooKeeper, for a test that has to do something with the brokers' configurations before the controllers start.
+    pub fn configure(mut self) -> Unstarted {
         if self.route != Route::KRaft && self.zookeeper.is_none() {
             self = self.zookeeper_version(ZooKeeperVersion::V3_9_5);
         }
@@ -191,23 +186,13 @@ impl<'a> ClusterBuilder<'a> {
         let voters = controllers.first().map_or("", KafkaConfig::voters).to_owned();
         let controllers: Vec<KafkaConfig> = controllers.into_iter().map(|it| self.controller(it, &connect)).collect();
         let brokers = (1..=self.shape.n_brokers as i32).map(|id| self.broker(id, &connect, &voters)).collect();
-        let voter_addresses = match controllers.first() {
-            Some(first) => first.voters().split(',').map(|it| it.split_once('@').unwrap().1.to_owned()).collect(),
-            None => (0..self.shape.n_controllers).map(|_| format!("127.0.0.1:{}", self.site.next_port())).collect(),
-        };
-        let start_controllers = |cluster_id: &str| start_all(&self.site, &self.programs, controllers, cluster_id);
-        // A KRaft broker waits for its quorum. In ZooKeeper mode, the first broker chooses the ID that the controllers are formatted with.
-        let (cluster_id, controllers, brokers) = match &self.zookeeper {
-            None => (TEST_CLUSTER_ID.to_owned(), start_controllers(TEST_CLUSTER_ID), start_brokers(None, brokers)),
-            Some(zookeeper) => {
-                let brokers = start_brokers(Some(zookeeper), brokers);
-                let cluster_id = cluster_id(zookeeper);
-                (cluster_id.clone(), start_controllers(&cluster_id), brokers)
-            }
+        let voter_addresses = match has_controllers {
+            true => controllers.iter().map(|config| config.address_of("CONTROLLER")).collect(),
+            false => (0..self.shape.n_controllers).map(|_| format!("127.0.0.1:{}", self.site.next_port())).collect(),
         };
         let login = self.security.as_ref().map(NodeSecurity::client_file);
-        let ClusterBuilder { site, zookeeper, .. } = self;
-        Nodes { site, zookeeper, connect, cluster_id, controllers, brokers, voter_addresses, login }
+        let ClusterBuilder { site, zookeeper, programs, .. } = self;
+        Unstarted { zookeeper, brokers, controllers, site, programs, connect, voter_addresses, login }
     }
 
     /// The properties that the route and the test add to every node.
@@ -254,23 +239,48 @@ impl<'a> ClusterBuilder<'a> {
         if let Some(security) = &self.security {
             config = security.secure_broker(config, !voters.is_empty());
         }
-        (self.change_broker)(config)
+        config = (self.change_broker)(config);
+        match self.programs.get(&broker_id) {
+            Some(Program::Apache(version)) => config.with_version(*version),
+            _ => config,
+        }
     }
 }
 
-fn start_all(
-    site: &TestSite,
-    programs: &BTreeMap<i32, Program>,
-    configs: Vec<KafkaConfig>,
-    cluster_id: &str,
-) -> Vec<Node> {
-    let spawn = |config: KafkaConfig| {
-        let program = programs.get(&node_id(&config)).unwrap_or(&Program::Kedge);
-        Node::spawn(site, *program, config, cluster_id)
-    };
-    let mut nodes: Vec<Node> = configs.into_iter().map(spawn).collect();
-    nodes.iter_mut().for_each(Node::wait_until_started);
-    nodes
+impl Unstarted {
+    /// Starts every node, and waits until each is ready.
+    pub fn start(self) -> Nodes {
+        // A KRaft broker waits for its quorum. In ZooKeeper mode, the first broker chooses the ID that the controllers are formatted with.
+        if self.zookeeper.is_some() {
+            let brokers = self.start_all(&self.brokers, TEST_CLUSTER_ID);
+            return self.start_controllers(brokers);
+        }
+        let controllers = self.start_all(&self.controllers, TEST_CLUSTER_ID);
+        let brokers = self.start_all(&self.brokers, TEST_CLUSTER_ID);
+        self.running(TEST_CLUSTER_ID.to_owned(), controllers, brokers)
+    }
+
+    /// Starts the controllers beside ZooKeeper-mode brokers that are running, for example after they have replaced Apache Kafka.
+    pub fn start_controllers(self, brokers: Vec<Node>) -> Nodes {
+        let cluster_id = cluster_id(self.zookeeper.as_ref().expect("the route has ZooKeeper"));
+        let controllers = self.start_all(&self.controllers, &cluster_id);
+        self.running(cluster_id, controllers, brokers)
+    }
+
+    fn start_all(&self, configs: &[KafkaConfig], cluster_id: &str) -> Vec<Node> {
+        let spawn = |config: &KafkaConfig| {
+            let program = self.programs.get(&node_id(config)).unwrap_or(&Program::Kedge);
+            Node::spawn(&self.site, *program, config.clone(), cluster_id)
+        };
+        let mut nodes: Vec<Node> = configs.iter().map(spawn).collect();
+        nodes.iter_mut().for_each(Node::wait_until_started);
+        nodes
+    }
+
+    fn running(self, cluster_id: String, controllers: Vec<Node>, brokers: Vec<Node>) -> Nodes {
+        let Unstarted { site, zookeeper, connect, voter_addresses, login, .. } = self;
+        Nodes { site, zookeeper, connect, cluster_id, controllers, brokers, voter_addresses, login }
+    }
 }
 
 impl From<Nodes> for MigrationCluster {

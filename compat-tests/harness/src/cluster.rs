@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use kedge_protocol::Request;
 use kedge_real_parts::{KafkaConfig, PartsError, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
-use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wire};
+use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wait_for, wire};
 use crate::builder::{ClusterBuilder, Route};
 
 /// Where the cluster keeps its metadata.
@@ -118,6 +118,11 @@ impl Cluster {
         super::bootstrap_of(&self.brokers)
     }
 
+    /// [`Kedge::identity`] of each broker.
+    pub fn broker_identities(&self) -> Vec<(u32, u64)> {
+        self.brokers.iter().map(Kedge::identity).collect()
+    }
+
     /// Shuts the brokers down cleanly, and then the controllers.
     pub fn stop(&mut self) {
         for broker in &mut self.brokers {
@@ -164,17 +169,16 @@ pub fn controller_id(zookeeper: &ZooKeeperEnsemble) -> Option<i32> {
 
 /// Waits until that broker is the controller.
 pub fn wait_for_controller(zookeeper: &ZooKeeperEnsemble, broker_id: i32) {
-    eventually(SOON, format!("{broker_id} as the controller"), || match controller_id(zookeeper) {
+    wait_for(format!("{broker_id} as the controller"), || match controller_id(zookeeper) {
         Some(now) if now == broker_id => Ok(()),
         now => Err(format!("{now:?} rules")),
-    })
-    .unwrap();
+    });
 }
 
 /// Waits until a znode exists under the cluster's chroot, and returns its data.
 pub fn znode(zookeeper: &ZooKeeperEnsemble, path: &str) -> String {
     let path = format!("{CHROOT}{path}");
-    eventually(SOON, format!("znode {path}"), || zookeeper.znode(&path).unwrap()).unwrap()
+    wait_for(format!("znode {path}"), || zookeeper.znode(&path).unwrap())
 }
 
 fn json_text(json: &str, key: &str) -> String {

@@ -8,14 +8,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::{TestSite, eventually};
+use kedge_real_parts::TestSite;
 use serde_json::{Value, json};
 
 use super::{
-    Kedge, SOON,
+    Kedge,
     cluster::FIRST_CONTROLLER_ID,
     migration::{MigrationCluster, wait_for_equal_proof},
     node_calls::{self, Refusal},
+    wait_for,
 };
 
 /// The time allowed for one command, including crashes: sessions (6 s) have to expire, and a new leader has to be elected.
@@ -178,7 +179,6 @@ pub struct Went {
 /// Sends migration commands to a cluster, and restarts the nodes that die at a crash point.
 pub struct Conductor {
     pub subject: MigrationCluster,
-    site: TestSite,
     /// The controllers' addresses.
     pub controllers: Vec<String>,
     /// The dead controllers by index, with the time at which each was found dead.
@@ -190,10 +190,10 @@ type Pending = JoinHandle<Result<String, Refusal>>;
 
 impl Conductor {
     /// The cluster must be in the state `prepared`.
-    pub fn new(site: &TestSite, subject: MigrationCluster) -> Conductor {
+    pub fn new(subject: MigrationCluster) -> Conductor {
         let controllers = subject.controllers.split(',').map(str::to_owned).collect();
-        crash_folder(site);
-        Conductor { subject, site: site.clone(), controllers, dead: BTreeMap::new() }
+        crash_folder(&subject.cluster.site);
+        Conductor { subject, controllers, dead: BTreeMap::new() }
     }
 
     /// Sends the migration settings to the running brokers, as `kedge migrate start` does. They must not have the settings yet. The request
@@ -315,18 +315,17 @@ impl Conductor {
     /// Starts a new process for this broker. It does not wait, because the process may die before it is ready.
     pub fn start_broker_again(&mut self, index: usize) {
         let config = self.subject.cluster.brokers[index].config.clone();
-        self.subject.cluster.brokers[index] = Kedge::spawn(&self.site, config);
+        self.subject.cluster.brokers[index] = Kedge::spawn(&self.subject.cluster.site, config);
     }
 
     /// Waits until the trap's action is complete and the expected process has exited. It sends no command.
     pub fn wait_for(&mut self, trap: &mut Option<Trap>) {
         let place = trap.as_ref().map_or("", |trap| trap.place);
         let what = format!("a process at crash point {place} (kedge has to be built with the feature crash-points)");
-        eventually(SOON, what, || {
+        wait_for(what, || {
             self.tend(trap);
             trap.as_ref().is_none_or(|trap| trap.is_over() && trap.victims == 0)
-        })
-        .unwrap();
+        });
     }
 
     /// Waits until the metadata in ZooKeeper equals the quorum's, and dual-write has caught up.

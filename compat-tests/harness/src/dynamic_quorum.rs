@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite, ToolOutput, eventually,
-};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite, ToolOutput};
 use serde_json::Value;
 
-use super::{Kedge, SOON};
+use super::{Kedge, SOON, tools::run_tool, wait_for};
 
 /// Which implementation of `kafka-metadata-quorum.sh` to run.
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +90,7 @@ impl DynamicQuorum {
     /// Waits for a leader.
     pub fn describe(&self) -> Described {
         let describe = || self.run(Tool::Kedge, &self.controllers(), &["describe", "--status"]).success().ok();
-        let status = eventually(SOON, "the quorum has a leader", describe).unwrap();
+        let status = wait_for("the quorum has a leader", describe);
         let field = |name: &str| -> Value {
             serde_json::from_str(status.lines().find_map(|line| line.strip_prefix(name)).unwrap()).unwrap()
         };
@@ -141,8 +139,7 @@ pub fn through(broker: &str) -> [String; 2] {
 
 /// The finalized `kraft.version` that a broker reports.
 pub fn kraft_version(site: &TestSite, broker: &str) -> String {
-    let args = ["features", "--bootstrap-server", broker, "describe"];
-    let described = KedgeProcess::run(site, args, SOON).unwrap().success().unwrap();
+    let described = run_tool(site, broker, "features describe");
     let line = described.lines().find(|line| line.contains("kraft.version")).unwrap();
     line.split('\t').find_map(|field| field.strip_prefix("FinalizedVersionLevel: ")).unwrap().to_owned()
 }

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput, eventually};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput};
 use serde_json::Value;
 
 use super::{
     Kedge, SOON,
     cluster::{Cluster, node_id},
     metadata_watch::{MetadataWatch, Watched},
+    wait_for,
 };
 use crate::node::Node;
 
@@ -22,7 +23,7 @@ pub struct Handover {
     pub voter_ids: Vec<i32>,
     pub broker_ids: Vec<i32>,
     /// `--bootstrap-controller` of every command.
-    controllers: String,
+    pub controllers: String,
     nodes: Vec<Node>,
 }
 
@@ -75,15 +76,11 @@ impl Handover {
         self.broker_ids.iter().map(|id| self.config(*id).bootstrap()).collect::<Vec<_>>().join(",")
     }
 
-    pub fn controllers(&self) -> String {
-        self.controllers.clone()
-    }
-
     /// Runs `kedge handover VERB … ARGS` and waits for it to exit.
     pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
-        let controllers = self.controllers();
         let login = self.login.iter().flat_map(|file| ["--command-config", file]);
-        let args = ["handover", verb, "--bootstrap-controller", &controllers].into_iter().chain(args.iter().copied());
+        let args =
+            ["handover", verb, "--bootstrap-controller", &self.controllers].into_iter().chain(args.iter().copied());
         KedgeProcess::run(&self.site, args.chain(login), SOON * 2).unwrap()
     }
 
@@ -101,7 +98,7 @@ impl Handover {
     /// Waits until `kedge` or `apache-kafka` leads, and every voter answers and has reached the leader's epoch. Returns the leader.
     pub fn wait_until_led_by(&self, program: &str) -> i32 {
         let mut wanted_offset = None;
-        eventually(SOON, format!("a complete quorum that {program} leads"), || {
+        wait_for(format!("a complete quorum that {program} leads"), || {
             let status = self.json("status");
             let voters = status["voters"].as_array().unwrap();
             let leader = voters.iter().find(|voter| voter["role"] == "leader" && voter["runs"] == program);
@@ -122,7 +119,6 @@ impl Handover {
                 Err(status.to_string())
             }
         })
-        .unwrap()
     }
 
     /// The voters with the leader last.

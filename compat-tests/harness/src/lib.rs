@@ -2,9 +2,11 @@
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`conductor`] runs one with crashes. [`load`] runs clients whose records the oracle of `kedge_compat_tests` checks. [`chaos`] and
-//! [`matrix`] run the fault schedules and the compatibility matrix. The processes themselves are started by `kedge_real_parts`.
+//! [`matrix`] run the fault schedules and the compatibility matrix. A test acts on a cluster with [`tools`], [`topics`] and [`requests`],
+//! and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
 
 pub mod apache_move;
+mod background;
 pub mod builder;
 pub mod chaos;
 pub mod cluster;
@@ -30,11 +32,13 @@ pub mod pair;
 pub mod partitions;
 pub mod recorder;
 pub mod recovery;
+pub mod requests;
 pub mod secured;
 pub mod shares;
 pub mod shown;
 pub mod small_walk;
 pub mod streams;
+pub mod tools;
 pub mod topics;
 pub mod walk;
 pub mod wire;
@@ -45,12 +49,20 @@ use std::{
     time::Duration,
 };
 
-use kedge_real_parts::{KafkaConfig, KedgeProcess, ManagedProcess, Properties, TEST_CLUSTER_ID, TestSite};
+use kedge_real_parts::{
+    KafkaConfig, KedgeProcess, ManagedProcess, Outcome, Properties, TEST_CLUSTER_ID, TestSite, eventually,
+};
 
 /// The default timeout for any condition that a test waits for.
 pub const SOON: Duration = Duration::from_secs(60);
 
 const ADMIN_KEY: &str = "kedge.admin.listen";
+
+/// Repeats `attempt` until it succeeds, and returns its value. Panics after [`SOON`].
+#[track_caller]
+pub fn wait_for<O: Outcome>(what: impl AsRef<str>, attempt: impl FnMut() -> O) -> O::Value {
+    eventually(SOON, what, attempt).unwrap()
+}
 
 /// A Kedge node. It gets the same properties as an Apache Kafka node would.
 pub struct Kedge {
@@ -96,6 +108,11 @@ impl Kedge {
         node
     }
 
+    /// As [`Self::start`], for nodes that are not ready before the others run.
+    pub fn start_all(site: &TestSite, configs: impl IntoIterator<Item = KafkaConfig>) -> Vec<Kedge> {
+        cluster::started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect())
+    }
+
     /// Waits for the "started" log line, as wrapper scripts do.
     pub fn wait_until_started(&mut self) {
         // A node that is only a controller prints Apache's line for that.
@@ -111,9 +128,7 @@ impl Kedge {
 
     /// `host:port` of one of its listeners.
     pub fn address_of(&self, listener: &str) -> String {
-        let listeners = self.config.properties().get("listeners").unwrap_or_default().split(',');
-        let address = listeners.filter_map(|it| it.split_once("://")).find(|(name, _)| *name == listener);
-        address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.config.name())).1.to_owned()
+        self.config.address_of(listener)
     }
 
     /// `host:port` of its HTTP endpoints.
@@ -150,6 +165,13 @@ impl Kedge {
     pub fn restart(&mut self) {
         self.respawn();
         self.wait_until_started();
+    }
+
+    /// Shuts the node down cleanly, and restarts it with a changed configuration.
+    pub fn restart_with(&mut self, change: impl FnOnce(KafkaConfig) -> KafkaConfig) {
+        self.stop();
+        self.config = change(self.config.clone());
+        self.restart();
     }
 
     /// As [`Self::restart`], without waiting.

@@ -4,9 +4,8 @@ use std::{
     collections::BTreeSet,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
     },
-    thread::JoinHandle,
     time::{Duration, Instant},
 };
 
@@ -14,9 +13,8 @@ use kedge_protocol::messages::{
     AlterClientQuotasRequest, DescribeClientQuotasRequest, MetadataRequest,
     alter_client_quotas_request::{EntityData, EntryData, OpData},
 };
-use kedge_real_parts::eventually;
 
-use super::{SOON, wire};
+use super::{SOON, background::Background, wait_for, wire};
 
 const PAUSE: Duration = Duration::from_millis(50);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,8 +27,7 @@ static NEXT_NUMBER: AtomicUsize = AtomicUsize::new(0);
 /// Changes the metadata through the first broker, until it is stopped. No broker may restart meanwhile.
 pub struct MetadataWatch {
     acknowledged: Arc<AtomicUsize>,
-    is_over: Arc<AtomicBool>,
-    thread: JoinHandle<Watched>,
+    changing: Background<Watched>,
 }
 
 /// What a [`MetadataWatch`] saw.
@@ -63,45 +60,35 @@ impl MetadataWatch {
     pub fn start(bootstrap: &str) -> MetadataWatch {
         let address = bootstrap.split(',').next().unwrap().to_owned();
         let n_brokers = bootstrap.split(',').count();
-        let brokers =
-            eventually(SOON, "all brokers", || Some(listed_brokers(&address)).filter(|it| it.len() == n_brokers))
-                .unwrap();
+        let brokers = wait_for("all brokers", || Some(listed_brokers(&address)).filter(|it| it.len() == n_brokers));
         let acknowledged = Arc::new(AtomicUsize::new(0));
-        let is_over = Arc::new(AtomicBool::new(false));
-        let (count, until) = (acknowledged.clone(), is_over.clone());
-        let thread = std::thread::spawn(move || {
-            let mut watched = Watched::default();
-            let mut acknowledged_at = Instant::now();
-            while !until.load(Ordering::Relaxed) {
-                let client_id = format!("watch-{}", NEXT_NUMBER.fetch_add(1, Ordering::Relaxed));
-                if set_quota(&address, &client_id) {
-                    if count.fetch_add(1, Ordering::Relaxed) >= SETTLING_CHANGES {
-                        watched.longest_gap = watched.longest_gap.max(acknowledged_at.elapsed());
-                    }
-                    acknowledged_at = Instant::now();
-                    watched.client_ids.insert(client_id);
+        let count = acknowledged.clone();
+        let mut acknowledged_at = Instant::now();
+        let changing = Background::repeat(PAUSE, Watched::default(), move |watched| {
+            let client_id = format!("watch-{}", NEXT_NUMBER.fetch_add(1, Ordering::Relaxed));
+            if set_quota(&address, &client_id) {
+                if count.fetch_add(1, Ordering::Relaxed) >= SETTLING_CHANGES {
+                    watched.longest_gap = watched.longest_gap.max(acknowledged_at.elapsed());
                 }
-                watched.fenced_brokers.extend(brokers.difference(&listed_brokers(&address)));
-                std::thread::sleep(PAUSE);
+                acknowledged_at = Instant::now();
+                watched.client_ids.insert(client_id);
             }
-            watched
+            watched.fenced_brokers.extend(brokers.difference(&listed_brokers(&address)));
         });
-        let watch = MetadataWatch { acknowledged, is_over, thread };
+        let watch = MetadataWatch { acknowledged, changing };
         watch.settle();
         watch
     }
 
     fn settle(&self) {
         let wanted = self.acknowledged.load(Ordering::Relaxed) + SETTLING_CHANGES;
-        eventually(SOON, "acknowledged metadata changes", || self.acknowledged.load(Ordering::Relaxed) >= wanted)
-            .unwrap();
+        wait_for("acknowledged metadata changes", || self.acknowledged.load(Ordering::Relaxed) >= wanted);
     }
 
     /// Waits until changes are acknowledged again, and stops.
     pub fn stop(self) -> Watched {
         self.settle();
-        self.is_over.store(true, Ordering::Relaxed);
-        self.thread.join().unwrap()
+        self.changing.stop()
     }
 }
 
@@ -109,13 +96,12 @@ impl Watched {
     /// Waits until every broker has every acknowledged change.
     pub fn assert_nothing_is_lost(&self, bootstrap: &str) {
         for address in bootstrap.split(',') {
-            eventually(SOON, format!("every acknowledged quota on {address}"), || {
+            wait_for(format!("every acknowledged quota on {address}"), || {
                 let response = wire::call(address, 0, &DescribeClientQuotasRequest::default(), SOON)?;
                 let entities = response.entries.into_iter().flatten().flat_map(|entry| entry.entity);
                 let known: BTreeSet<String> = entities.filter_map(|entity| entity.entity_name).collect();
                 self.client_ids.difference(&known).next().map_or(Ok(()), |lost| Err(format!("{lost} is missing")))
-            })
-            .unwrap();
+            });
         }
     }
 }

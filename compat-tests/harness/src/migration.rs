@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::{
     Kedge, SOON,
-    cluster::{CHROOT, Cluster, Shape},
+    cluster::{CHROOT, Cluster, Shape, node_id},
+    wait_for,
 };
 use crate::builder::{ClusterBuilder, Route};
 
@@ -67,18 +68,24 @@ impl Status {
 ///
 /// A difference fails at once, because dual-write would repair it while the test polls.
 pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value {
-    eventually(SOON, "ZooKeeper and the quorum are equal", || {
+    wait_for("ZooKeeper and the quorum are equal", || {
         let proof = verify()?;
         assert!(proof["verdict"] != "different", "ZooKeeper and the quorum differ: {proof}");
         if proof["verdict"] == "equal" { Ok(proof) } else { Err(proof.to_string()) }
     })
-    .unwrap()
 }
 
 /// A broker's configuration without the migration settings.
 pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
     let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
     armed.into_iter().fold(config.clone(), KafkaConfig::without)
+}
+
+/// The same broker in KRaft mode, from its configuration in migration mode.
+pub fn in_kraft_mode(config: &KafkaConfig) -> KafkaConfig {
+    let zookeeper_keys = ["broker.id", "zookeeper.connect", "zookeeper.metadata.migration.enable"];
+    let kept = zookeeper_keys.into_iter().fold(config.clone(), KafkaConfig::without);
+    kept.with("process.roles", "broker").with("node.id", node_id(config))
 }
 
 /// ZooKeeper, ZooKeeper-mode brokers and controllers. By default they have the properties that an operator sets before a migration: the
@@ -168,7 +175,7 @@ impl MigrationCluster {
     /// something that the test has just done may still block the migration for a moment.
     pub fn order(&self, verb: &str) {
         match verb {
-            "start" => drop(eventually(SOON, "the start is allowed", || self.try_order(verb)).unwrap()),
+            "start" => drop(wait_for("the start is allowed", || self.try_order(verb))),
             _ => drop(self.try_order(verb).unwrap()),
         }
     }
@@ -185,22 +192,19 @@ impl MigrationCluster {
 
     /// Waits until `kedge migrate preflight --json` finds these codes and no others, and returns its report.
     pub fn preflight_finds(&self, codes: &[&str]) -> Value {
-        eventually(SOON, format!("preflight finds {codes:?}"), || {
+        wait_for(format!("preflight finds {codes:?}"), || {
             let output = self.command("preflight", &["--json", "--zookeeper", &self.connect]);
             let report: Value = serde_json::from_str(&output.stdout).map_err(|_| output.stderr.clone())?;
             let found = report["problems"].as_array().unwrap().iter().map(|problem| &problem["code"]);
             if found.eq(codes.iter().copied()) { Ok(report) } else { Err(format!("{report}\n{}", output.stderr)) }
         })
-        .unwrap()
     }
 
     /// Restarts a controller with a changed configuration, and returns the previous one.
     pub fn restart_controller(&mut self, index: usize, change: impl FnOnce(KafkaConfig) -> KafkaConfig) -> KafkaConfig {
         let controller = &mut self.cluster.controllers[index];
         let before = controller.config.clone();
-        controller.stop();
-        controller.config = change(before.clone());
-        controller.restart();
+        controller.restart_with(change);
         before
     }
 
@@ -214,7 +218,7 @@ impl MigrationCluster {
 
     /// Waits until the status document satisfies `is_right`.
     pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) -> Value {
-        eventually(SOON, what, || {
+        wait_for(what, || {
             let mut document = self.status()?.0;
             if is_right(&document) {
                 return Ok(document);
@@ -222,7 +226,6 @@ impl MigrationCluster {
             document["timeline"].take();
             Err(document.to_string())
         })
-        .unwrap()
     }
 
     /// Waits until the state is one of `words`, and calls `each` with every status that it polls.

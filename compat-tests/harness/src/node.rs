@@ -36,6 +36,12 @@ impl Node {
         }
     }
 
+    /// As [`Self::respawn`], and waits until it is ready.
+    pub fn restart(&mut self) {
+        self.respawn();
+        self.wait_until_started();
+    }
+
     pub fn wait_until_started(&mut self) {
         match self {
             Node::Kedge(node) => node.wait_until_started(),

@@ -176,10 +176,7 @@ impl OfflineCluster {
             ("/etc/kafka/cluster.bundle", self.bundle()),
             ("/var/lib/kafka/metadata", self.controller_dir(id)),
         ];
-        let mut page = Page::read(&self.site, "offline.md");
-        page.names =
-            first_names.iter().chain(&names).map(|(shown, real)| ((*shown).to_owned(), real.clone())).collect();
-        page.phase(phase).iter().for_each(|block| page.run(block));
+        Page::read(&self.site, "offline.md").run_phase_with(phase, &[first_names, &names].concat());
     }
 
     /// Starts Apache Kafka 4 on a node's new file, without waiting.

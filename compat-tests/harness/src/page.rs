@@ -10,7 +10,7 @@ use std::{
 use kedge_compat_tests::page::{self, Block};
 use kedge_real_parts::{KedgeProcess, TestSite, eventually};
 
-use super::SOON;
+use super::{SOON, wait_for};
 
 /// Seconds that a command may take.
 const COMMAND_SECONDS: &str = "180";
@@ -58,6 +58,19 @@ impl Page {
         commands
     }
 
+    /// Runs the commands of a phase.
+    pub fn run_phase(&self, phase: &str) {
+        self.phase(phase).iter().for_each(|block| self.run(block));
+    }
+
+    /// As [`Self::run_phase`], with further names that hold only for this phase.
+    pub fn run_phase_with(&mut self, phase: &str, names: &[(&str, String)]) {
+        let usual = self.names.len();
+        self.names.extend(names.iter().map(|(shown, real)| ((*shown).to_owned(), real.clone())));
+        self.run_phase(phase);
+        self.names.truncate(usual);
+    }
+
     /// Runs a command, once for each node if it says so, and compares what it prints.
     pub fn run(&self, block: &Block) {
         for block in block.copies() {
@@ -90,11 +103,10 @@ impl Page {
 
     /// Runs a command that the page does not show, until it succeeds.
     pub fn succeed(&self, text: &str) {
-        eventually(SOON, text, || {
+        wait_for(text, || {
             let output = self.shell(text);
             if output.status.success() { Ok(()) } else { Err(format!("{output:?}")) }
-        })
-        .unwrap();
+        });
     }
 
     /// Runs `text` in a shell that has `kedge` in its `PATH`, and the variables that the page exports.

@@ -32,17 +32,11 @@ pub struct Recorder {
     pub load: Load,
     say: Say,
     began: Instant,
-    phases: Vec<Phase>,
-    marks: Vec<Mark>,
-    shares: Vec<Shares>,
-    figures: BTreeMap<String, Value>,
-    oracle: Vec<OracleLine>,
-    verify: Vec<VerifyRun>,
+    evidence: Evidence,
     identities: BTreeMap<i32, (u32, u64)>,
     connections: BTreeMap<String, (u64, u64)>,
     seen_before: BTreeSet<String>,
     is_spreading: bool,
-    fenced_in_handover: Option<BTreeSet<i32>>,
 }
 
 impl Recorder {
@@ -55,17 +49,11 @@ impl Recorder {
             site: site.clone(),
             say,
             began: Instant::now(),
-            phases: Vec::new(),
-            marks: Vec::new(),
-            shares: Vec::new(),
-            figures: BTreeMap::new(),
-            oracle: Vec::new(),
-            verify: Vec::new(),
+            evidence: Evidence::default(),
             identities: identities.collect(),
             connections: load.connections(),
             seen_before: dump(site, bootstrap),
             is_spreading: false,
-            fenced_in_handover: None,
             load,
         }
     }
@@ -79,24 +67,24 @@ impl Recorder {
     pub fn phase(&mut self, name: &str) {
         self.end_phase();
         (self.say)(&format!("== {name}"));
-        self.phases.push(Phase { name: name.to_owned(), began_ms: now_ms(), ended_ms: TimestampMs::MAX });
+        self.evidence.phases.push(Phase { name: name.to_owned(), began_ms: now_ms(), ended_ms: TimestampMs::MAX });
     }
 
     fn end_phase(&mut self) {
-        if let Some(phase) = self.phases.last_mut().filter(|phase| phase.ended_ms == TimestampMs::MAX) {
+        if let Some(phase) = self.evidence.phases.last_mut().filter(|phase| phase.ended_ms == TimestampMs::MAX) {
             phase.ended_ms = now_ms();
         }
     }
 
     /// The name of the present phase.
     pub fn present_phase(&self) -> String {
-        self.phases.last().map(|phase| phase.name.clone()).unwrap_or_default()
+        self.evidence.phases.last().map(|phase| phase.name.clone()).unwrap_or_default()
     }
 
     /// Records a state if it differs from the previous one.
     pub fn state(&mut self, state: &str) {
-        if self.marks.last().is_none_or(|mark| mark.text != state) {
-            self.marks.push(Mark { at_ms: now_ms(), text: state.to_owned() });
+        if self.evidence.marks.last().is_none_or(|mark| mark.text != state) {
+            self.evidence.marks.push(Mark { at_ms: now_ms(), text: state.to_owned() });
         }
     }
 
@@ -113,23 +101,23 @@ impl Recorder {
 
     /// Notes that the quorum was handed over to Apache Kafka, and which brokers were fenced meanwhile.
     pub fn handed_over(&mut self, fenced_brokers: BTreeSet<i32>) {
-        self.fenced_in_handover = Some(fenced_brokers);
+        self.evidence.fenced_in_handover = Some(fenced_brokers);
     }
 
     /// Records the samples of each broker's replicas, leaders and bytes.
     pub fn shares(&mut self, shares: Vec<Shares>) {
-        self.shares = shares;
+        self.evidence.shares = shares;
     }
 
     /// Records a measurement for the report.
     pub fn figure(&mut self, name: &str, value: Value) {
-        self.figures.insert(name.to_owned(), value);
+        self.evidence.figures.insert(name.to_owned(), value);
     }
 
     /// Records the result of `kedge migrate verify`.
     pub fn verified(&mut self, exit_code: i32, proof: Value) {
         (self.say)(&format!("kedge migrate verify: exit code {exit_code}"));
-        self.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
+        self.evidence.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
     }
 
     /// Prints one line with each producer's rate and maximum latency in the last second, followed by `more`.
@@ -185,25 +173,19 @@ impl Recorder {
         }
         self.load.stop_producers(deadline);
         for (group, verdict) in self.load.judge_groups(deadline) {
-            self.oracle.push(OracleLine::new(&format!("group {group}"), &verdict));
+            self.evidence.oracle.push(OracleLine::new(&format!("group {group}"), &verdict));
         }
         let verdict = self.load.judge_log(bootstrap, deadline);
-        self.oracle.push(OracleLine::new("whole log", &verdict));
+        self.evidence.oracle.push(OracleLine::new("whole log", &verdict));
         self.load.stop_groups(deadline);
         let evidence = Evidence {
             scenario,
             cluster_id: cluster_id.to_owned(),
             load_average: std::fs::read_to_string("/proc/loadavg").unwrap_or_default().trim().to_owned(),
-            phases: self.phases,
-            marks: self.marks,
-            shares: self.shares,
-            figures: self.figures,
-            oracle: self.oracle,
-            verify: self.verify,
             brokers,
             connections,
-            fenced_in_handover: self.fenced_in_handover,
             differences: differences(&self.seen_before, &seen_after),
+            ..self.evidence
         };
         Recorded { report: Report::new(evidence, self.load.latencies()), load: self.load }
     }

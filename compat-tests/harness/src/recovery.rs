@@ -6,13 +6,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_real_parts::{Host, KafkaConfig, eventually};
+use kedge_real_parts::{Host, KafkaConfig};
 
 use super::{
     Kedge, SOON,
     cluster::Cluster,
     load::{Library, Load},
-    topics::{all_in_sync, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+    topics::{all_in_sync, create_in_sync, wait_for_preferred_leaders},
+    wait_for,
 };
 
 /// The topic of the load. Every broker has a replica of each partition.
@@ -34,8 +35,7 @@ pub fn start_load(cluster: &Cluster) -> Load {
 /// As [`start_load`], with the clients on that host.
 pub fn start_load_on(cluster: &Cluster, host: &Host) -> Load {
     let bootstrap = cluster.bootstrap();
-    create_on_the_wire(&bootstrap, TOPIC, (PARTITIONS, cluster.brokers.len() as i16), &[]).unwrap().unwrap();
-    wait_for_full_isr(&bootstrap, TOPIC, SOON);
+    create_in_sync(&bootstrap, TOPIC, (PARTITIONS, cluster.brokers.len() as i16), &[]);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
     let mut load = Load::new(&cluster.site, &bootstrap, &[TOPIC.to_owned()]).on(host);
     load.add_producer(Library::Librdkafka, 200);
@@ -46,7 +46,11 @@ pub fn start_load_on(cluster: &Cluster, host: &Host) -> Load {
 
 /// Writes some records to a topic from that host. The returned load knows which were acknowledged.
 pub fn produce(cluster: &Cluster, host: &Host, topic: &str) -> Load {
-    let mut load = Load::separate(&cluster.site, &cluster.bootstrap(), topic).on(host);
+    write_records(Load::separate(&cluster.site, &cluster.bootstrap(), topic).on(host))
+}
+
+/// Runs a producer of this load until some records are acknowledged.
+pub fn write_records(mut load: Load) -> Load {
     load.add_producer(Library::Librdkafka, 200);
     load.wait_for_more(100, SOON);
     load.stop_producers(SOON);
@@ -74,14 +78,13 @@ pub fn assert_equal_replicas(cluster: &Cluster, topic: &str, n_partitions: i32) 
 /// The same for brokers of either program.
 pub fn assert_equal_segments(brokers: &[&KafkaConfig], topic: &str, n_partitions: i32) {
     for partition in 0..n_partitions {
-        eventually(SOON, format!("equal replicas of {topic}-{partition}"), || {
+        wait_for(format!("equal replicas of {topic}-{partition}"), || {
             let mut distinct = BTreeMap::new();
             for config in brokers {
                 let path = segment(config, topic, partition).ok_or_else(|| format!("{} has none", config.name()))?;
                 distinct.insert(fs::read(path).unwrap(), config.name());
             }
             if distinct.len() == 1 { Ok(()) } else { Err(format!("{:?} differ", distinct.values())) }
-        })
-        .unwrap();
+        });
     }
 }

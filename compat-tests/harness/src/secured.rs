@@ -12,6 +12,7 @@ use crate::{cluster::with_all, load::client_source};
 pub const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+pub const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// Every password in these tests contains this word, so that one search finds any leaked password.
 pub const PLANTED: &str = "planted";
@@ -241,6 +242,22 @@ impl Credentials {
             .with(&key("oauthbearer.sasl.jaas.config"), format!("{BEARER};"))
             .with(&key("oauthbearer.sasl.server.callback.handler.class"), validator)
             .with("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", self.path("keys.json")))
+    }
+
+    /// Gives a ZooKeeper-mode broker an authorizer and the inter-broker listener `SECURE`, on which the super user `node` logs in with
+    /// PLAIN over TLS. Its first listener stays open for the test's own requests.
+    pub fn secure_broker(&self, config: KafkaConfig) -> KafkaConfig {
+        let login = format!(r#"{PLAIN} user_node="planted-hare" {};"#, NodeSecurity::LOGIN);
+        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), self.site.next_port());
+        with_all(config, &self.stores_of("node"))
+            .with("listeners", listeners)
+            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL")
+            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("super.users", "User:node;User:ANONYMOUS")
+            .with("inter.broker.listener.name", "SECURE")
+            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN")
+            .with("listener.name.secure.plain.sasl.jaas.config", login)
     }
 
     /// Passes this JAAS file through `KAFKA_OPTS` to every node that is started from now on.

@@ -1,19 +1,11 @@
 //! Samples each broker's replicas, leaders and bytes, through Metadata and DescribeLogDirs requests.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::JoinHandle,
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_compat_tests::report::{Share, Shares};
 use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 
-use super::{node_calls::ASK_TIMEOUT, recorder::now_ms, wire};
+use super::{background::Background, node_calls::ASK_TIMEOUT, recorder::now_ms, wire};
 
 const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;
@@ -53,30 +45,17 @@ pub fn shares(bootstrap: &str) -> Result<Shares, String> {
 }
 
 /// Calls [`shares`] once a second.
-pub struct SharesWatch {
-    is_over: Arc<AtomicBool>,
-    watching: JoinHandle<Vec<Shares>>,
-}
+pub struct SharesWatch(Background<Vec<Shares>>);
 
 impl SharesWatch {
     /// At least one broker of `bootstrap` must be alive at all times.
     pub fn begin(bootstrap: &str) -> SharesWatch {
-        let (is_over, bootstrap) = (Arc::new(AtomicBool::new(false)), bootstrap.to_owned());
-        let told = Arc::clone(&is_over);
-        let watching = std::thread::spawn(move || {
-            let mut seen = Vec::new();
-            while !told.load(Ordering::Relaxed) {
-                seen.extend(shares(&bootstrap));
-                std::thread::sleep(PAUSE);
-            }
-            seen
-        });
-        SharesWatch { is_over, watching }
+        let bootstrap = bootstrap.to_owned();
+        SharesWatch(Background::repeat(PAUSE, Vec::new(), move |seen| seen.extend(shares(&bootstrap))))
     }
 
     /// Stops, and returns all samples.
     pub fn end(self) -> Vec<Shares> {
-        self.is_over.store(true, Ordering::Relaxed);
-        self.watching.join().unwrap()
+        self.0.stop()
     }
 }

@@ -5,12 +5,13 @@ use std::{
     process::ExitCode,
 };
 
-use kedge_compat_tests::report::{Report, figure_label, to_html};
+use kedge_compat_tests::report::{Report, Scenario, figure_label, to_html};
 use kedge_real_parts::TestSite;
 use serde_json::{Value, json};
 
 use super::{
     SOON,
+    cluster::Shape,
     handover::Handover,
     load::{Library, Load},
     metadata_watch::MetadataWatch,
@@ -24,6 +25,20 @@ const PRODUCER_RATE: u32 = 240;
 pub const RECORDS_PER_PHASE: usize = 2_000;
 /// The records that each producer writes after each restart of a node.
 pub const RECORDS_PER_STEP: usize = 500;
+
+/// A scenario in which every topic is under load, and every broker has a replica of each partition.
+pub fn scenario(shape: Shape, n_topics: usize, partitions_per_topic: usize) -> Scenario {
+    Scenario {
+        n_zookeeper_servers: shape.n_zookeeper_servers,
+        n_brokers: shape.n_brokers,
+        n_controllers: shape.n_controllers,
+        n_topics,
+        n_partitions: n_topics * partitions_per_topic,
+        replication_factor: shape.n_brokers,
+        records_per_second: RECORDS_PER_SECOND,
+        n_loaded_topics: n_topics,
+    }
+}
 
 /// Starts two producers and two consumer groups, and waits until records are acknowledged.
 pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&str)) -> Load {

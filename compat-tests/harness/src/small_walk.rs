@@ -1,14 +1,14 @@
 //! The default demo's scenario (`walk`) on a smaller scale, with Java and librdkafka clients.
 
 use kedge_compat_tests::report::Scenario;
-use kedge_real_parts::TestSite;
+use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
 
 use super::{
     SOON,
+    builder::{ClusterBuilder, Route},
     cluster::Shape,
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
-    migration::MigrationCluster,
     recorder::Recorder,
     walk::walk,
 };
@@ -18,8 +18,11 @@ const PARTITIONS: usize = 5;
 const RATE: u32 = 100;
 const RECORDS_A_PHASE: usize = 300;
 
-/// Runs the scenario on the cluster, and asserts that the report has no violation.
-pub fn small_walk(site: &TestSite, mut subject: MigrationCluster, shape: Shape) {
+/// Runs the scenario on a new cluster, and asserts that the report has no violation.
+pub fn small_walk(shape: Shape, version: ZooKeeperVersion) {
+    let site = &TestSite::new(&format!("migration_{version:?}")).unwrap();
+    let builder = ClusterBuilder::new(site, Route::Separate, shape).zookeeper_version(version);
+    let mut subject = builder.properties(&Properties::new().with("min.insync.replicas", 2)).prepare();
     let bootstrap = subject.cluster.bootstrap();
     let topics = create_topics(site, &bootstrap, "orders", N_TOPICS, PARTITIONS, shape.n_brokers);
     set_broker_config(site, &bootstrap, "log.retention.ms", "604800001");
@@ -33,17 +36,8 @@ pub fn small_walk(site: &TestSite, mut subject: MigrationCluster, shape: Shape) 
     let say = Box::new(|line: &str| println!("{line}"));
     let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, say);
     walk(&mut recorder, &mut subject, RECORDS_A_PHASE);
-    let scenario = Scenario {
-        n_zookeeper_servers: shape.n_zookeeper_servers,
-        n_brokers: shape.n_brokers,
-        n_controllers: shape.n_controllers,
-        n_topics: N_TOPICS,
-        n_partitions: N_TOPICS * PARTITIONS,
-        replication_factor: shape.n_brokers,
-        // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
-        records_per_second: 1,
-        n_loaded_topics: topics.len(),
-    };
+    // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
+    let scenario = Scenario { records_per_second: 1, ..super::shown::scenario(shape, N_TOPICS, PARTITIONS) };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
     assert_eq!(recorded.report.violations, Vec::<String>::new());
 }

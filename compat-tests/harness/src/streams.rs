@@ -1,8 +1,8 @@
 //! The programs of Kafka Streams' own system tests, with `exactly_once_v2`.
 
-use kedge_real_parts::{ClassPath, JavaTool, KedgeProcess, TestSite};
+use kedge_real_parts::{ClassPath, JavaTool, TestSite};
 
-use super::SOON;
+use super::tools::run_tool;
 
 /// What `StreamsSmokeTest` reads and writes.
 pub const SMOKE_TOPICS: &str =
@@ -21,9 +21,7 @@ pub fn program(site: &TestSite, bootstrap: &str, class: &str, command: &str) -> 
 /// Creates each of the space-separated `topics` with three partitions.
 pub fn create_topics(site: &TestSite, bootstrap: &str, topics: &str, replicas: usize) {
     for topic in topics.split(' ') {
-        let line = format!(
-            "topics --bootstrap-server {bootstrap} --create --topic {topic} --partitions 3 --replication-factor {replicas}"
-        );
-        KedgeProcess::run(site, line.split(' '), SOON).unwrap().success().unwrap();
+        let line = format!("topics --create --topic {topic} --partitions 3 --replication-factor {replicas}");
+        run_tool(site, bootstrap, &line);
     }
 }

@@ -5,14 +5,13 @@ use std::{path::Path, time::Duration};
 use kedge_protocol::{
     ErrorCode,
     messages::{
-        CreateTopicsRequest, DeleteTopicsRequest, MetadataRequest, MetadataResponse,
+        CreateTopicsRequest, MetadataRequest, MetadataResponse,
         create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
-        metadata_request::MetadataRequestTopic,
     },
 };
 use kedge_real_parts::{JavaTool, PartsError, TestSite, eventually};
 
-use super::{SOON, cluster::ask_each, node_calls::ASK_TIMEOUT, wire};
+use super::{SOON, cluster::ask_each, node_calls::ASK_TIMEOUT, requests, wait_for, wire};
 
 /// The first Metadata version that can disable automatic topic creation. Kafka 0.11 supports it.
 const METADATA_VERSION: i16 = 4;
@@ -61,6 +60,12 @@ pub fn create_on_the_wire(
     send_create(bootstrap, topic, configs)
 }
 
+/// As [`create_on_the_wire`], but a refusal panics, and it waits until every replica is in sync.
+pub fn create_in_sync(bootstrap: &str, topic: &str, shape: (i32, i16), configs: &[(&str, &str)]) {
+    create_on_the_wire(bootstrap, topic, shape, configs).unwrap().unwrap();
+    wait_for_full_isr(bootstrap, topic, SOON);
+}
+
 /// Creates a topic with one partition on these brokers, unless it is there.
 pub fn create_on_brokers(bootstrap: &str, topic: &str, replicas: &[i32], configs: &[(&str, &str)]) {
     let topic = CreatableTopic {
@@ -75,22 +80,19 @@ pub fn create_on_brokers(bootstrap: &str, topic: &str, replicas: &[i32], configs
 
 /// Deletes a topic, and waits until the first of the brokers no longer lists it.
 pub fn delete_on_the_wire(bootstrap: &str, topic: &str) {
-    let request = DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1000, ..Default::default() };
+    let request = requests::delete_topic(topic);
     let gone = [ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION];
     ask_each(bootstrap, 1, &request, |it| gone.contains(&ErrorCode(it.responses[0].error_code)).then_some(())).unwrap();
-    eventually(SOON, format!("metadata without {topic}"), || {
+    wait_for(format!("metadata without {topic}"), || {
         super::shares::all_topics(bootstrap)
             .is_ok_and(|all| all.topics.iter().all(|it| it.name.as_deref() != Some(topic)))
-    })
-    .unwrap();
+    });
 }
 
 /// A topic's ID, according to the first of the brokers.
 pub fn topic_id(bootstrap: &str, topic: &str) -> String {
-    let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
-    let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
     let address = bootstrap.split(',').next().unwrap();
-    let answer = wire::call(address, METADATA_WITH_IDS, &request, ASK_TIMEOUT).unwrap();
+    let answer = wire::call(address, METADATA_WITH_IDS, &requests::metadata(topic), ASK_TIMEOUT).unwrap();
     answer.topics[0].topic_id.to_string()
 }
 
@@ -152,12 +154,7 @@ pub fn remove_topic_config(site: &TestSite, bootstrap: &str, topic: &str, key: &
 
 /// The topic's partitions, according to the first broker that responds.
 pub fn describe(bootstrap: &str, topic: &str) -> Result<Vec<PartitionLine>, String> {
-    let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
-    let request = MetadataRequest {
-        topics: Some(vec![named].into()),
-        allow_auto_topic_creation: false,
-        ..MetadataRequest::default()
-    };
+    let request = MetadataRequest { allow_auto_topic_creation: false, ..requests::metadata(topic) };
     let mut silent = Vec::new();
     for address in bootstrap.split(',') {
         match wire::call(address, METADATA_VERSION, &request, ASK_TIMEOUT) {
@@ -227,12 +224,11 @@ pub fn wait_for_full_isr(bootstrap: &str, topic: &str, deadline: Duration) {
 
 /// The same for all topics.
 pub fn all_in_sync(bootstrap: &str) {
-    eventually(SOON, "every replica of every topic in its ISR", || {
+    wait_for("every replica of every topic in its ISR", || {
         let mut topics = super::shares::all_topics(bootstrap)?.topics.into_iter();
         let short = topics.find(|topic| topic.partitions.iter().any(|it| it.isr_nodes.len() < it.replica_nodes.len()));
         short.map_or(Ok(()), |topic| Err(format!("{topic:?}")))
-    })
-    .unwrap();
+    });
 }
 
 /// Waits until every partition is led by its first replica.

@@ -76,7 +76,7 @@ pub struct VerifyRun {
 }
 
 /// The scenario, in figures.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Scenario {
     /// Servers of the ZooKeeper ensemble.
     pub n_zookeeper_servers: usize,
@@ -128,7 +128,7 @@ impl OracleLine {
 }
 
 /// All that was seen.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Evidence {
     /// The scenario.
     pub scenario: Scenario,

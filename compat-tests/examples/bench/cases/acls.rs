@@ -1,10 +1,10 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{SOON, partitions::Topics, wire};
+use kedge_harness::{SOON, partitions::Topics, wait_for, wire};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
-use kedge_real_parts::{KafkaConfig, eventually};
+use kedge_real_parts::KafkaConfig;
 
 use super::{Case, Measure, Subject, Turn};
 
@@ -45,7 +45,7 @@ fn begin(subject: Subject) -> Turn {
         let seen = wire::call(bootstrap, METADATA_VERSION, &all, SOON)?.topics.len();
         if seen == names.len() / 2 { Ok(()) } else { Err(format!("{seen} topics")) }
     };
-    eventually(SOON, "the ACLs in force", || sees_half(&node.bootstrap())).unwrap();
+    wait_for("the ACLs in force", || sees_half(&node.bootstrap()));
     let mut turn = move || {
         let requests = subject.part_of(REQUESTS);
         let seconds = node.cpu_seconds(|bootstrap| (0..requests).for_each(|_| sees_half(bootstrap).unwrap()));

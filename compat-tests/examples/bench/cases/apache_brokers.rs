@@ -45,8 +45,8 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let defaults = Properties::new()
         .with("leader.imbalance.check.interval.seconds", 300)
         .with("leader.imbalance.per.broker.percentage", 10);
-    let starts = [Start::MigrationMode; BROKERS];
-    let mut cluster = ApacheMove::prepare(&subject.site, 1, &starts, &defaults, KafkaConfig::as_shipped);
+    let builder = ApacheMove::builder(&subject.site, 1, BROKERS).properties(&defaults);
+    let mut cluster = ApacheMove::start(builder.each_broker(KafkaConfig::as_shipped), Start::MigrationMode);
     if subject.system != System::Kedge {
         cluster.operator.cluster.controllers[0].lose_disks();
     }

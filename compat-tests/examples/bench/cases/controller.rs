@@ -5,12 +5,9 @@ use std::time::Duration;
 use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_harness::{
     partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
-    wire,
+    requests, wire,
 };
-use kedge_protocol::{
-    ErrorCode,
-    messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
-};
+use kedge_protocol::ErrorCode;
 
 use super::{Case, Measure, Subject};
 use crate::trio::{Store, Trio};
@@ -41,10 +38,7 @@ fn measure_on(subject: &Subject, store: Store) -> Figure {
 }
 
 fn create_next(node: &str) -> Result<(), String> {
-    let topic =
-        CreatableTopic { name: "next".to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };
-    let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, ANSWER_TIMEOUT)?;
+    let answer = wire::call(node, CREATE_TOPICS_VERSION, &requests::create_topic("next"), ANSWER_TIMEOUT)?;
     let is_there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&ErrorCode(answer.topics[0].error_code));
     if is_there { Ok(()) } else { Err(format!("{answer:?}")) }
 }

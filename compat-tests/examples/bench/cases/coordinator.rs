@@ -3,9 +3,8 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, node::Node, topics::all_in_sync, wire};
+use kedge_harness::{SOON, node::Node, topics::all_in_sync, wait_for, wire};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
-use kedge_real_parts::eventually;
 
 use super::{Case, Measure, Subject, transactions::three_nodes};
 use crate::nodes::{quorum_leader, with_fast_failover};
@@ -41,5 +40,5 @@ fn coordinator_of(id: &str, nodes: &[Node]) -> i32 {
         let answer = wire::call(&format!("{}:{}", found.host, found.port), 4, &init, SOON)?;
         if answer.error_code == 0 { Ok(found.node_id) } else { Err(format!("{answer:?}")) }
     };
-    eventually(SOON, "the id is served", ask).unwrap()
+    wait_for("the id is served", ask)
 }

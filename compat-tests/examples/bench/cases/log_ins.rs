@@ -1,7 +1,7 @@
 //! Clients that one broker lets in for each second of a processor that it uses. Each connects, logs in, asks once and leaves.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::SOON;
+use kedge_harness::{SOON, secured::SCRAM};
 use kedge_net::{client::NodeConnection, connector};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::JavaTool;
@@ -9,7 +9,7 @@ use kedge_security::tls::for_test::keys;
 use tokio::task::JoinSet;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::secured::{SCRAM_MODULE, Secured};
+use crate::secured::Secured;
 
 pub(crate) const CASE: Case = Case { name: "log-ins", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
@@ -24,7 +24,7 @@ fn begin(subject: Subject) -> Turn {
     let user = ["--alter", "--user", "ann", "--add-config", "SCRAM-SHA-256=[password=tiger]"];
     JavaTool::configs(&subject.site, &node.bootstrap()).args(user).run().unwrap().success().unwrap();
     let by_scram = format!(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config={SCRAM_MODULE} username=ann password=tiger;"
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config={SCRAM} username=ann password=tiger;"
     );
     let ways = [
         ("full TLS handshakes per broker CPU-second", tls, std::fs::read_to_string(client).unwrap()),

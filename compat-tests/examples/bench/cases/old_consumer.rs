@@ -1,15 +1,8 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, partitions::Topics, wire};
-use kedge_protocol::{
-    batch::BatchIter,
-    messages::{
-        FetchRequest,
-        fetch_request::{FetchPartition, FetchTopic},
-    },
-    wire::Records,
-};
+use kedge_harness::{SOON, partitions::Topics, requests, wire};
+use kedge_protocol::{batch::BatchIter, wire::Records};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::tools::{RECORD_SIZE, produce};
@@ -24,9 +17,7 @@ const VERSIONS: [i16; 2] = [1, 3];
 fn read(address: &str, topic: &str, version: i16, records: usize) {
     let mut fetch_offset = 0;
     while fetch_offset < records as i64 {
-        let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() }];
-        let topics = vec![FetchTopic { topic: topic.to_owned(), partitions, ..Default::default() }];
-        let answer = wire::call(address, version, &FetchRequest { topics, ..Default::default() }, SOON).unwrap();
+        let answer = wire::call(address, version, &requests::fetch(topic, 0, fetch_offset, 1 << 20), SOON).unwrap();
         let Some(Records::Bytes(bytes)) = &answer.responses.into_vec()[0].partitions[0].records else { panic!("none") };
         fetch_offset = BatchIter::of_any_format(bytes).map_while(Result::ok).last().unwrap().header.next_offset();
     }

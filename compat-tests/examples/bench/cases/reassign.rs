@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::{
     SOON, combined_configs,
+    load::client_source,
     partitions::{Topics, poll},
     topics::wait_for_full_isr,
     wire,
@@ -15,10 +16,10 @@ use kedge_protocol::messages::{
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
 };
-use kedge_real_parts::Properties;
+use kedge_real_parts::{JavaProgram, Properties};
 
 use super::{Case, Measure, Subject, Turn};
-use crate::tools::{RECORD_SIZE, latencies_ms, latency_program, produce};
+use crate::tools::{RECORD_SIZE, latencies_ms, produce};
 
 pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
@@ -38,7 +39,7 @@ fn begin(subject: Subject) -> Turn {
     let kept = Topics::new(1, 3);
     kept.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &kept.names[0], SOON);
-    let program = latency_program(&site);
+    let program = JavaProgram::compile(&site, &client_source("Latency.java")).unwrap();
     let mut turns = 0;
     let mut turn = move || {
         turns += 1;

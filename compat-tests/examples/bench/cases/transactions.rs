@@ -1,9 +1,7 @@
 //! How many transactions one producer commits in a second on three nodes, and how long the slow ones take.
 
-use std::path::Path;
-
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, combined_configs, partitions::Topics, topics::wait_for_full_isr};
+use kedge_harness::{SOON, combined_configs, load::client_source, partitions::Topics, topics::wait_for_full_isr};
 use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};
@@ -35,8 +33,7 @@ fn begin(subject: Subject) -> Turn {
     let topics = Topics::new(1, 3);
     topics.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &topics.names[0], SOON);
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Transactions.java");
-    let program = JavaProgram::compile(&subject.site, &source).unwrap();
+    let program = JavaProgram::compile(&subject.site, &client_source("Transactions.java")).unwrap();
     let turn = move || {
         let args = [nodes[0].bootstrap(), topics.names[0].clone(), subject.part_of(COUNT).to_string()];
         let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));

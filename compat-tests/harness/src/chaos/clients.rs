@@ -10,7 +10,7 @@ use kedge_compat_tests::{
     chaos::{checks::Anomaly, history::History},
     reports::ReportFollower,
 };
-use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, eventually};
+use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess};
 
 use super::Plant;
 use crate::{
@@ -18,7 +18,8 @@ use crate::{
     cluster::Cluster,
     load::{Library, Load, client_source},
     recovery::{PARTITIONS, TOPIC},
-    topics::{create_on_the_wire, wait_for_full_isr},
+    topics::create_in_sync,
+    wait_for,
 };
 
 /// The topic of the transactional producers. The idempotent ones write to [`TOPIC`].
@@ -46,13 +47,10 @@ impl Clients {
     pub(super) fn start(cluster: &Cluster, host: &Host, seed: u64, plant: Option<Plant>) -> Clients {
         let site = &cluster.site;
         let bootstrap = cluster.bootstrap();
-        let create = |topic, n_partitions, config| {
-            create_on_the_wire(&bootstrap, topic, (n_partitions, 3), &[config]).unwrap().unwrap();
-            wait_for_full_isr(&bootstrap, topic, SOON);
-        };
-        create(TOPIC, PARTITIONS, ("segment.bytes", SEGMENT_BYTES));
-        create(TRANSACTIONAL_TOPIC, PARTITIONS, ("segment.bytes", SEGMENT_BYTES));
-        create(UNCHANGED_TOPIC, 1, ("max.message.bytes", UNCHANGED_LIMIT));
+        for topic in [TOPIC, TRANSACTIONAL_TOPIC] {
+            create_in_sync(&bootstrap, topic, (PARTITIONS, 3), &[("segment.bytes", SEGMENT_BYTES)]);
+        }
+        create_in_sync(&bootstrap, UNCHANGED_TOPIC, (1, 3), &[("max.message.bytes", UNCHANGED_LIMIT)]);
         let mut history = History::default();
         history.add(&format!("topic {UNCHANGED_TOPIC} {UNCHANGED_LIMIT} acknowledged")).unwrap();
 
@@ -75,12 +73,11 @@ impl Clients {
         let (process, commands) = ManagedProcess::spawn_with_input(site, "clients", command).unwrap();
 
         let mut clients = Clients { producers, process, commands, follower: ReportFollower::new(&file), history };
-        eventually(SOON, "success of every client", || {
+        wait_for("success of every client", || {
             let progress = clients.history().progress();
             let n_rising = progress.values().filter(|count| **count > 0).count();
             if n_rising == PROGRESS_COUNTERS { Ok(()) } else { Err(format!("{progress:?}")) }
-        })
-        .unwrap();
+        });
         clients
     }
 

@@ -10,18 +10,16 @@ use kedge_protocol::{
     ErrorCode,
     batch::BatchBuilder,
     messages::{
-        DescribeConfigsRequest, ProduceRequest,
-        describe_configs_request::DescribeConfigsResource,
+        DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
         metadata_response::MetadataResponsePartition,
-        produce_request::{PartitionProduceData, TopicProduceData},
     },
-    wire::Records,
 };
 
 use crate::{
     Kedge,
     cluster::{Cluster, node_id},
     recorder::now_ms,
+    requests,
     shares::all_topics,
     wire,
 };
@@ -91,9 +89,7 @@ fn produce(leader: &Kedge, topic: &str, size_bytes: usize) -> Result<ErrorCode, 
     let overhead = batch(size_bytes).len() - size_bytes;
     let records = batch(size_bytes - overhead);
     assert_eq!(records.len(), size_bytes);
-    let partition_data = vec![PartitionProduceData { index: 0, records: Some(Records::Bytes(records)) }];
-    let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data }];
-    let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 2_000, topic_data };
+    let request = requests::produce(topic, 0, &records, 2_000);
     let answer = wire::call(&leader.bootstrap(), 9, &request, TIMEOUT)?;
     Ok(ErrorCode(answer.responses[0].partition_responses[0].error_code))
 }

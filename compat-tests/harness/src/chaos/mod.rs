@@ -25,13 +25,13 @@ use kedge_compat_tests::chaos::{
 use kedge_real_parts::TestSite;
 
 use crate::{
+    background::Background,
     conductor::Way,
     network::{CLIENTS, Network},
     recorder::now_ms,
 };
 use clients::Clients;
 use nodes::Nodes;
-use operator::Operator;
 pub use plant::Plant;
 
 /// Why this machine cannot break links between network namespaces.
@@ -104,14 +104,14 @@ impl Run<'_> {
             self.say(&format!("  {action}"));
             if let Action::Order(order) = action {
                 self.last_order = operator::way(*order);
-                operator = Some(Operator::start(&self.nodes.conductor, self.last_order));
+                operator = Some(operator::keep_ordering(&self.nodes.conductor, self.last_order));
             }
             if let Some(kind) = self.nodes.apply(action) {
                 *self.summary.injected.entry(kind).or_default() += 1;
             }
         }
         let recovery = self.wait_for_recovery();
-        for (at_ms, answer) in operator.map(Operator::stop).unwrap_or_default() {
+        for (at_ms, answer) in operator.map(Background::stop).unwrap_or_default() {
             writeln!(self.log, "{}  answer to the order: {answer}", time_of_day(at_ms)).unwrap();
         }
         recovery

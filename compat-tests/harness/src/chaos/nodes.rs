@@ -6,14 +6,12 @@ use kedge_compat_tests::chaos::{
     checks::Anomaly,
     schedule::{Action, Cut, Node},
 };
-use kedge_real_parts::{
-    Disk, KafkaConfig, LinkFault, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-};
+use kedge_real_parts::{Disk, LinkFault, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use crate::{
     Kedge,
     builder::{ClusterBuilder, Route},
-    cluster::{Cluster, node_id, started},
+    cluster::{Cluster, node_id},
     conductor::Conductor,
     disk::disk_or_skip,
     migration::unarmed,
@@ -53,21 +51,15 @@ impl Nodes<'_> {
         let hosts = [network.host(ZOOKEEPER)];
         let zookeeper =
             ZooKeeperEnsemble::start_on(site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new()).unwrap();
+        let builder = ClusterBuilder::new(site, Route::Separate, SHAPE).zookeeper(zookeeper).properties(&settings());
+        let mut unstarted = builder.each_controller(|config| network.place(config)).configure();
         let mut disks = BTreeMap::new();
-        let start_broker = |config: KafkaConfig| {
-            if let Some(disk) = disk_or_skip(site, &config) {
-                disks.insert(node_id(&config), disk);
-            }
-            Kedge::spawn(site, network.place(unarmed(&config).without("listener.security.protocol.map")))
-        };
-        let start_brokers = |_: &_, configs: Vec<_>| started(configs.into_iter().map(start_broker).collect());
-        let place = |config| network.place(config);
-        let subject = ClusterBuilder::new(site, Route::Separate, SHAPE)
-            .zookeeper(zookeeper)
-            .properties(&settings())
-            .each_controller(place)
-            .prepare_by(start_brokers);
-        Nodes { conductor: Conductor::new(site, subject), network, disks, first_broker: 0, first_controller: 0 }
+        for config in &mut unstarted.brokers {
+            disks.extend(disk_or_skip(site, config).map(|disk| (node_id(config), disk)));
+            *config = network.place(unarmed(config).without("listener.security.protocol.map"));
+        }
+        let subject = unstarted.start().into();
+        Nodes { conductor: Conductor::new(subject), network, disks, first_broker: 0, first_controller: 0 }
     }
 
     pub(super) fn cluster(&self) -> &Cluster {

@@ -1,14 +1,11 @@
 //! Sends a migration command from a background thread, so that faults stay on schedule. It repeats the command as the runbook says.
 
-use std::{
-    sync::mpsc::{self, RecvTimeoutError},
-    thread::JoinHandle,
-    time::Duration,
-};
+use std::time::Duration;
 
 use kedge_compat_tests::chaos::schedule::Order;
 
 use crate::{
+    background::Background,
     conductor::{Conductor, Way},
     node_calls,
     recorder::now_ms,
@@ -26,38 +23,18 @@ pub(super) fn way(order: Order) -> Way {
     }
 }
 
-pub(super) struct Operator {
-    stop: mpsc::Sender<()>,
-    thread: JoinHandle<Vec<(u64, String)>>,
-}
-
-impl Operator {
-    /// Sends the command whenever the cluster is in the state before it. During a fault, a command can be refused, lost or abandoned.
-    pub(super) fn start(conductor: &Conductor, way: Way) -> Operator {
-        let controllers = conductor.controllers.clone();
-        let cluster_id = conductor.subject.cluster_id.clone();
-        let (stop, stopped) = mpsc::channel();
-        let thread = std::thread::spawn(move || {
-            let mut answers = Vec::new();
-            loop {
-                if let Ok((active, status)) = node_calls::active_status(&controllers)
-                    && (status["state"] == way.origin() || way == Way::Forward && status["state"] == HANDED_BACK)
-                {
-                    let answer = node_calls::order(&active, &cluster_id, way.verb());
-                    answers.push((now_ms(), format!("{answer:?}")));
-                    answers.dedup_by(|(_, later), (_, earlier)| later == earlier);
-                }
-                if stopped.recv_timeout(PAUSE) != Err(RecvTimeoutError::Timeout) {
-                    return answers;
-                }
-            }
-        });
-        Operator { stop, thread }
-    }
-
-    /// Returns the answers with their times, without repetitions.
-    pub(super) fn stop(self) -> Vec<(u64, String)> {
-        drop(self.stop);
-        self.thread.join().unwrap()
-    }
+/// Sends the command whenever the cluster is in the state before it. During a fault, a command can be refused, lost or abandoned.
+/// Collects the answers with their times, without repetitions.
+pub(super) fn keep_ordering(conductor: &Conductor, way: Way) -> Background<Vec<(u64, String)>> {
+    let controllers = conductor.controllers.clone();
+    let cluster_id = conductor.subject.cluster_id.clone();
+    Background::repeat(PAUSE, Vec::new(), move |answers| {
+        if let Ok((active, status)) = node_calls::active_status(&controllers)
+            && (status["state"] == way.origin() || way == Way::Forward && status["state"] == HANDED_BACK)
+        {
+            let answer = node_calls::order(&active, &cluster_id, way.verb());
+            answers.push((now_ms(), format!("{answer:?}")));
+            answers.dedup_by(|(_, later), (_, earlier)| later == earlier);
+        }
+    })
 }

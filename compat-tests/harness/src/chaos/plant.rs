@@ -4,10 +4,9 @@ use std::{fs::File, os::unix::fs::FileExt};
 
 use kedge_compat_tests::chaos::history::{History, Outcome};
 use kedge_protocol::messages::{
-    DeleteRecordsRequest, IncrementalAlterConfigsRequest, OffsetCommitRequest,
+    DeleteRecordsRequest, IncrementalAlterConfigsRequest,
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
-    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
 use kedge_real_parts::LinkFault;
 
@@ -20,6 +19,7 @@ use crate::{
     cluster::ask_each,
     network::BROKERS,
     recovery::{TOPIC, segment},
+    requests,
 };
 
 /// See the module.
@@ -66,11 +66,8 @@ fn delete_records(bootstrap: &str, history: &History) {
 fn change_offset(bootstrap: &str, history: &History) {
     let mut written_once = history.commits.iter().filter(|((group, ..), _)| group.starts_with("single-"));
     let (key, commits) = written_once.find(|(_, commits)| commits[0].outcome == Outcome::Acknowledged).unwrap();
-    let (group_id, name, partition_index) = key.clone();
-    let committed_offset = commits[0].offset + 1;
-    let partitions = vec![OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }];
-    let topics = vec![OffsetCommitRequestTopic { name, partitions }].into();
-    let request = OffsetCommitRequest { group_id, topics, ..Default::default() };
+    let (group, topic, partition) = key;
+    let request = requests::offset_commit(group, topic, *partition, commits[0].offset + 1);
     ask_each(bootstrap, 5, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(())).unwrap();
 }
 

@@ -3,11 +3,7 @@
 use kedge_protocol::{
     ErrorCode,
     batch::BatchIter,
-    messages::{
-        DeleteTopicsRequest, FetchRequest, FindCoordinatorRequest, MetadataRequest, OffsetFetchRequest,
-        fetch_request::{FetchPartition, FetchTopic},
-        offset_fetch_request::OffsetFetchRequestTopic,
-    },
+    messages::{FindCoordinatorRequest, MetadataRequest},
     wire::Records,
 };
 use kedge_real_parts::{PartsError, eventually};
@@ -16,6 +12,7 @@ use crate::{
     SOON,
     cluster::ask_each,
     node_calls::ASK_TIMEOUT,
+    requests,
     topics::{create_on_the_wire, describe},
     wire,
 };
@@ -51,8 +48,7 @@ impl Probe {
 
     /// Deletes a topic, if it exists.
     pub fn delete(&self, topic: &str) -> Result<(), String> {
-        let request =
-            DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1000, ..Default::default() };
+        let request = requests::delete_topic(topic);
         let is_last_word = |code: &ErrorCode| ![ErrorCode::NOT_CONTROLLER, ErrorCode::REQUEST_TIMED_OUT].contains(code);
         let answer = ask_each(&self.bootstrap, 1, &request, |it| {
             Some(ErrorCode(it.responses[0].error_code)).filter(is_last_word)
@@ -76,9 +72,7 @@ impl Probe {
 
     /// Waits until the group's committed offsets add up to `sum`.
     pub fn has_committed(&self, group: &str, topic: &str, sum: usize) -> Result<(), String> {
-        let topic = OffsetFetchRequestTopic { name: topic.to_owned(), partition_indexes: vec![0, 1] };
-        let request =
-            OffsetFetchRequest { group_id: group.to_owned(), topics: Some(vec![topic].into()), ..Default::default() };
+        let request = requests::offset_fetch(group, topic, &[0, 1]);
         let committed = ask_each(&self.bootstrap, 1, &request, |it| {
             let offsets = it.topics.iter().flat_map(|it| &it.partitions).map(|it| it.committed_offset);
             (offsets.sum::<i64>() == sum as i64).then_some(())
@@ -95,17 +89,10 @@ impl Probe {
 
     /// Retries a fetch until the partition's leader answers it.
     fn fetch(&self, topic: &str, partition: i32, fetch_offset: i64) -> Result<Option<Records>, String> {
-        let partition = FetchPartition { partition, fetch_offset, partition_max_bytes: 1 << 16, ..Default::default() };
-        let topic = FetchTopic { topic: topic.to_owned(), partitions: vec![partition], ..Default::default() };
-        let request = FetchRequest { topics: vec![topic], ..Default::default() };
+        let request = requests::fetch(topic, partition, fetch_offset, 1 << 16);
         let served = |broker, version| {
-            let data = wire::call(broker, version, &request, ASK_TIMEOUT)
-                .ok()?
-                .responses
-                .into_vec()
-                .pop()?
-                .partitions
-                .pop()?;
+            let response = wire::call(broker, version, &request, ASK_TIMEOUT).ok()?;
+            let data = response.responses.into_vec().pop()?.partitions.pop()?;
             (data.error_code == 0).then_some(data.records)
         };
         let by_any = |version| self.bootstrap.split(',').find_map(|broker| served(broker, version));

@@ -11,8 +11,7 @@ use kedge_compat_tests::matrix::{
     differences,
 };
 use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-    eventually,
+    ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 use parking_lot::Mutex;
 
@@ -24,10 +23,12 @@ use super::{
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{Cluster, Mode, Shape, started, wait_for_controller},
+    cluster::{Cluster, Mode, Shape, wait_for_controller},
     handover::Handover,
-    migration::unarmed,
+    migration::{MigrationCluster, unarmed},
+    node::Node,
     topics::{all_in_sync, wait_for_preferred_leaders},
+    wait_for,
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
@@ -177,38 +178,34 @@ impl Walk<'_> {
     fn through_the_move(&mut self, site: &TestSite) {
         let server = SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()];
         let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
-        let (mut guests, mut returning) = (None, None);
-        let mut subject = ClusterBuilder::new(site, Route::Separate, SHAPE)
-            .zookeeper(zookeeper)
-            .properties(&properties())
-            .prepare_by(|zookeeper, configs| {
-                let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
-                let Some(peer) = self.peer() else {
-                    let brokers = started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect());
-                    self.visit(guests.insert(self.arrive(site, &bootstrap)), Phase::Zookeeper);
-                    return brokers;
-                };
-                // The broker that starts first becomes the controller.
-                let [first, mut second] = [0, 1].map(|at| unarmed(&configs[at]).with_version(peer).start().unwrap());
-                let guests = guests.insert(self.arrive(site, &bootstrap));
-                let replace = |node: &mut KafkaNode, config: &KafkaConfig| {
-                    node.stop().unwrap();
-                    let kedge = Kedge::start(site, config.clone());
-                    all_in_sync(&kedge.bootstrap());
-                    kedge
-                };
-                let second = replace(&mut second, &configs[1]);
-                wait_for_controller(zookeeper, 1);
-                self.visit(guests, Phase::Zookeeper);
-                vec![replace(returning.insert(first), &configs[0]), second]
-            });
-        let guests = guests.as_mut().unwrap();
+        let builder = ClusterBuilder::new(site, Route::Separate, SHAPE).zookeeper(zookeeper);
+        let unstarted = builder.properties(&properties()).configure();
+        let configs = &unstarted.brokers;
+        // The broker that starts first becomes the controller.
+        let mut brokers: Vec<Node> = match self.peer() {
+            Some(peer) => {
+                configs.iter().map(|it| Node::Apache(unarmed(it).with_version(peer).start().unwrap())).collect()
+            }
+            None => Kedge::start_all(site, configs.clone()).into_iter().map(Node::Kedge).collect(),
+        };
+        let guests = &mut self.arrive(site, &configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(","));
+        let replace = |node: &mut Node, config: &KafkaConfig| {
+            node.stop();
+            let kedge = Kedge::start(site, config.clone());
+            all_in_sync(&kedge.bootstrap());
+            std::mem::replace(node, Node::Kedge(kedge))
+        };
+        if self.peer().is_some() {
+            replace(&mut brokers[1], &configs[1]);
+            wait_for_controller(unstarted.zookeeper.as_ref().unwrap(), 1);
+        }
+        self.visit(guests, Phase::Zookeeper);
+        let mut returning = self.peer().map(|_| replace(&mut brokers[0], &configs[0]));
+        let mut subject = MigrationCluster::from(unstarted.start_controllers(brokers));
+
         subject.command("hold", &["the clients are at work"]).success().unwrap();
         subject.order("start");
-        eventually(SOON, "the gate of joining", || {
-            subject.status().map(|it| it.waiting().starts_with("on hold")) == Ok(true)
-        })
-        .unwrap();
+        wait_for("the gate of joining", || subject.status().map(|it| it.waiting().starts_with("on hold")) == Ok(true));
         self.visit(guests, Phase::Joining);
         subject.command("resume", &[]).success().unwrap();
         subject.wait_for_state(&["dual"], SOON, |_| ());
@@ -218,12 +215,12 @@ impl Walk<'_> {
         let witness = subject.cluster.brokers[1].bootstrap();
         if let Some(apache) = &mut returning {
             subject.cluster.brokers[0].stop();
-            apache.restart().unwrap();
+            apache.restart();
             all_in_sync(&witness);
         }
         self.visit(guests, Phase::Back);
         if let Some(apache) = &mut returning {
-            apache.stop().unwrap();
+            apache.stop();
             subject.cluster.brokers[0].restart();
             all_in_sync(&witness);
         }

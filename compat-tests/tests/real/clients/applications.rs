@@ -5,12 +5,13 @@ mod calls;
 
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{Cluster, Mode, Shape, with_all},
+    cluster::{Cluster, Mode, Shape},
     load::client_source,
+    tools::{produce_lines, run_tool, try_tool},
+    wait_for,
 };
 use kedge_real_parts::{
-    ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite,
-    ToolOutput, eventually,
+    ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, Properties, TEST_CLUSTER_ID, TestSite, eventually,
 };
 
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(180);
@@ -20,25 +21,13 @@ fn both(site: &TestSite) -> (KafkaNode, Kedge) {
     (apache.start().unwrap(), Kedge::start(site, KafkaConfig::kraft_combined(site, 1).unwrap()))
 }
 
-fn kedge(site: &TestSite, tool: &str, bootstrap: &str, line: &str) -> ToolOutput {
-    KedgeProcess::run(site, [tool, "--bootstrap-server", bootstrap].into_iter().chain(line.split(' ')), SOON).unwrap()
-}
-
-fn produce(site: &TestSite, bootstrap: &str, topic: &str, lines: &str) {
-    let binary = KedgeProcess::binary().unwrap();
-    site.shell(&format!("{} produce --bootstrap-server {bootstrap} --topic {topic}", binary.display()), lines)
-        .unwrap()
-        .success()
-        .unwrap();
-}
-
 #[test]
 fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
     let site = TestSite::new("applications_calls").unwrap();
     let (apache, node) = both(&site);
     let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()].map(|bootstrap| {
         for line in ["a --partitions 3", "b --config compression.type=lz4", "c --config cleanup.policy=compact"] {
-            kedge(&site, "topics", &bootstrap, &format!("--create --topic {line}")).success().unwrap();
+            run_tool(&site, &bootstrap, &format!("topics --create --topic {line}"));
         }
         calls::transcript(&bootstrap)
     });
@@ -46,21 +35,21 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
     let differing: Vec<_> = of_apache.lines().zip(of_kedge.lines()).filter(|(apache, kedge)| apache != kedge).collect();
     assert_eq!((differing, of_kedge.lines().count()), (Vec::new(), of_apache.lines().count()));
 
-    // A transaction that no coordinator knows of, as brokers before Kafka 3.6 let them come about.
+    // Leave a transaction open that no coordinator knows of, which brokers before Kafka 3.6 allowed.
     let bootstrap = node.bootstrap();
-    let unverified =
-        "--alter --entity-type brokers --entity-default --add-config transaction.partition.verification.enable=false";
-    kedge(&site, "configs", &bootstrap, unverified).success().unwrap();
-    eventually(SOON, "an unverified record is taken", || calls::leave_hanging(&bootstrap)).unwrap();
+    let unverified = "configs --alter --entity-type brokers --entity-default --add-config transaction.partition.verification.enable=false";
+    run_tool(&site, &bootstrap, unverified);
+    wait_for("an unverified record is taken", || calls::leave_hanging(&bootstrap));
     let file = site.directory().join("starts.json");
     let start = |topic: &str| format!(r#"{{"partitions": [{{"topic": "{topic}", "partition": 0, "offset": -1}}]}}"#);
-    // Behind the class of an error each has its own words.
+    // The tools' messages differ after the name of the exception class.
     let to_class = |line: &str| line.split_inclusive("Exception: ").next().unwrap_or_default().to_owned();
     let compared = |tool: &str, class: &str, line: &str| {
         let java =
             JavaTool::new(&site, &format!("org.apache.kafka.tools.{class}")).args(["--bootstrap-server", &bootstrap]);
-        let [mut java, mut ours] = [java.args(line.split(' ')).run().unwrap(), kedge(&site, tool, &bootstrap, line)]
-            .map(|output| output.success().unwrap().lines().map(to_class).collect::<Vec<_>>());
+        let [mut java, mut ours] =
+            [java.args(line.split(' ')).run().unwrap(), try_tool(&site, &bootstrap, &format!("{tool} {line}"))]
+                .map(|output| output.success().unwrap().lines().map(to_class).collect::<Vec<_>>());
         java.sort();
         ours.sort();
         assert_eq!(ours, java, "{line}");
@@ -73,8 +62,8 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
     let find = "find-hanging --broker-id 1 --max-transaction-timeout 0";
     assert_eq!(transactions(find).lines().count(), 2);
     assert!(node.metric(r#"kafka_cluster_partition_laststableoffsetlag{topic="a",partition="2"}"#) > 0.0);
-    kedge(&site, "transactions", &bootstrap, "abort --topic a --partition 2 --start-offset 0").success().unwrap();
-    assert_eq!(kedge(&site, "transactions", &bootstrap, find).success().unwrap().lines().count(), 1);
+    run_tool(&site, &bootstrap, "transactions abort --topic a --partition 2 --start-offset 0");
+    assert_eq!(run_tool(&site, &bootstrap, &format!("transactions {find}")).lines().count(), 1);
     for topic in ["b", "c"] {
         std::fs::write(&file, start(topic)).unwrap();
         compared("delete-records", "DeleteRecordsCommand", &format!("--offset-json-file {}", file.display()));
@@ -124,11 +113,10 @@ fn mirror_maker_copies_each_record_once_from_apache_to_kedge_and_back() {
             .with(&format!("{name}.exactly.once.source.support"), "enabled")
             .with(&format!("{name}.scheduled.rebalance.max.delay.ms"), 0)
             .with(&format!("{name}.offset.storage.partitions"), 2);
-        kedge(&site, "topics", bootstrap, "--create --topic orders").success().unwrap();
+        run_tool(&site, bootstrap, "topics --create --topic orders");
     }
     let file = site.directory().join("mirror.properties");
-    std::fs::write(&file, properties.iter().map(|(key, value)| format!("{key}={value}\n")).collect::<String>())
-        .unwrap();
+    properties.write(&file).unwrap();
     let mirror =
         JavaTool::new(&site, "org.apache.kafka.connect.mirror.MirrorMaker").of_version(ClassPath::Applications3_9_2);
     let mirror = mirror.args([file.display().to_string()]);
@@ -136,7 +124,7 @@ fn mirror_maker_copies_each_record_once_from_apache_to_kedge_and_back() {
     for round in 0..2 {
         let lines: String = (0..500).map(|number| format!("{round}:{number}\n")).collect();
         sent += &lines;
-        clusters.iter().for_each(|(_, bootstrap)| produce(&site, bootstrap, "orders", &lines));
+        clusters.iter().for_each(|(_, bootstrap)| produce_lines(&site, bootstrap, "--topic orders", &lines));
         let mut process = mirror.clone().spawn("mirror").unwrap();
         for ((name, _), (_, target)) in clusters.iter().zip(clusters.iter().rev()) {
             let count = sent.lines().count();
@@ -144,8 +132,9 @@ fn mirror_maker_copies_each_record_once_from_apache_to_kedge_and_back() {
                 "--topic {name}.orders --partition 0 --offset earliest --isolation-level read_committed --timeout-ms 1000 --max-messages {count}"
             );
             let copied = eventually(TIMEOUT, format!("{count} copies of {name}"), || {
-                kedge(&site, "topics", target, &format!("--describe --topic {name}.orders")).success().ok()?;
-                Some(kedge(&site, "consume", target, &read).stdout).filter(|copied| copied.lines().count() == count)
+                try_tool(&site, target, &format!("topics --describe --topic {name}.orders")).success().ok()?;
+                Some(try_tool(&site, target, &format!("consume {read}")).stdout)
+                    .filter(|copied| copied.lines().count() == count)
             });
             assert_eq!(copied.unwrap(), sent);
         }
@@ -162,12 +151,9 @@ fn a_static_member_of_streams_starts_again_without_a_rebalance_and_reads_from_it
         Properties::new().with("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
     let mut cluster =
         Cluster::start(&site, Mode::KRaft, Shape { n_zookeeper_servers: 0, n_controllers: 1, n_brokers: 2 }, &selector);
-    let near = &mut cluster.brokers[1];
-    near.stop();
-    near.config = with_all(near.config.clone(), &Properties::new().with("broker.rack", "near"));
-    near.restart();
+    cluster.brokers[1].restart_with(|config| config.with("broker.rack", "near"));
     let bootstrap = cluster.bootstrap();
-    kedge(&site, "topics", &bootstrap, "--create --topic input --replica-assignment 1:2").success().unwrap();
+    run_tool(&site, &bootstrap, "topics --create --topic input --replica-assignment 1:2");
     let file = site.directory().join("static.properties");
     let state = site.directory().join("streams-state");
     let lines = format!(
@@ -182,7 +168,7 @@ fn a_static_member_of_streams_starts_again_without_a_rebalance_and_reads_from_it
         cluster.brokers.iter().map(|it| it.process.log_lines(&["Preparing to rebalance"]).unwrap().len()).sum::<usize>()
     };
     let counts = ["first", "second"].map(|value| {
-        produce(&site, &bootstrap, "input", &format!("{value}\n"));
+        produce_lines(&site, &bootstrap, "--topic input", &format!("{value}\n"));
         let mut process = client.clone().spawn(value).unwrap();
         process.wait_for_log_line(&[&format!("value={value}")], SOON).unwrap();
         process.terminate_and_wait(SOON).unwrap();

@@ -5,9 +5,11 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, with_all},
     load::Load,
+    tools::{run_tool, try_tool},
     topics::{create_topic, wait_for_full_isr},
+    wait_for,
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, eventually};
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput};
 use serde_json::Value;
 
 fn balance(cluster: &Cluster, args: &[&str]) -> ToolOutput {
@@ -47,7 +49,7 @@ fn the_same_on_zookeeper_where_a_broker_is_the_controller() {
 
 fn comes_and_goes(mode: Mode, shape: Shape) {
     let site = TestSite::new("balance").unwrap();
-    // How full the disk of this machine is has nothing to do with it.
+    // The test must not depend on this machine's free disk space.
     let extra = Properties::new().with("kedge.balance.disk.max.percent", 100).with("min.insync.replicas", 2);
     let mut cluster = Cluster::start(&site, mode, shape, &extra);
     create_topic(&site, &cluster.bootstrap(), "load", 24, 3);
@@ -60,18 +62,16 @@ fn comes_and_goes(mode: Mode, shape: Shape) {
     };
     cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(3).merged(&extra))));
     balance(&cluster, &["start"]).success().unwrap();
-    let (replicas, leaders) = eventually(SOON, "the share of the fourth broker", || {
-        fourth_at_rest(&cluster).filter(|(replicas, _)| *replicas >= 16)
-    })
-    .unwrap();
+    let (replicas, leaders) =
+        wait_for("the share of the fourth broker", || fourth_at_rest(&cluster).filter(|(replicas, _)| *replicas >= 16));
     assert!((16..=21).contains(&replicas) && (5..=8).contains(&leaders), "{replicas} replicas, {leaders} leaders");
 
     balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
     let active = status(&cluster).unwrap()["controllerId"].as_i64().unwrap() as i32;
     node(&mut cluster, active).kill();
-    // On ZooKeeper it is a broker, and nothing moves while its replicas are out of sync.
+    // In ZooKeeper mode the controller is a broker, and no reassignment starts while its replicas are out of sync.
     node(&mut cluster, active).restart();
-    eventually(SOON, "the fourth broker to be empty", || fourth_at_rest(&cluster).filter(|it| it.0 == 0)).unwrap();
+    wait_for("the fourth broker to be empty", || fourth_at_rest(&cluster).filter(|it| it.0 == 0));
     cluster.brokers.pop().unwrap().stop();
     load.wait_for_more(500, SOON);
     wait_for_full_isr(&cluster.bootstrap(), "load", SOON);
@@ -86,16 +86,12 @@ const QUORUM: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 1, n_broker
 
 /// Fills a topic with records of a kilobyte.
 fn fill(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
-    let (records, server) = (records.to_string(), format!("bootstrap.servers={bootstrap}"));
-    let args = ["--topic", topic, "--num-records", &records, "--record-size", "1024", "--throughput", "-1"];
-    let tool = JavaTool::new(site, "org.apache.kafka.tools.ProducerPerformance").args(args);
-    tool.args(["--producer-props", &server, "acks=all"]).run().unwrap().success().unwrap();
+    let tool = JavaTool::producer_performance(site, bootstrap, topic, records, 1024);
+    tool.args(["acks=all"]).run().unwrap().success().unwrap();
 }
 
-fn alter(cluster: &Cluster, entity: &[&str], change: &str, configs: &str) {
-    let bootstrap = cluster.bootstrap();
-    let args = [&["configs", "--bootstrap-server", &bootstrap, "--alter"], entity, &[change, configs]].concat();
-    KedgeProcess::run(&cluster.site, args, SOON).unwrap().success().unwrap();
+fn alter(cluster: &Cluster, entity: &str, change: &str, configs: &str) {
+    run_tool(&cluster.site, &cluster.bootstrap(), &format!("configs --alter {entity} {change} {configs}"));
 }
 
 /// Four brokers, and a topic whose copies crawl.
@@ -111,9 +107,9 @@ fn with_copies_that_crawl(name: &str, extra: &Properties) -> Cluster {
     fill(&site, &cluster.bootstrap(), "stock", 8_000);
     wait_for_full_isr(&cluster.bootstrap(), "stock", SOON);
     let replicas = "leader.replication.throttled.replicas=*,follower.replication.throttled.replicas=*";
-    alter(&cluster, &["--entity-type", "topics", "--entity-name", "stock"], "--add-config", replicas);
+    alter(&cluster, "--entity-type topics --entity-name stock", "--add-config", replicas);
     let rates = "leader.replication.throttled.rate=1,follower.replication.throttled.rate=1";
-    alter(&cluster, &["--entity-type", "brokers", "--entity-default"], "--add-config", rates);
+    alter(&cluster, "--entity-type brokers --entity-default", "--add-config", rates);
     cluster
 }
 
@@ -123,7 +119,7 @@ fn replicas_of_fourth(status: &Value) -> u64 {
 
 fn wait_until_moving(cluster: &Cluster) {
     let is_moving = || status(cluster).filter(|status| status["moving"].as_array().is_some_and(|it| !it.is_empty()));
-    eventually(SOON, "something moves", is_moving).unwrap();
+    wait_for("something moves", is_moving);
 }
 
 #[test]
@@ -134,31 +130,26 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
     assert!(before > 0);
     balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
     wait_until_moving(&cluster);
-    // The next controller knows which moves are the balancer's.
-    let bootstrap = cluster.bootstrap();
-    let describe = ["configs", "--bootstrap-server", &bootstrap, "--describe", "--entity-type", "brokers"];
-    let described = || KedgeProcess::run(&cluster.site, describe, SOON).unwrap().stdout;
-    eventually(SOON, "the moves are written down", || described().contains("kedge.balance.takes=stock-").then_some(()))
-        .unwrap();
+    // The next controller must know which reassignments the balancer started.
+    let described = || try_tool(&cluster.site, &cluster.bootstrap(), "configs --describe --entity-type brokers").stdout;
+    wait_for("the moves are written down", || described().contains("kedge.balance.takes=stock-"));
     cluster.controllers[0].kill();
     cluster.controllers[0].restart();
     wait_until_moving(&cluster);
     balance(&cluster, &["stop", "--cancel"]).success().unwrap();
-    let stopped = eventually(SOON, "nothing moves", || {
+    let stopped = wait_for("nothing moves", || {
         status(&cluster).filter(|status| status["moving"].as_array().is_some_and(Vec::is_empty))
     });
-    let stopped = stopped.unwrap();
     assert_eq!((stopped["activity"].as_str(), replicas_of_fourth(&stopped)), (Some("stopped"), before));
 
     let rates = "leader.replication.throttled.rate,follower.replication.throttled.rate";
-    alter(&cluster, &["--entity-type", "brokers", "--entity-default"], "--delete-config", rates);
+    alter(&cluster, "--entity-type brokers --entity-default", "--delete-config", rates);
     balance(&cluster, &["stop", "--drain", "4"]).success().unwrap();
     balance(&cluster, &["start"]).success().unwrap();
     cluster.brokers[3].lose_disks();
-    eventually(SOON, "the replicas of the dead broker are elsewhere", || {
+    wait_for("the replicas of the dead broker are elsewhere", || {
         status(&cluster).filter(|status| replicas_of_fourth(status) == 0)
-    })
-    .unwrap();
+    });
     cluster.brokers.pop();
     wait_for_full_isr(&cluster.bootstrap(), "stock", SOON);
     cluster.stop();
@@ -172,7 +163,7 @@ fn a_copy_that_gets_stuck_is_cancelled() {
     let mut cluster = with_copies_that_crawl("balance_stuck", &properties);
     balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
     wait_until_moving(&cluster);
-    let given_up = eventually(4 * SOON, "a copy is given up", || {
+    let given_up = kedge_real_parts::eventually(4 * SOON, "a copy is given up", || {
         status(&cluster)?["givenUp"].as_array()?.first().map(|line| line.as_str().unwrap_or_default().to_owned())
     });
     assert!(given_up.unwrap().ends_with("cancelled: the reassignment made no progress"));
@@ -184,7 +175,7 @@ fn a_copy_that_gets_stuck_is_cancelled() {
 mod long {
     use std::{path::PathBuf, process::Command};
 
-    use kedge_real_parts::skipped;
+    use kedge_real_parts::{eventually, skipped};
 
     use super::*;
 
@@ -222,10 +213,9 @@ mod long {
             disks.push(disk);
             cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(1))));
         }
-        let (bootstrap, on_first) = (cluster.bootstrap(), ["1"; 10].join(","));
-        let create = ["topics", "--bootstrap-server", &bootstrap, "--create", "--topic", "large"];
-        let create = [&create[..], &["--replica-assignment", &on_first]].concat();
-        KedgeProcess::run(&site, create, SOON).unwrap().success().unwrap();
+        let bootstrap = cluster.bootstrap();
+        let on_first = ["1"; 10].join(",");
+        run_tool(&site, &bootstrap, &format!("topics --create --topic large --replica-assignment {on_first}"));
         fill(&site, &bootstrap, "large", 135_000);
 
         let plan = balance(&cluster, &["plan", "--json"]).success().unwrap();
@@ -233,7 +223,7 @@ mod long {
         let first = &plan["moves"][0];
         assert_eq!((first["goal"].as_str(), first["from"].as_i64()), (Some("room"), Some(1)), "{plan:#}");
         balance(&cluster, &["start"]).success().unwrap();
-        // Brokers say once a minute what they hold.
+        // Brokers report their disk usage once a minute.
         eventually(2 * SOON, "the disk has room again", || {
             let status = status(&cluster)?;
             let bytes = status["brokers"]["1"]["bytes"].as_u64()?;

@@ -3,28 +3,25 @@
 
 mod calls;
 
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, broker_properties},
+    load::client_source,
     migration::MigrationCluster,
+    recovery::segment,
+    tools::{produce_lines, run_tool, try_tool},
     topics::all_in_sync,
+    wait_for,
 };
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, ToolOutput, eventually,
-};
+use kedge_real_parts::{JavaTool, KafkaConfig, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite};
 
 const LET_IN: &str = "upgrade --feature group.version=1";
 
-fn kedge(site: &TestSite, tool: &str, bootstrap: &str, line: &str) -> ToolOutput {
-    KedgeProcess::run(site, [tool, "--bootstrap-server", bootstrap].into_iter().chain(line.split(' ')), SOON).unwrap()
-}
-
 fn wait_until_let_in(site: &TestSite, address: &str) {
-    let described = || kedge(site, "features", address, "describe").success().unwrap();
-    eventually(SOON, "group.version is 1", || described().contains("FinalizedVersionLevel: 1\t").then_some(()))
-        .unwrap();
+    let described = || run_tool(site, address, "features describe");
+    wait_for("group.version is 1", || described().contains("FinalizedVersionLevel: 1\t"));
 }
 
 #[test]
@@ -39,30 +36,25 @@ fn the_same_heartbeats_get_the_same_answers_and_apache_loads_the_records() {
         let tool = JavaTool::new(&site, "org.apache.kafka.tools.FeatureCommand");
         tool.args(["--bootstrap-server", &node.bootstrap()]).args(line.split(' ')).run().unwrap().success().unwrap()
     };
-    assert_eq!(java(LET_IN), kedge(&site, "features", &node.bootstrap(), LET_IN).success().unwrap());
+    assert_eq!(java(LET_IN), run_tool(&site, &node.bootstrap(), &format!("features {LET_IN}")));
     wait_until_let_in(&site, &node.bootstrap());
     let levels =
         |text: String| text.lines().map(|line| line.split("\tEpoch").next().unwrap().to_owned()).collect::<Vec<_>>();
-    assert_eq!(
-        levels(java("describe")),
-        levels(kedge(&site, "features", &node.bootstrap(), "describe").success().unwrap())
-    );
+    assert_eq!(levels(java("describe")), levels(run_tool(&site, &node.bootstrap(), "features describe")));
 
     let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()].map(|bootstrap| {
-        kedge(&site, "topics", &bootstrap, "--create --topic t --partitions 4").success().unwrap();
+        run_tool(&site, &bootstrap, "topics --create --topic t --partitions 4");
         calls::transcript(&bootstrap)
     });
     insta::assert_snapshot!(of_apache);
     let differing: Vec<_> = of_apache.lines().zip(of_kedge.lines()).filter(|(apache, kedge)| apache != kedge).collect();
     assert_eq!((differing, of_kedge.lines().count()), (Vec::new(), of_apache.lines().count()));
 
-    // Each gets the other's segment.
+    // Swap the two nodes' segments of `__consumer_offsets`.
     let before = calls::described(&node.bootstrap());
     apache.kill();
     node.kill();
-    let segments = [&config, &node.config].map(|config| {
-        Path::new(config.properties().get("log.dirs").unwrap()).join("__consumer_offsets-0/00000000000000000000.log")
-    });
+    let segments = [&config, &node.config].map(|config| segment(config, "__consumer_offsets", 0).unwrap());
     let bytes = segments.each_ref().map(|segment| std::fs::read(segment).unwrap());
     segments.iter().zip(bytes.iter().rev()).for_each(|(segment, bytes)| std::fs::write(segment, bytes).unwrap());
     apache.restart().unwrap();
@@ -81,8 +73,8 @@ struct Readers {
 
 impl Readers {
     fn join(&mut self, line: &str) {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/member.py");
-        let command = Python::command(&script, [self.bootstrap.as_str()].into_iter().chain(line.split(' '))).unwrap();
+        let args = [self.bootstrap.as_str()].into_iter().chain(line.split(' '));
+        let command = Python::command(&client_source("member.py"), args).unwrap();
         self.all.push(ManagedProcess::spawn(&self.site, &format!("member-{}", self.all.len()), command).unwrap());
     }
 
@@ -91,46 +83,38 @@ impl Readers {
     }
 
     fn groups(&self, line: &str) -> String {
-        kedge(&self.site, "groups", &self.bootstrap, line).success().unwrap()
+        run_tool(&self.site, &self.bootstrap, &format!("groups {line}"))
     }
 
     /// Waits until the group is of that type and its members have equal shares; then more records come, and each is read once and committed.
     fn settle(&mut self, group_type: &str, members_count: usize) {
-        eventually(SOON, "equal shares", || {
+        wait_for("equal shares", || {
             let (listed, members) =
                 (self.groups("--list --type --state"), self.groups("--describe --group readers --members"));
             let share = (6 / members_count).to_string();
             let equal = members.lines().filter(|line| line.split_whitespace().last() == Some(&share)).count();
             let is_settled = listed.split_whitespace().skip(3).eq(["readers", group_type, "Stable"]);
             if is_settled && equal == members_count { Ok(()) } else { Err(listed + &members) }
-        })
-        .unwrap();
+        });
         let records: String = (0..60).map(|number| format!("{number}\tvalue\n")).collect();
-        let (binary, bootstrap) = (KedgeProcess::binary().unwrap(), &self.bootstrap);
-        let produce = format!(
-            "{} produce --bootstrap-server {bootstrap} --topic orders --property parse.key=true",
-            binary.display()
-        );
-        self.site.shell(&produce, &records).unwrap().success().unwrap();
+        produce_lines(&self.site, &self.bootstrap, "--topic orders --property parse.key=true", &records);
         self.produced_count += 60;
-        let read = eventually(SOON, "every record is read", || {
+        let read = wait_for("every record is read", || {
             let lines = |words: &[&str]| {
                 self.all.iter().flat_map(|member| member.log_lines(words).unwrap()).collect::<Vec<_>>()
             };
             Some([lines(&["read "]), lines(&["Partition:", "value"])].concat())
                 .filter(|read| read.len() >= self.produced_count)
-        })
-        .unwrap();
+        });
         assert_eq!(
             (read.len(), read.iter().collect::<BTreeSet<_>>().len()),
             (self.produced_count, self.produced_count)
         );
-        eventually(SOON, "every record is committed", || {
+        wait_for("every record is committed", || {
             let described = self.groups("--describe --group readers");
             let done = described.lines().filter(|line| line.split_whitespace().nth(5) == Some("0"));
             if done.count() == 6 { Ok(()) } else { Err(described) }
-        })
-        .unwrap();
+        });
     }
 }
 
@@ -141,16 +125,14 @@ fn a_group_goes_over_and_back_while_it_reads_in_a_cluster_that_has_moved() {
     let mut subject =
         MigrationCluster::prepare(&site, Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 }, &properties);
     let bootstrap = subject.cluster.bootstrap();
-    kedge(&site, "topics", &bootstrap, "--create --topic orders --partitions 6 --replication-factor 3")
-        .success()
-        .unwrap();
+    run_tool(&site, &bootstrap, "topics --create --topic orders --partitions 6 --replication-factor 3");
     let mut readers = Readers { site: site.clone(), bootstrap: bootstrap.clone(), all: Vec::new(), produced_count: 0 };
     readers.join("classic orders partition.assignment.strategy=cooperative-sticky heartbeat.interval.ms=500");
     subject.forward();
-    let refused = kedge(&site, "features", &bootstrap, LET_IN);
+    let refused = try_tool(&site, &bootstrap, &format!("features {LET_IN}"));
     assert!(refused.stdout.contains("a migration from ZooKeeper is in progress") && refused.success().is_err());
     subject.finalize();
-    kedge(&site, "features", &bootstrap, LET_IN).success().unwrap();
+    run_tool(&site, &bootstrap, &format!("features {LET_IN}"));
     bootstrap.split(',').for_each(|address| wait_until_let_in(&site, address));
     readers.settle("Classic", 1);
 

@@ -1,16 +1,19 @@
 //! Exactly-once applications keep running while their cluster migrates, brokers are replaced, and coordinators and leaders are killed. They
 //! are Kafka's `StreamsEosTest` and `TransactionalMessageCopier`, and a counter on librdkafka. Each checks what it has written.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use kedge_harness::{
     SOON,
     cluster::{Shape, broker_properties},
+    load::client_source,
     migration::MigrationCluster,
     streams::{create_topics, program},
+    tools::{produce_lines, run_tool},
     topics::{all_in_sync, describe},
+    wait_for,
 };
-use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, Properties, Python, TestSite, eventually};
+use kedge_real_parts::{JavaTool, ManagedProcess, Properties, Python, TestSite, eventually};
 
 /// Streams gives up a transaction after ten seconds, a dead member after six, and commits every five.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -42,13 +45,7 @@ fn streams(site: &TestSite, bootstrap: &str, command: &str) -> JavaTool {
 }
 
 fn counter(what: &str, bootstrap: &str) -> std::process::Command {
-    Python::command(&Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/counter.py"), [what, bootstrap, "counter"])
-        .unwrap()
-}
-
-fn kedge(site: &TestSite, tool: &str, bootstrap: &str, line: &str) -> String {
-    let args = [tool, "--bootstrap-server", bootstrap].into_iter().chain(line.split(' '));
-    KedgeProcess::run(site, args, SOON).unwrap().success().unwrap()
+    Python::command(&client_source("counter.py"), [what, bootstrap, "counter"]).unwrap()
 }
 
 impl Applications {
@@ -112,11 +109,7 @@ impl Applications {
     fn copy_during(&mut self, fault: impl FnOnce()) {
         let (site, bootstrap) = (&self.site, self.bootstrap.as_str());
         let originals: String = (0..COPIED).map(|number| format!("same key\t{number}\n")).collect();
-        let kedge_binary = KedgeProcess::binary().unwrap().display().to_string();
-        let produce = format!(
-            "{kedge_binary} produce --bootstrap-server {bootstrap} --topic originals --property parse.key=true"
-        );
-        site.shell(&produce, &originals).unwrap().success().unwrap();
+        produce_lines(site, bootstrap, "--topic originals --property parse.key=true", &originals);
         let line = "--input-topic originals --input-partition 0 --output-topic copies --consumer-group copier --transactional-id copier \
                     --transaction-size 10 --enable-random-aborts --group-mode --use-group-metadata --broker-list";
         let copier = JavaTool::new(site, "org.apache.kafka.tools.TransactionalMessageCopier")
@@ -130,7 +123,7 @@ impl Applications {
         let line = format!(
             "--topic copies --from-beginning --isolation-level read_committed --timeout-ms 10000 --max-messages {COPIED}"
         );
-        let copies = kedge(site, "consume", bootstrap, &line);
+        let copies = run_tool(site, bootstrap, &format!("consume {line}"));
         assert!(copies.lines().eq(originals.lines().map(|line| &line["same key\t".len()..])), "{copies}");
     }
 
@@ -140,9 +133,9 @@ impl Applications {
         self.feed.terminate_and_wait(TIMEOUT).unwrap();
         // Its check compares what was read from `repartition` with what was written there.
         eventually(TIMEOUT, "Streams has caught up", || {
-            let described = kedge(site, "groups", bootstrap, "--describe --group EosTest");
+            let described = run_tool(site, bootstrap, "groups --describe --group EosTest");
             let rows = described.lines().filter(|line| line.starts_with("EosTest"));
-            // A marker is never read.
+            // A transaction marker is never consumed, so a lag of 1 remains.
             let lags: Vec<Option<i64>> = rows.map(|row| row.split_whitespace().nth(5)?.parse().ok()).collect();
             if lags.len() == 6 && lags.iter().all(|lag| lag.is_some_and(|lag| lag <= 1)) {
                 Ok(())
@@ -162,12 +155,8 @@ impl Applications {
         let verdict = streams(site, bootstrap, "verify-complex").run().unwrap().success().unwrap();
         assert!(verdict.contains("ALL-RECORDS-DELIVERED"), "{verdict}");
         for broker_id in 1..=3 {
-            let hanging = kedge(
-                site,
-                "transactions",
-                bootstrap,
-                &format!("find-hanging --broker-id {broker_id} --max-transaction-timeout 0"),
-            );
+            let find = format!("transactions find-hanging --broker-id {broker_id} --max-transaction-timeout 0");
+            let hanging = run_tool(site, bootstrap, &find);
             assert_eq!(hanging.lines().count(), 1, "{hanging}");
         }
     }
@@ -175,7 +164,7 @@ impl Applications {
 
 /// The broker that coordinates the counter's transactions.
 fn coordinator(site: &TestSite, bootstrap: &str) -> usize {
-    let described = kedge(site, "transactions", bootstrap, "describe --transactional-id counter");
+    let described = run_tool(site, bootstrap, "transactions describe --transactional-id counter");
     described.lines().nth(1).and_then(|row| row.split_whitespace().next()?.parse().ok()).unwrap()
 }
 
@@ -193,7 +182,7 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
         step(&subject);
         applications.go_on();
     }
-    // The move by itself costs nobody a transaction.
+    // The migration itself aborts no transaction.
     assert_eq!(applications.counter.log_lines(&["starts again"]).unwrap(), Vec::<String>::new());
     assert_eq!(applications.streams.log_lines(&["TaskMigrated"]).unwrap(), Vec::<String>::new());
 
@@ -204,7 +193,7 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     dying.restart();
     all_in_sync(&bootstrap);
     // Refused until that broker follows the quorum again.
-    eventually(SOON, "the order to finalize is taken", || subject.try_order("finalize")).unwrap();
+    wait_for("the order to finalize is taken", || subject.try_order("finalize"));
     subject.wait_for_state(&["final"], SOON, |_| ());
     subject.stop_zookeeper();
     applications.go_on();
@@ -215,15 +204,14 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     let hanging = &mut subject.cluster.brokers[hanging_id - 1].process;
     applications.counter_saw_outage = true;
     hanging.pause();
-    eventually(SOON, "others coordinate", || {
+    wait_for("others coordinate", || {
         let partitions = describe(&others.join(","), "__transaction_state")?;
         if partitions.iter().all(|it| it.leader != Some(hanging_id as i32)) {
             Ok(())
         } else {
             Err(format!("{partitions:?}"))
         }
-    })
-    .unwrap();
+    });
     hanging.resume();
     applications.go_on();
     applications.end();
@@ -231,18 +219,14 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
 
 #[cfg(feature = "long")]
 mod long {
-    use kedge_real_parts::{KafkaConfig, KafkaNode, ZooKeeperEnsemble, ZooKeeperVersion};
+    use kedge_real_parts::{KafkaConfig, ZooKeeperEnsemble, ZooKeeperVersion};
 
     use super::*;
     use kedge_harness::{
         Kedge,
         cluster::{CHROOT, with_all},
+        node::Node,
     };
-
-    enum Broker {
-        Apache(Box<KafkaNode>),
-        Kedge(Box<Kedge>),
-    }
 
     #[test]
     fn while_apache_brokers_are_exchanged_for_kedge_and_back() {
@@ -254,22 +238,22 @@ mod long {
         };
         let configs = [1, 2, 3].map(config);
         let bootstrap = configs.each_ref().map(KafkaConfig::bootstrap).join(",");
-        let apache = |index: usize| Broker::Apache(Box::new(configs[index].clone().start().unwrap()));
-        let kedge = |index: usize| Broker::Kedge(Box::new(Kedge::start(&site, configs[index].clone())));
+        let apache = |index: usize| Node::Apache(configs[index].clone().start().unwrap());
+        let kedge = |index: usize| Node::Kedge(Kedge::start(&site, configs[index].clone()));
         let mut brokers = [apache(0), apache(1), kedge(2)];
         let mut applications = Applications::start(&site, &bootstrap);
 
-        // Apache's two give way, one killed and one stopped; then two of Kedge do.
+        // Kedge replaces both Apache Kafka brokers, one killed and one stopped. Then Apache Kafka replaces two Kedge brokers.
         for (index, is_killed) in [(0, true), (1, false), (2, true), (0, false)] {
             applications.counter_saw_outage = true;
-            match &mut brokers[index] {
-                Broker::Apache(node) if is_killed => node.kill(),
-                Broker::Apache(node) => node.stop().unwrap(),
-                Broker::Kedge(node) if is_killed => node.kill(),
-                Broker::Kedge(node) => node.stop(),
+            if is_killed {
+                brokers[index].process().kill_hard();
+            } else {
+                assert!(brokers[index].process().is_running());
+                brokers[index].stop();
             }
             zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/ids/{}", index + 1), SOON).unwrap();
-            brokers[index] = if matches!(brokers[index], Broker::Apache(_)) { kedge(index) } else { apache(index) };
+            brokers[index] = if brokers[index].is_kedge() { apache(index) } else { kedge(index) };
             all_in_sync(&bootstrap);
             applications.go_on();
         }

@@ -6,20 +6,20 @@ use std::thread::{JoinHandle, spawn};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, with_all},
+    requests,
+    tools::run_tool,
     topics::{wait_for_full_isr, wait_for_partitions},
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::{
     Request,
     messages::{
         DescribeGroupsRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
         LeaveGroupRequest, OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest,
-        join_group_request::JoinGroupRequestProtocol,
-        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-        sync_group_request::SyncGroupRequestAssignment,
+        join_group_request::JoinGroupRequestProtocol, sync_group_request::SyncGroupRequestAssignment,
     },
 };
-use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+use kedge_real_parts::{KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const OFFSETS: &str = "__consumer_offsets";
 const POINTS: [&str; 5] = ["stable", "the leader has joined", "both have joined", "the leader has synced", "empty"];
@@ -61,13 +61,12 @@ impl Group {
 
     /// Waits until the coordinator has loaded the group, in a state that begins so: that state, and how many members it has.
     fn state(&self, wanted: &str) -> String {
-        eventually(SOON, format!("{} is {wanted}", self.group_id), || {
+        wait_for(format!("{} is {wanted}", self.group_id), || {
             let request = DescribeGroupsRequest { groups: vec![self.group_id.clone()], ..Default::default() };
             let group = self.call(0, request).groups.into_iter().next()?;
             let is_wanted = group.error_code == 0 && group.group_state.starts_with(wanted);
             is_wanted.then(|| format!("{} of {}", group.group_state, group.members.len()))
         })
-        .unwrap()
     }
 
     /// The error code, and the assignment: the generation that it was made in.
@@ -128,13 +127,10 @@ impl Group {
             Group { coordinator, group_id, member_ids: Default::default(), generation_id: 0, joining: None };
         group.state("Dead");
         group.form();
-        let partitions = vec![OffsetCommitRequestPartition { committed_offset: 7, ..Default::default() }];
         let commit = OffsetCommitRequest {
-            group_id: group.group_id.clone(),
             generation_id_or_member_epoch: group.generation_id,
             member_id: group.member_ids[0].clone(),
-            topics: vec![OffsetCommitRequestTopic { name: OFFSETS.to_owned(), partitions }].into(),
-            ..Default::default()
+            ..requests::offset_commit(&group.group_id, OFFSETS, 0, 7)
         };
         assert_eq!(group.call(5, commit).topics[0].partitions[0].error_code, 0);
         (1..=point).for_each(|to| group.step(to));
@@ -168,15 +164,11 @@ fn move_coordinator(site: &TestSite, bootstrap: &str, to: i32) {
     let file = site.directory().join("order.json");
     let partition = serde_json::json!({"topic": OFFSETS, "partition": 0, "replicas": [to, 3 - to]});
     std::fs::write(&file, format!(r#"{{"version":1,"partitions":[{partition}]}}"#)).unwrap();
-    let run = |line: &str| {
-        let args = line.split(' ').chain(["--bootstrap-server", bootstrap]);
-        KedgeProcess::run(site, args, SOON).unwrap().success().unwrap()
-    };
-    run(&format!("reassign --execute --reassignment-json-file {}", file.display()));
+    run_tool(site, bootstrap, &format!("reassign --execute --reassignment-json-file {}", file.display()));
     wait_for_partitions(bootstrap, OFFSETS, "the new order", SOON, |line| {
         line.replicas[0] == to && line.isr.len() == 2
     });
-    run(&format!("leader-election --election-type preferred --topic {OFFSETS} --partition 0"));
+    run_tool(site, bootstrap, &format!("leader-election --election-type preferred --topic {OFFSETS} --partition 0"));
     wait_for_partitions(bootstrap, OFFSETS, "the new coordinator", SOON, |line| line.leader == Some(to));
 }
 
@@ -191,10 +183,7 @@ fn a_group_changes_hands_at_every_point_of_a_rebalance() {
     let (apache, kedge) = (config(1).start().unwrap(), Kedge::start(&site, config(2)));
     let addresses = [apache.bootstrap(), kedge.bootstrap()];
     let find = FindCoordinatorRequest { key: "any".to_owned(), ..Default::default() };
-    eventually(SOON, "a coordinator", || {
-        wire::call(&addresses[0], 0, &find, SOON).ok().filter(|it| it.error_code == 0)
-    })
-    .unwrap();
+    wait_for("a coordinator", || wire::call(&addresses[0], 0, &find, SOON).ok().filter(|it| it.error_code == 0));
     wait_for_full_isr(&addresses[0], OFFSETS, SOON);
     move_coordinator(&site, &addresses[0], 1);
     let [to_kedge, to_apache] = [(0, 1), (1, 0)].map(|(from, to)| {

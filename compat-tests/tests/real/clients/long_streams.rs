@@ -21,9 +21,7 @@ fn every_result_is_right_after_kills_of_brokers_and_of_the_application() {
         .with("min.insync.replicas", 2)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.min.isr", 2);
-    let spawn = |config| Kedge::spawn(&site, config);
-    let mut nodes: Vec<Kedge> = combined_configs(&site, &properties).into_iter().map(spawn).collect();
-    nodes.iter_mut().for_each(Kedge::wait_until_started);
+    let mut nodes = Kedge::start_all(&site, combined_configs(&site, &properties));
     let bootstrap = bootstrap_of(&nodes);
     create_topics(&site, &bootstrap, SMOKE_TOPICS, 3);
     let start = |command| program(&site, &bootstrap, "StreamsSmokeTest", command).spawn(command).unwrap();

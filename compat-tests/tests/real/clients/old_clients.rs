@@ -1,18 +1,15 @@
 //! Requests of clients older than Kafka 0.11 get the same responses from Kedge as from Apache Kafka 3.9.2.
 
-use kedge_harness::{Kedge, SOON, topics::wait_for_full_isr, wire};
+use kedge_harness::{Kedge, SOON, requests, topics::wait_for_full_isr, wait_for, wire};
 use kedge_protocol::{
     batch::{BatchBuilder, BatchIter, Compression, down_convert, recompress},
     messages::{
-        FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
-        fetch_request::{FetchPartition, FetchTopic},
+        ListOffsetsRequest,
         list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
-        metadata_request::MetadataRequestTopic,
-        produce_request::{PartitionProduceData, TopicProduceData},
     },
     wire::Records,
 };
-use kedge_real_parts::{KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{KafkaConfig, TEST_CLUSTER_ID, TestSite};
 
 const TOPIC: &str = "old";
 const LIMIT_BYTES: usize = 1 << 20;
@@ -34,25 +31,21 @@ fn records(magic: i8, codec: Compression) -> Vec<u8> {
 }
 
 /// Error code and offset.
-fn produce(address: &str, version: i16, records: Vec<u8>) -> (i16, i64) {
-    let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(records.into())) };
-    let topic = TopicProduceData { name: TOPIC.to_owned(), partition_data: vec![data] };
-    let request = ProduceRequest { acks: -1, timeout_ms: 9000, topic_data: vec![topic], ..Default::default() };
+fn produce(address: &str, version: i16, records: &[u8]) -> (i16, i64) {
+    let request = requests::produce(TOPIC, 0, records, 9000);
     let answer = &wire::call(address, version, &request, SOON).unwrap().responses[0].partition_responses[0];
     (answer.error_code, answer.base_offset)
 }
 
 /// The error code, and a line for each record from `fetch_offset` on. How many go into a batch, or an answer, is the broker's own affair.
 fn fetch(address: &str, version: i16, fetch_offset: i64) -> Vec<String> {
-    let partition = FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() };
-    let topic = FetchTopic { topic: TOPIC.to_owned(), partitions: vec![partition], ..Default::default() };
-    let request = FetchRequest { topics: vec![topic], ..Default::default() };
+    let request = requests::fetch(TOPIC, 0, fetch_offset, 1 << 20);
     let answer =
         wire::call(address, version, &request, SOON).unwrap().responses.into_vec().remove(0).partitions.remove(0);
     let mut lines = vec![format!("Fetch v{version} from {fetch_offset}: {}", answer.error_code)];
     let Some(Records::Bytes(bytes)) = answer.records else { return lines };
     let mut next_offset = None;
-    // Apache fills an answer up with the beginning of a batch.
+    // Apache Kafka may end a response with a partial batch.
     for batch in BatchIter::of_any_format(&bytes).map_while(Result::ok) {
         batch.validate_crc().unwrap();
         next_offset = Some(batch.header.next_offset());
@@ -76,25 +69,24 @@ fn list_offsets(address: &str, timestamp: i64, max_num_offsets: i32) -> String {
 }
 
 fn transcript(address: &str) -> Vec<String> {
-    let topic = MetadataRequestTopic { name: Some(TOPIC.to_owned()), ..Default::default() };
-    wire::call(address, 0, &MetadataRequest { topics: Some(vec![topic].into()), ..Default::default() }, SOON).unwrap();
+    wire::call(address, 0, &requests::metadata(TOPIC), SOON).unwrap();
     wait_for_full_isr(address, TOPIC, SOON);
-    eventually(SOON, "a leader", || list_offsets(address, -1, 1).ends_with("0 [0]").then_some(())).unwrap();
+    wait_for("a leader", || list_offsets(address, -1, 1).ends_with("0 [0]"));
     let mut lines = Vec::new();
     for (version, magic) in [(0, 0), (1, 0), (2, 0), (2, 1), (3, 2)] {
-        let answers = CODECS.map(|codec| produce(address, version, records(magic, codec)));
+        let answers = CODECS.map(|codec| produce(address, version, &records(magic, codec)));
         lines.push(format!("Produce v{version} of format {magic}: {answers:?}"));
     }
     let mut damaged = records(1, Compression::None);
     *damaged.last_mut().unwrap() ^= 1;
-    lines.push(format!("damaged: {:?}", produce(address, 2, damaged)));
+    lines.push(format!("damaged: {:?}", produce(address, 2, &damaged)));
     for version in 0..=4 {
         lines.extend([0, 35, 40, 41].into_iter().flat_map(|offset| fetch(address, version, offset)));
     }
     for timestamp in [-2, -1, 0, i64::MAX] {
         lines.extend([1, 9].map(|count| list_offsets(address, timestamp, count)));
     }
-    lines.push(format!("zstd: {:?}", produce(address, 7, records(2, Compression::Zstd))));
+    lines.push(format!("zstd: {:?}", produce(address, 7, &records(2, Compression::Zstd))));
     lines.extend(fetch(address, 2, 40));
     lines
 }
@@ -102,7 +94,7 @@ fn transcript(address: &str) -> Vec<String> {
 #[test]
 fn old_clients_get_what_apache_gives_them() {
     let site = TestSite::new("old_clients").unwrap();
-    // Records of 2014 would go at the first look.
+    // The first retention check would delete these records from 2014.
     let config = || KafkaConfig::kraft_combined(&site, 1).unwrap().with("log.retention.ms", -1);
     let apache = config().format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
     let kedge = Kedge::start(&site, config());

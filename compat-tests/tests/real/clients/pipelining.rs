@@ -1,13 +1,13 @@
 //! Several Produce requests of one connection wait for replication at once.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use kedge_harness::{
-    Kedge, SOON, bootstrap_of,
-    cluster::started,
-    combined_configs,
+    Kedge, SOON, bootstrap_of, combined_configs,
+    recorder::now_ms,
+    requests,
     topics::{create_on_brokers, wait_for_full_isr},
-    wire,
+    wait_for, wire,
 };
 use kedge_net::{
     client::{NodeConnection, PipelinedConnection},
@@ -16,10 +16,8 @@ use kedge_net::{
 use kedge_protocol::{
     batch::{BatchBuilder, BatchIter},
     messages::{
-        FetchRequest, ListOffsetsRequest, ProduceRequest, ProduceResponse,
-        fetch_request::{FetchPartition, FetchTopic},
+        ListOffsetsRequest, ProduceRequest, ProduceResponse,
         list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
-        produce_request::{PartitionProduceData, TopicProduceData},
     },
     wire::Records,
 };
@@ -39,8 +37,7 @@ fn requests_are_appended_while_a_follower_is_paused_and_survive_a_failover() {
         .with("min.insync.replicas", 2)
         .with("broker.session.timeout.ms", 30_000)
         .with("kedge.fast.failover.enable", true);
-    let configs = combined_configs(&site, &properties);
-    let mut nodes = started(configs.into_iter().map(|config| Kedge::spawn(&site, config)).collect());
+    let mut nodes = Kedge::start_all(&site, combined_configs(&site, &properties));
     let leader = nodes[0].bootstrap();
     for topic in COUNTED.into_iter().chain(["numbers"]) {
         create_on_brokers(&leader, topic, &[1, 2, 3], &[]);
@@ -55,11 +52,8 @@ fn requests_are_appended_while_a_follower_is_paused_and_survive_a_failover() {
 fn request(topic: &str, sequence: Option<i32>) -> ProduceRequest {
     let mut batch = sequence.map_or(BatchBuilder::new(0), |sequence| BatchBuilder::new(0).producer(7, 0, sequence));
     // The broker forgets a producer whose last record is a day old.
-    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
-    batch.append(now_ms, None, Some(b"v"), &[]);
-    let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(batch.build())) };
-    let topic = TopicProduceData { name: topic.to_owned(), partition_data: vec![data] };
-    ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data: vec![topic], ..Default::default() }
+    batch.append(now_ms() as i64, None, Some(b"v"), &[]);
+    requests::produce(topic, 0, &batch.build(), 60_000)
 }
 
 /// The error code and the offset.
@@ -83,7 +77,7 @@ fn each_partition_has_one_unanswered_batch(leader: &str, follower: &mut Kedge) {
     let end_offsets = |replica_id| COUNTED.map(|topic| end_offset(leader, topic, replica_id));
     // Both followers have fetched when these are acknowledged.
     for topic in COUNTED {
-        eventually(SOON, "a leader that answers", || end_offset(leader, topic, DEBUGGING_REPLICA_ID)).unwrap();
+        wait_for("a leader that answers", || end_offset(leader, topic, DEBUGGING_REPLICA_ID));
         assert_eq!(outcome(wire::call(leader, PRODUCE_VERSION, &request(topic, None), SOON).unwrap()), (0, 0));
     }
 
@@ -92,7 +86,7 @@ fn each_partition_has_one_unanswered_batch(leader: &str, follower: &mut Kedge) {
     let mut idempotent = send((0..3).flat_map(|sequence| [a, b].map(|topic| request(topic, Some(sequence)))).collect());
     let mut plain = send((0..3).map(|_| request(c, None)).collect());
     let has_begun = || end_offsets(DEBUGGING_REPLICA_ID).iter().all(|end| end.as_ref().is_ok_and(|end| *end > 1));
-    eventually(SOON, "a new record in each of the leader's logs", has_begun).unwrap();
+    wait_for("a new record in each of the leader's logs", has_begun);
     assert!(response_within(&mut idempotent, Duration::from_millis(200)).is_err(), "nothing is answered");
     assert_eq!(end_offsets(DEBUGGING_REPLICA_ID), [Ok(2), Ok(2), Ok(2)], "the later requests are not appended");
     assert_eq!(end_offsets(-1), [Ok(1), Ok(1), Ok(1)], "nothing new is committed");
@@ -109,7 +103,7 @@ fn each_partition_has_one_unanswered_batch(leader: &str, follower: &mut Kedge) {
 fn a_late_retry_is_recognized_by_the_new_leader(nodes: &[Kedge]) {
     let topic = COUNTED[0];
     let leads = |broker: &String| end_offset(broker, topic, -1).is_ok();
-    let leader = eventually(SOON, "a new leader", || nodes.iter().map(Kedge::bootstrap).find(leads)).unwrap();
+    let leader = wait_for("a new leader", || nodes.iter().map(Kedge::bootstrap).find(leads));
     for sequence in (3..20).chain([2]) {
         let response = wire::call(&leader, PRODUCE_VERSION, &request(topic, Some(sequence)), SOON).unwrap();
         assert_eq!(outcome(response), (0, i64::from(sequence) + 1));
@@ -124,7 +118,7 @@ fn a_failover_keeps_every_record_once_and_in_order(site: &TestSite, nodes: &mut 
     );
     let mut producer = KedgeProcess::start(site, "producer", line.split(' '), site.directory()).unwrap();
     let has_begun = || end_offset(&nodes[0].bootstrap(), "numbers", -1).ok().filter(|offset| *offset > 1_000);
-    eventually(SOON, "committed records", has_begun).unwrap();
+    wait_for("committed records", has_begun);
     nodes[0].kill();
     assert!(producer.wait_for_exit(SOON).unwrap().success());
     assert!(!producer.log_lines(&["WARN Retrying a batch"]).unwrap().is_empty(), "the producer met the failover");
@@ -145,9 +139,7 @@ fn end_offset(broker: &str, topic: &str, replica_id: i32) -> Result<i64, String>
 
 /// The values in `numbers`; none unless the broker leads it.
 fn read_all(broker: &str) -> Vec<String> {
-    let partition = FetchPartition { partition_max_bytes: i32::MAX, ..Default::default() };
-    let topic = FetchTopic { topic: "numbers".to_owned(), partitions: vec![partition], ..Default::default() };
-    let response = wire::call(broker, 10, &FetchRequest { topics: vec![topic], ..Default::default() }, SOON).unwrap();
+    let response = wire::call(broker, 10, &requests::fetch("numbers", 0, 0, i32::MAX), SOON).unwrap();
     let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap();
     let Some(Records::Bytes(bytes)) = data.records else { return Vec::new() };
     let mut values = Vec::new();

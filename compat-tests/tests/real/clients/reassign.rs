@@ -4,9 +4,7 @@
 mod subject;
 mod transcript;
 
-use std::path::Path;
-
-use kedge_harness::{SOON, page::Page};
+use kedge_harness::{SOON, load::client_source, page::Page};
 use kedge_real_parts::JavaProgram;
 use subject::{On, Product, Subject};
 use transcript::{Tool, Transcript};
@@ -47,8 +45,7 @@ fn move_partitions(product: Product, on: On) {
 
 /// The calls of Cruise Control's executor, and how it would take the answers.
 fn cruise_control(subject: &Subject) -> String {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/CruiseControl.java");
-    let program = JavaProgram::compile(&subject.site, &source).unwrap();
+    let program = JavaProgram::compile(&subject.site, &client_source("CruiseControl.java")).unwrap();
     let directories = subject.log_dirs[0].each_ref().map(|directory| directory.display().to_string());
     let args = [&subject.bootstrap, "orders", &directories[1], &directories[0]];
     let mut process = program.spawn("cruise-control", args).unwrap();
@@ -68,13 +65,13 @@ fn the_page_does_what_it_says() {
     page.names =
         vec![("kafka1:9092,kafka2:9092".to_owned(), subject.bootstrap.clone()), ("/var/lib/kedge/b".to_owned(), disk)];
     for phase in ["move", "disk", "leave"] {
-        page.phase(phase).iter().for_each(|block| page.run(block));
+        page.run_phase(phase);
     }
     subject.stop_last();
-    page.phase("forget").iter().for_each(|block| page.run(block));
-    // The fourth is gone.
+    page.run_phase("forget");
+    // Broker 4 is gone, so broker 3 is drained instead.
     page.names
         .extend([("--drain 4", "--drain 3"), ("draining 4", "draining 3")].map(|(a, b)| (a.to_owned(), b.to_owned())));
-    page.phase("balance").iter().for_each(|block| page.run(block));
+    page.run_phase("balance");
     subject.stop();
 }

@@ -7,18 +7,12 @@ use kedge_harness::{
     cluster::{CHROOT, Cluster, Mode, Shape},
     load::Load,
     node_calls::ASK_TIMEOUT,
-    topics::{create_topic, list_topics},
-    wire,
+    requests,
+    topics::{add_partitions, alter_topic_config, create_topic, delete_topic, list_topics, topic_configs},
+    wait_for, wire,
 };
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        OffsetCommitRequest, OffsetFetchRequest,
-        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-        offset_fetch_request::OffsetFetchRequestTopic,
-    },
-};
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
+use kedge_protocol::ErrorCode;
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite};
 
 const N_RECORDS: usize = 100;
 
@@ -72,15 +66,11 @@ fn the_tools_of_apache_39_work(mode: Mode) {
     let described = described.success().unwrap();
     assert!(described.contains("PartitionCount: 3") && described.contains("Leader: 1"), "{described}");
 
-    let alter =
-        ["--alter", "--entity-type", "topics", "--entity-name", "orders", "--add-config", "retention.ms=3600000"];
-    JavaTool::configs(&site, &bootstrap).args(alter).run().unwrap().success().unwrap();
-    let describe = ["--describe", "--entity-type", "topics", "--entity-name", "orders"];
-    let configs = JavaTool::configs(&site, &bootstrap).args(describe).run().unwrap().success().unwrap();
+    alter_topic_config(&site, &bootstrap, "orders", "retention.ms=3600000");
+    let configs = topic_configs(&site, &bootstrap, "orders");
     assert!(configs.contains("retention.ms=3600000"), "{configs}");
 
-    let widen = ["--alter", "--topic", "orders", "--partitions", "5"];
-    JavaTool::topics(&site, &bootstrap).args(widen).run().unwrap().success().unwrap();
+    add_partitions(&site, &bootstrap, "orders", 5);
 
     let records: String = (0..N_RECORDS).map(|number| format!("record {number}\n")).collect();
     let producer = JavaTool::console_producer(&site, &bootstrap, "orders").args(["--producer-property", "acks=all"]);
@@ -103,9 +93,8 @@ fn the_tools_of_apache_39_work(mode: Mode) {
     if mode != Mode::KRaft {
         offsets_of_kafka_0_8(&cluster);
     }
-    let delete = ["--delete", "--topic", "orders"];
-    JavaTool::topics(&site, &bootstrap).args(delete).run().unwrap().success().unwrap();
-    eventually(SOON, "no topic any more", || !list_topics(&site, &bootstrap).contains(&"orders".to_owned())).unwrap();
+    delete_topic(&site, &bootstrap, "orders");
+    wait_for("no topic any more", || !list_topics(&site, &bootstrap).contains(&"orders".to_owned()));
     if mode != Mode::ZooKeeper {
         apache_describes_the_quorum(&site, &bootstrap);
     }
@@ -119,21 +108,11 @@ fn the_tools_of_apache_39_work(mode: Mode) {
 fn offsets_of_kafka_0_8(cluster: &Cluster) {
     let address = cluster.brokers[0].bootstrap();
     let commit = |partition_index: i32, committed_offset: i64| {
-        let partition = OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset,
-            ..OffsetCommitRequestPartition::default()
-        };
-        let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] };
-        let group_id = "readers-of-2013".to_owned();
-        let request = OffsetCommitRequest { group_id, topics: vec![topic].into(), ..OffsetCommitRequest::default() };
+        let request = requests::offset_commit("readers-of-2013", "orders", partition_index, committed_offset);
         ErrorCode(wire::call(&address, 0, &request, ASK_TIMEOUT).unwrap().topics[0].partitions[0].error_code)
     };
     let fetch = |partition_index: i32| {
-        let topic = OffsetFetchRequestTopic { name: "orders".to_owned(), partition_indexes: vec![partition_index] };
-        let group_id = "readers-of-2013".to_owned();
-        let request =
-            OffsetFetchRequest { group_id, topics: Some(vec![topic].into()), ..OffsetFetchRequest::default() };
+        let request = requests::offset_fetch("readers-of-2013", "orders", &[partition_index]);
         let answer = wire::call(&address, 0, &request, ASK_TIMEOUT).unwrap();
         let partition = &answer.topics[0].partitions[0];
         (partition.committed_offset, ErrorCode(partition.error_code))
@@ -147,7 +126,7 @@ fn offsets_of_kafka_0_8(cluster: &Cluster) {
         assert_eq!((commit(1, offset), fetch(1)), (ErrorCode::NONE, (offset, ErrorCode::NONE)));
     }
     assert_eq!(commit(99, 7), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-    // Where consumers of that time look for it themselves.
+    // Consumers of Kafka 0.8 read this znode directly.
     let path = format!("{CHROOT}/consumers/readers-of-2013/offsets/orders/1");
     assert_eq!(cluster.zookeeper.as_ref().unwrap().znode(&path).unwrap().as_deref(), Some("42"));
 }

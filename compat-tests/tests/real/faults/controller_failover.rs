@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 use kedge_harness::{
     Kedge, SOON, bootstrap_of,
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
-    topics::{create_on_the_wire, describe, wait_for_full_isr, wait_for_partitions},
+    topics::{create_in_sync, describe, wait_for_full_isr, wait_for_partitions},
+    wait_for,
 };
-use kedge_real_parts::{KafkaConfig, Properties, TestSite, eventually};
+use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
 const FAILOVER_LIMIT: Duration = Duration::from_secs(3);
 /// Longer than a voter that hears no leader waits before it starts an election.
@@ -34,18 +35,15 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
     let asked_for = std::env::var("KEDGE_FAILOVERS").ok().map(|rounds| rounds.parse().unwrap());
     let rounds = asked_for.unwrap_or(6);
     let site = TestSite::new("controller_failover").unwrap();
-    let mut nodes: Vec<Kedge> = KafkaConfig::kraft_controllers(&site, &[1, 2, 3])
-        .unwrap()
-        .into_iter()
-        .map(|config| Kedge::spawn(&site, config))
-        .collect();
+    let configs = KafkaConfig::kraft_controllers(&site, &[1, 2, 3]).unwrap();
+    let mut nodes: Vec<Kedge> = configs.into_iter().map(|config| Kedge::spawn(&site, config)).collect();
     for node in &mut nodes {
-        // Before that it could be one that has lost its disk, and helps nobody to win.
+        // Until then a voter cannot tell whether it has lost its disk, so it does not vote.
         node.process.wait_for_log_line(&["has caught up with the leader and takes part in elections"], SOON).unwrap();
     }
     let mut times = Vec::new();
     for round in 0..rounds {
-        let (epoch, leader) = eventually(SOON, "an active controller", || active(&nodes, |_| true)).unwrap();
+        let (epoch, leader) = wait_for("an active controller", || active(&nodes, |_| true));
         let fails = Instant::now();
         if round % 2 == 0 {
             nodes[leader].kill()
@@ -53,8 +51,7 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
             nodes[leader].process.pause()
         }
         let successor =
-            eventually(SOON, "the next one", || active(&nodes, |index| index != leader).filter(|next| next.0 > epoch))
-                .unwrap();
+            wait_for("the next one", || active(&nodes, |index| index != leader).filter(|next| next.0 > epoch));
         times.push(fails.elapsed());
         if round % 2 == 0 {
             nodes[leader].restart()
@@ -77,7 +74,7 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
 
 #[test]
 fn a_killed_broker_leaves_before_its_session_ends_and_a_frozen_one_does_not() {
-    // ZooKeeper's longest, and longer than any test waits.
+    // ZooKeeper's maximum session timeout, and a broker session that outlasts the test.
     let sessions = Properties::new()
         .with("zookeeper.session.timeout.ms", 40_000)
         .with("broker.session.timeout.ms", 600_000)
@@ -86,9 +83,8 @@ fn a_killed_broker_leaves_before_its_session_ends_and_a_frozen_one_does_not() {
         let site = TestSite::new("fast_failover").unwrap();
         let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
         let mut cluster = Cluster::start(&site, mode, shape, &sessions);
-        create_on_the_wire(&cluster.bootstrap(), "t", (6, 3), &[]).unwrap().unwrap();
-        wait_for_full_isr(&cluster.bootstrap(), "t", SOON);
-        // On ZooKeeper it is the controller, too.
+        create_in_sync(&cluster.bootstrap(), "t", (6, 3), &[]);
+        // In ZooKeeper mode, the victim is also the controller.
         let victim_id = cluster.zookeeper.as_ref().map_or(1, |zookeeper| controller_id(zookeeper).unwrap());
         let mut victim = cluster.brokers.remove(victim_id as usize - 1);
         let others = bootstrap_of(&cluster.brokers);

@@ -3,20 +3,12 @@
 use std::path::Path;
 
 use kedge_harness::{
-    Kedge, SOON,
+    Kedge, SOON, requests,
     topics::{alter_topic_config, create_on_brokers, wait_for_full_isr, wait_for_partitions},
-    wire,
+    wait_for, wire,
 };
-use kedge_protocol::{
-    ErrorCode,
-    batch::BatchBuilder,
-    messages::{
-        ProduceRequest,
-        produce_request::{PartitionProduceData, TopicProduceData},
-    },
-    wire::Records,
-};
-use kedge_real_parts::{KafkaConfig, TestSite, eventually};
+use kedge_protocol::{ErrorCode, batch::BatchBuilder};
+use kedge_real_parts::{KafkaConfig, TestSite};
 
 const TOPICS: [&str; 3] = ["zeroed-segment", "zeroed-topic-id", "flipped-offset"];
 const RECORDS: i64 = 30;
@@ -69,10 +61,8 @@ fn change(path: &Path, change: impl FnOnce(&mut [u8])) {
 fn produce(broker: &str, topic: &str) -> Result<i64, ErrorCode> {
     let mut batch = BatchBuilder::new(0);
     batch.append(1, Some(b"key"), Some(&[b'v'; 2_000]), &[]);
-    let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(batch.build())) };
-    let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data: vec![data] }];
-    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
-    let answered = eventually(SOON, "a leader", || {
+    let request = requests::produce(topic, 0, &batch.build(), 30_000);
+    wait_for("a leader", || {
         let partition =
             wire::call(broker, 9, &request, SOON).unwrap().responses.remove(0).partition_responses.remove(0);
         match ErrorCode(partition.error_code) {
@@ -80,6 +70,5 @@ fn produce(broker: &str, topic: &str) -> Result<i64, ErrorCode> {
             ErrorCode::NONE => Some(Ok(partition.base_offset)),
             code => Some(Err(code)),
         }
-    });
-    answered.unwrap()
+    })
 }

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::{JavaTool, KedgeProcess, Properties, TestSite, eventually};
+use kedge_real_parts::{JavaTool, KedgeProcess, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const N_TOPICS: usize = 10;
@@ -58,6 +58,7 @@ use kedge_harness::{
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
+    wait_for,
 };
 
 const fn ci(way: Way, place: &'static str, deed: Deed, needs: Needs) -> Case {
@@ -238,15 +239,14 @@ impl Walk {
             // Unlike the librdkafka producer, it has several requests in flight when a broker dies.
             load.add_producer(Library::Java, JAVA_RATE);
             // Allocating its producer id can change ZooKeeper, which the first case compares.
-            eventually(SOON, "a record of the Java producer", || {
+            wait_for("a record of the Java producer", || {
                 load.update();
                 load.latencies().len() == 2
-            })
-            .unwrap();
+            });
         }
         Walk {
             site: site.clone(),
-            conductor: Conductor::new(site, subject),
+            conductor: Conductor::new(subject),
             load,
             topics,
             bootstrap,
@@ -302,7 +302,7 @@ impl Walk {
         if needs == Change {
             self.change();
         }
-        // Some are passed only after the word has changed; whoever died there has to be back.
+        // Some crash points come after the state has changed. The node that died there has to restart.
         self.conductor.wait_for(&mut trap);
         self.conductor.go(way, &mut trap);
         let recovery = trap.as_ref().and_then(|trap| trap.hit).map_or(0.0, |hit| hit.elapsed().as_secs_f32());
@@ -327,7 +327,7 @@ impl Walk {
 
     /// The active controller is killed: another one begins to rule.
     fn elect_another(&mut self, trap: &mut Option<Trap>) {
-        let index = eventually(SOON, "an active controller", || self.conductor.active_index()).unwrap();
+        let index = wait_for("an active controller", || self.conductor.active_index());
         let voters = self.conductor.subject.voters_mut();
         voters[index].kill();
         voters[index].respawn();
@@ -349,7 +349,7 @@ impl Walk {
         wait_for_partitions(&self.bootstrap, topic, "ISR of two", SOON, |it| it.isr.len() == 2);
         subject.cluster.brokers[1].restart();
         wait_for_full_isr(&self.bootstrap, topic, SOON);
-        // The mirror's write of the first change may already wait for ZooKeeper: it takes a third one.
+        // The dual-write of the first change may already be waiting for ZooKeeper, so a third change is needed.
         wait_for_preferred_leaders(&self.bootstrap, topic, SOON);
         self.conductor.subject.cluster.zookeeper.as_mut().unwrap().restart_all().unwrap();
         self.conductor.wait_until_equal();
@@ -364,12 +364,12 @@ impl Walk {
     /// Orders the start, and compares the tree at the moment of death with the tree before: the claim's nodes are all that
     /// differs. The other controllers stand still meanwhile.
     fn compare_at_death(&mut self, before: &[String], trap: &mut Option<Trap>) {
-        let (active, _) = eventually(SOON, "an active controller", || self.conductor.status()).unwrap();
+        let (active, _) = wait_for("an active controller", || self.conductor.status());
         let cluster_id = self.conductor.subject.cluster_id.clone();
         // The leader dies before it can answer.
         let order = std::thread::spawn(move || kedge_harness::node_calls::order(&active, &cluster_id, "start"));
         let trap = trap.as_mut().unwrap();
-        eventually(SOON, "death in the copy", || trap.was_passed(trap.place)).unwrap();
+        wait_for("death in the copy", || trap.was_passed(trap.place));
         for controller in &mut self.conductor.subject.cluster.controllers {
             controller.process.pause();
         }

@@ -14,11 +14,7 @@ fn every_acknowledged_record_survives_two_of_three_nodes_dying_in_turn() {
         .with("min.insync.replicas", 2)
         .with("default.replication.factor", 3)
         .with("broker.session.timeout.ms", 6_000);
-    let mut nodes: Vec<Kedge> =
-        combined_configs(&site, &extra).into_iter().map(|config| Kedge::spawn(&site, config)).collect();
-    for node in &mut nodes {
-        node.wait_until_started();
-    }
+    let mut nodes = Kedge::start_all(&site, combined_configs(&site, &extra));
     let bootstrap = bootstrap_of(&nodes);
     create_topic(&site, &bootstrap, "load", 6, 3);
     let mut load = Load::start(&site, &bootstrap, "load", 2, 150);

@@ -6,23 +6,17 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, Mode, Shape},
     link::Link,
-    load::{Library, Load},
+    load::Load,
+    recovery::write_records,
+    tools::run_tool,
     topics::wait_for_full_isr,
+    wait_for,
 };
-use kedge_real_parts::{KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
-
-fn kedge(site: &TestSite, broker: &Kedge, words: &str) -> String {
-    let line = format!("{words} --bootstrap-server {}", broker.bootstrap());
-    KedgeProcess::run(site, line.split(' '), SOON).unwrap().success().unwrap()
-}
+use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
 fn produce(site: &TestSite, broker: &Kedge, topic: &str) -> Load {
     wait_for_full_isr(&broker.bootstrap(), topic, SOON);
-    let mut load = Load::new(site, &broker.bootstrap(), &[topic.to_owned()]);
-    load.add_producer(Library::Librdkafka, 200);
-    load.wait_for_more(100, SOON);
-    load.stop_producers(SOON);
-    load
+    write_records(Load::new(site, &broker.bootstrap(), &[topic.to_owned()]))
 }
 
 #[test]
@@ -30,7 +24,7 @@ fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() 
     let site = TestSite::new("cut_from_zookeeper").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 1 };
     let cluster = Cluster::start(&site, Mode::ZooKeeper, shape, &Properties::new());
-    let controller = &cluster.brokers[0];
+    let admin = |line| run_tool(&site, &cluster.bootstrap(), line);
     let link = Link::to(&site, cluster.zookeeper.as_ref().unwrap().server_address(0));
     let config = KafkaConfig::zookeeper_broker(&site, 2, &format!("{}{CHROOT}", link.address))
         .unwrap()
@@ -38,19 +32,18 @@ fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() 
         .with("log.retention.ms", 1_000)
         .with("log.retention.check.interval.ms", 200);
     let broker = Kedge::start(&site, config);
-    kedge(&site, controller, "topics --create --topic expiring --replica-assignment 2");
+    admin("topics --create --topic expiring --replica-assignment 2");
     wait_for_full_isr(&broker.bootstrap(), "expiring", SOON);
 
     link.cut();
-    kedge(&site, controller, "topics --create --topic kept --replica-assignment 2 --config retention.ms=-1");
+    admin("topics --create --topic kept --replica-assignment 2 --config retention.ms=-1");
     sleep(Duration::from_secs(3));
     link.heal();
     let mut kept = produce(&site, &broker, "kept");
     produce(&site, &broker, "expiring");
-    eventually(SOON, "retention deletes the younger records of the other topic", || {
-        !kedge(&site, &broker, "get-offsets --topic expiring --time earliest").trim().ends_with(":0")
-    })
-    .unwrap();
+    wait_for("retention deletes the younger records of the other topic", || {
+        !run_tool(&site, &broker.bootstrap(), "get-offsets --topic expiring --time earliest").trim().ends_with(":0")
+    });
     assert_eq!(kept.judge_log(&broker.bootstrap(), SOON).faults, []);
 }
 
@@ -64,15 +57,13 @@ fn a_broker_that_misses_a_rollback_gets_the_controller_s_requests_later() {
     let (voter_id, address) = broker.config.voters().split_once('@').unwrap();
     let link = Link::to(&site, address.to_owned());
     let voters = format!("{voter_id}@{}", link.address);
-    broker.stop();
-    broker.config = broker.config.clone().with("controller.quorum.voters", voters);
-    broker.restart();
+    broker.restart_with(|config| config.with("controller.quorum.voters", voters));
     subject.forward();
 
     link.cut();
     subject.order("rollback");
     subject.wait_for_state(&["prepared"], SOON, |_| ());
-    kedge(&site, &subject.cluster.brokers[0], "topics --create --topic late --replica-assignment 2:1:3");
+    run_tool(&site, &subject.cluster.brokers[0].bootstrap(), "topics --create --topic late --replica-assignment 2:1:3");
     // The broker holds each request for ten seconds, and four of them lead up to the new topic.
     sleep(Duration::from_secs(50));
     link.heal();

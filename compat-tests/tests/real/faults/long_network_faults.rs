@@ -11,19 +11,16 @@ use kedge_harness::{
     network::{BROKERS, CLIENTS, Network, SHAPE, VOTERS, ZOOKEEPER},
     node_calls,
     recovery::{TOPIC, assert_recovered, produce, segment, start_load_on},
+    requests,
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::{
     ErrorCode,
-    messages::{
-        FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
-        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-        offset_fetch_request::OffsetFetchRequestTopic,
-    },
+    messages::{FindCoordinatorRequest, MetadataRequest},
 };
-use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually, skipped};
+use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped};
 use serde_json::json;
 
 /// Starts a cluster with Kafka's default session timeouts, and runs the schedule on the clients' host.
@@ -38,20 +35,14 @@ fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Networ
         .with("zookeeper.session.timeout.ms", 18_000)
         .with("broker.session.timeout.ms", 9_000)
         .merged(extra);
-    let mut cluster = if mode == Mode::ZooKeeper {
+    let builder = if mode == Mode::ZooKeeper {
         let hosts = [network.host(ZOOKEEPER)];
         let zookeeper = ZooKeeperEnsemble::start_on(&site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new());
-        ClusterBuilder::new(&site, Route::None, SHAPE)
-            .zookeeper(zookeeper.unwrap())
-            .properties(&settings)
-            .each_broker(|config| network.place(config))
-            .start()
+        ClusterBuilder::new(&site, Route::None, SHAPE).zookeeper(zookeeper.unwrap())
     } else {
         ClusterBuilder::new(&site, Route::KRaft, SHAPE)
-            .properties(&settings)
-            .each_node(|config| network.place(config))
-            .start()
     };
+    let mut cluster = builder.properties(&settings).each_node(|config| network.place(config)).start();
     network.host(CLIENTS).run(|| schedule(&network, &mut cluster)).unwrap();
 }
 
@@ -68,7 +59,7 @@ fn leaders(bootstrap: &str) -> BTreeMap<i32, (i32, i32)> {
 /// The quorum leader's node id and port.
 fn quorum_leader(cluster: &Cluster) -> (i32, u16) {
     let addresses: Vec<String> = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
-    let (address, status) = eventually(SOON, "an active controller", || node_calls::active_status(&addresses)).unwrap();
+    let (address, status) = wait_for("an active controller", || node_calls::active_status(&addresses));
     (status["node_id"].as_i64().unwrap() as i32, address.rsplit_once(':').unwrap().1.parse().unwrap())
 }
 
@@ -125,7 +116,7 @@ fn a_broker_dies_while_the_quorum_leader_is_cut_from_the_voters() {
 
 /// The broker ids, beginning with the ZooKeeper controller's.
 fn controller_first(cluster: &Cluster) -> [i32; 3] {
-    let id = eventually(SOON, "a controller", || controller_id(cluster.zookeeper.as_ref().unwrap())).unwrap();
+    let id = wait_for("a controller", || controller_id(cluster.zookeeper.as_ref().unwrap()));
     let mut ids = BROKERS;
     ids.swap(0, id as usize - 1);
     ids
@@ -140,7 +131,7 @@ fn a_topic_recreated_after_a_broker_missed_its_deletion_keeps_its_retention() {
         let broker = &cluster.brokers[victim as usize - 1];
         let wait_for_brokers = |count: usize| {
             let is_reached = || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == count);
-            eventually(SOON, format!("{count} live brokers"), is_reached).unwrap();
+            wait_for(format!("{count} live brokers"), is_reached);
         };
         create_on_brokers(&bootstrap, "kept", &[controller, other], &[]);
         wait_for_full_isr(&broker.bootstrap(), "kept", SOON);
@@ -157,10 +148,9 @@ fn a_topic_recreated_after_a_broker_missed_its_deletion_keeps_its_retention() {
         create_on_brokers(&bootstrap, "expiring", &[victim, other], &[]);
         let mut kept = produce(cluster, &network.host(CLIENTS), "kept");
         produce(cluster, &network.host(CLIENTS), "expiring");
-        eventually(SOON, "deletion of the younger records of the other topic", || {
+        wait_for("deletion of the younger records of the other topic", || {
             segment(&broker.config, "expiring", 0).is_none()
-        })
-        .unwrap();
+        });
         assert_eq!(kept.judge_log(&bootstrap, SOON).faults, []);
     });
 }
@@ -205,9 +195,7 @@ fn coordinator(bootstrap: &str, group: &str) -> String {
 }
 
 fn commit_offset(bootstrap: &str, group: &str, committed_offset: i64) {
-    let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
-    let topics = vec![OffsetCommitRequestTopic { name: TOPIC.to_owned(), partitions }].into();
-    let request = OffsetCommitRequest { group_id: group.to_owned(), topics, ..Default::default() };
+    let request = requests::offset_commit(group, TOPIC, 0, committed_offset);
     ask_each(&coordinator(bootstrap, group), 5, &request, |it| {
         (it.topics[0].partitions[0].error_code == 0).then_some(())
     })
@@ -215,10 +203,7 @@ fn commit_offset(bootstrap: &str, group: &str, committed_offset: i64) {
 }
 
 fn committed_offset(address: &str, group: &str) -> i64 {
-    let topic = OffsetFetchRequestTopic { name: TOPIC.to_owned(), partition_indexes: vec![0] };
-    let request =
-        OffsetFetchRequest { group_id: group.to_owned(), topics: Some(vec![topic].into()), ..Default::default() };
-    let answer = wire::call(address, 5, &request, SOON).unwrap();
+    let answer = wire::call(address, 5, &requests::offset_fetch(group, TOPIC, &[0]), SOON).unwrap();
     assert_eq!(ErrorCode(answer.error_code), ErrorCode::NONE);
     answer.topics[0].partitions[0].committed_offset
 }

@@ -6,14 +6,17 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use kedge_harness::{
-    Kedge, SOON,
+    SOON,
     cluster::{Cluster, Mode, Shape},
     load::{Library, Load},
+    node::Node,
+    tools::{run_tool, try_tool},
     topics::{
         PartitionLine, create_topic, describe, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders,
     },
+    wait_for,
 };
-use kedge_real_parts::{KedgeProcess, ManagedProcess, Properties, TestSite, eventually, skipped};
+use kedge_real_parts::{ManagedProcess, Properties, TestSite, skipped};
 
 const TOPIC: &str = "load";
 const RECORDS_PER_STEP: usize = 300;
@@ -24,44 +27,6 @@ const ISR_RETURNS: Duration = Duration::from_secs(30);
 const LEADERS_RETURN: Duration = Duration::from_secs(5 + 10);
 /// The least part of the log that goes to its reader by `sendfile`.
 const SENDFILE_SHARE: f64 = 0.95;
-
-/// A broker of either product.
-trait Node {
-    fn bootstrap(&self) -> String;
-    fn kill(&mut self);
-    /// On its data; returns when it has started.
-    fn restart(&mut self);
-    fn pid(&mut self) -> u32;
-    fn log_dir(&self) -> &Path;
-    /// Bytes that went by `sendfile`, as the broker counts them; Apache's does not.
-    fn sendfile_bytes(&self) -> Option<f64>;
-}
-
-impl Node for Kedge {
-    fn bootstrap(&self) -> String {
-        self.bootstrap()
-    }
-
-    fn kill(&mut self) {
-        self.kill();
-    }
-
-    fn restart(&mut self) {
-        self.restart();
-    }
-
-    fn pid(&mut self) -> u32 {
-        self.process.pid()
-    }
-
-    fn log_dir(&self) -> &Path {
-        self.config.log_dir()
-    }
-
-    fn sendfile_bytes(&self) -> Option<f64> {
-        Some(self.metric("kedge_network_sendfile_bytes_total"))
-    }
-}
 
 #[test]
 fn in_zookeeper_mode() {
@@ -89,8 +54,10 @@ fn on_kedge(mode: Mode) {
     let site = TestSite::new(&format!("n_minus_one_{mode:?}")).unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
     let mut cluster = Cluster::start(&site, mode, shape, &Properties::new().with("min.insync.replicas", 1));
-    // What the broker counts is compared with what the system saw, once.
-    all_but_one_die(&site, &mut cluster.brokers, mode == Mode::ZooKeeper);
+    // In one mode, the broker's counter is also compared with strace.
+    let mut brokers: Vec<Node> = cluster.brokers.drain(..).map(Node::Kedge).collect();
+    all_but_one_die(&site, &mut brokers, mode == Mode::ZooKeeper);
+    cluster.brokers = brokers.into_iter().map(Node::into_kedge).collect();
     cluster.stop();
 }
 
@@ -98,35 +65,9 @@ fn on_kedge(mode: Mode) {
 #[cfg(feature = "long")]
 mod apache {
     use kedge_harness::cluster::{CHROOT, broker_properties, with_all};
-    use kedge_real_parts::{KafkaConfig, KafkaNode, ZooKeeperEnsemble, ZooKeeperVersion};
+    use kedge_real_parts::{KafkaConfig, ZooKeeperEnsemble, ZooKeeperVersion};
 
     use super::*;
-
-    impl Node for KafkaNode {
-        fn bootstrap(&self) -> String {
-            self.bootstrap()
-        }
-
-        fn kill(&mut self) {
-            self.kill();
-        }
-
-        fn restart(&mut self) {
-            self.restart().unwrap();
-        }
-
-        fn pid(&mut self) -> u32 {
-            self.process().pid()
-        }
-
-        fn log_dir(&self) -> &Path {
-            self.config().log_dir()
-        }
-
-        fn sendfile_bytes(&self) -> Option<f64> {
-            None
-        }
-    }
 
     #[test]
     fn on_apache_in_zookeeper_mode() {
@@ -135,19 +76,19 @@ mod apache {
         let properties = broker_properties(3).with("min.insync.replicas", 1);
         let start = |broker_id| {
             let config = KafkaConfig::zookeeper_broker(&site, broker_id, &zookeeper.connect_string(CHROOT)).unwrap();
-            with_all(config, &properties).start().unwrap()
+            Node::Apache(with_all(config, &properties).start().unwrap())
         };
         all_but_one_die(&site, &mut [1, 2, 3].map(start), true);
     }
 }
 
 /// Of three brokers, with ids from 1.
-fn all_but_one_die(site: &TestSite, brokers: &mut [impl Node], with_strace: bool) {
+fn all_but_one_die(site: &TestSite, brokers: &mut [Node], with_strace: bool) {
     let bootstrap = brokers.iter().map(Node::bootstrap).collect::<Vec<_>>().join(",");
     create_topic(site, &bootstrap, TOPIC, 2, 3);
     let mut load = Load::new(site, &bootstrap, &[TOPIC.to_owned()]);
     load.add_producer(Library::Librdkafka, 200);
-    // A queue shares the records among its members, a subscriber has all of them: in the end both have read everything.
+    // One group has three members, and the other has one. Each group must read every record.
     load.add_group(Library::Librdkafka, "queue", 3);
     load.add_group(Library::Librdkafka, "subscriber", 1);
     load.wait_for_more(RECORDS_PER_STEP, SOON);
@@ -158,7 +99,7 @@ fn all_but_one_die(site: &TestSite, brokers: &mut [impl Node], with_strace: bool
     // In ZooKeeper mode the first broker is the controller, which makes its death the harder one.
     let last = brokers[2].bootstrap();
     for (victim, left) in [(0, 2), (1, 1)] {
-        brokers[victim].kill();
+        brokers[victim].process().kill_hard();
         let what = format!("ISR of {left} and a leader after broker {} died", victim + 1);
         wait_for_partitions(&last, TOPIC, &what, FAILOVER, |it| it.leader.is_some() && it.isr.len() == left);
         steps.push(described(&format!("broker {} died", victim + 1), &last));
@@ -169,7 +110,7 @@ fn all_but_one_die(site: &TestSite, brokers: &mut [impl Node], with_strace: bool
         assert_eq!(load.judge_log(&last, SOON).faults, [], "what the last broker has");
     });
 
-    brokers[2].kill();
+    brokers[2].process().kill_hard();
     brokers[0].restart();
     stays_off_line(site, &brokers[0].bootstrap());
     steps.push(described("only the first is back", &brokers[0].bootstrap()));
@@ -186,7 +127,7 @@ fn all_but_one_die(site: &TestSite, brokers: &mut [impl Node], with_strace: bool
 
 /// A broker that is busy with a failover may miss one question.
 fn partitions(bootstrap: &str) -> Vec<PartitionLine> {
-    eventually(SOON, "answer about the topic", || describe(bootstrap, TOPIC)).unwrap()
+    wait_for("answer about the topic", || describe(bootstrap, TOPIC))
 }
 
 /// A step of the transcript. Where replicas lie, and with it who leads, is drawn at random.
@@ -200,40 +141,42 @@ fn described(step: &str, bootstrap: &str) -> String {
 
 /// The queue's members on two partitions.
 fn one_of_three_is_idle(site: &TestSite, bootstrap: &str) {
-    eventually(SOON, "a queue of three members, one of them idle", || {
-        let describe = ["groups", "--bootstrap-server", bootstrap, "--describe", "--group", "queue", "--members"];
-        let said = KedgeProcess::run(site, describe, SOON).unwrap().stdout;
+    wait_for("a queue of three members, one of them idle", || {
+        let said = try_tool(site, bootstrap, "groups --describe --group queue --members").stdout;
         let members = said.lines().filter(|line| line.starts_with("queue "));
         let mut shares: Vec<&str> = members.filter_map(|line| line.split_whitespace().last()).collect();
         shares.sort_unstable();
         if shares == ["0", "1", "1"] { Ok(()) } else { Err(said) }
-    })
-    .unwrap();
+    });
 }
 
 /// The only broker alive was left behind: it rules or follows, leads what is new, and does not lead what it has not whole.
 fn stays_off_line(site: &TestSite, only: &str) {
     let waits_for_the_last = |line: &PartitionLine| line.leader.is_none() && line.isr == [3];
     wait_for_partitions(only, TOPIC, "partitions off line", SOON, waits_for_the_last);
-    let create = ["--create", "--topic", "new", "--partitions", "1", "--replication-factor", "1"];
-    let create = ["topics", "--bootstrap-server", only].into_iter().chain(create);
-    KedgeProcess::run(site, create, SOON).unwrap().success().unwrap();
+    run_tool(site, only, "topics --create --topic new --partitions 1 --replication-factor 1");
     wait_for_partitions(only, "new", "a leader of what is new", SOON, |line| line.leader == Some(1));
     let now = partitions(only);
     assert!(now.iter().all(waits_for_the_last), "an unclean election: {now:?}");
 }
 
 /// While `read` reads the whole log from a broker, it goes from the page cache to the socket.
-fn by_sendfile(site: &TestSite, broker: &mut impl Node, with_strace: bool, read: impl FnOnce()) {
-    let strace = if with_strace { Sendfiles::trace(site, broker.pid()) } else { None };
-    let before = broker.sendfile_bytes();
+fn by_sendfile(site: &TestSite, broker: &mut Node, with_strace: bool, read: impl FnOnce()) {
+    let strace = if with_strace { Sendfiles::trace(site, broker.process().pid()) } else { None };
+    let before = sendfile_bytes(broker);
     read();
-    let counted = before.zip(broker.sendfile_bytes()).map(|(before, now)| now - before);
-    // Not a share of all that is fetched: the empty answers to idle members grow with the time that the reader takes.
-    let (seen, log) = (strace.map(Sendfiles::stop), log_bytes(broker.log_dir()));
+    let counted = before.zip(sendfile_bytes(broker)).map(|(before, now)| now - before);
+    // Compare with the log's size, not with all fetched bytes: empty responses to idle members add to those over time.
+    let (seen, log) = (strace.map(Sendfiles::stop), log_bytes(broker.config().log_dir()));
     println!("by sendfile: {counted:?} bytes counted, {seen:?} seen by strace; the log has {log}");
     assert!(counted.into_iter().chain(seen).all(|bytes| bytes >= SENDFILE_SHARE * log));
     assert!(counted.zip(seen).is_none_or(|(counted, seen)| counted <= seen));
+}
+
+/// The bytes that the broker has sent with `sendfile`. Apache Kafka does not count them.
+fn sendfile_bytes(broker: &Node) -> Option<f64> {
+    let Node::Kedge(kedge) = broker else { return None };
+    Some(kedge.metric("kedge_network_sendfile_bytes_total"))
 }
 
 /// What a reader of the whole topic is sent.
@@ -266,7 +209,7 @@ impl Sendfiles {
     fn stop(mut self) -> f64 {
         self.strace.terminate_and_wait(SOON).unwrap();
         let calls = self.strace.log_lines(&["sendfile", " = "]).unwrap();
-        // An error is no number.
+        // A failed call has no byte count.
         calls.iter().filter_map(|call| call.rsplit_once(" = ")?.1.parse::<f64>().ok()).filter(|sent| *sent > 0.0).sum()
     }
 }

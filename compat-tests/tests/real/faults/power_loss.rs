@@ -18,10 +18,9 @@ use kedge_harness::{
     migration::MigrationCluster,
     node_calls,
     recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
+    wait_for,
 };
-use kedge_real_parts::{
-    Disk, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{Disk, KafkaConfig, KedgeProcess, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const SESSION_KEY: &str = "zookeeper.session.timeout.ms";
@@ -51,6 +50,11 @@ impl Disks {
             self.mounted.borrow_mut().insert(node_id(&config), disk);
         }
         config
+    }
+
+    /// A cluster with [`settings`] whose chosen nodes are on these disks.
+    fn builder(&self, route: Route, shape: Shape) -> ClusterBuilder<'_> {
+        ClusterBuilder::new(&self.site, route, shape).properties(&settings()).each_node(|config| self.attach(config))
     }
 
     fn are_mounted(&self) -> bool {
@@ -87,12 +91,11 @@ fn interrupt(subject: &mut MigrationCluster, verb: &str, place: &'static str) {
     let trap = Trap::set(&subject.cluster.site, place, Deed::Abort);
     let controller = &mut subject.cluster.controllers[0];
     let address = controller.address_of("CONTROLLER");
-    eventually(SOON, format!("the controller's death at {place}"), || {
-        // It may be refused at first, and its answer may die with the controller.
+    wait_for(format!("the controller's death at {place}"), || {
+        // The command may be refused at first, and the controller may die before it responds.
         let answer = node_calls::order(&address, &subject.cluster_id, verb);
         if trap.was_passed(place) { Ok(()) } else { Err(format!("{answer:?}")) }
-    })
-    .unwrap();
+    });
     controller.process.wait_for_exit(SOON).unwrap();
 }
 
@@ -100,10 +103,7 @@ fn migration_under_load(name: &str, ids_with_disks: &[i32]) -> (Disks, Migration
     let site = TestSite::new(name).unwrap();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
     let disks = Disks::new(&site, ids_with_disks);
-    let subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
-        .properties(&settings())
-        .each_broker(|config| disks.attach(config))
-        .prepare();
+    let subject = disks.builder(Route::Separate, SHAPE).prepare();
     let load = start_load(&subject.cluster);
     (disks, subject, load)
 }
@@ -114,9 +114,9 @@ fn boot_brokers_at(subject: &mut MigrationCluster, place: &'static str, indexes:
     let trap = Trap::set(&cluster.site, place, Deed::Pause);
     indexes.iter().for_each(|index| cluster.brokers[*index].respawn());
     cluster.controllers[0].restart();
-    eventually(SOON, format!("the controller at {place}"), || trap.was_passed(place)).unwrap();
+    wait_for(format!("the controller at {place}"), || trap.was_passed(place));
     for index in indexes {
-        eventually(SOON, "the broker's answer", || node_calls::describe(&cluster.brokers[*index].bootstrap())).unwrap();
+        wait_for("the broker's answer", || node_calls::describe(&cluster.brokers[*index].bootstrap()));
     }
 }
 
@@ -130,18 +130,10 @@ fn has_led_in_first_epoch(broker: &Kedge) -> bool {
 fn a_restart_that_no_zookeeper_controller_saw() {
     let site = TestSite::new("power_loss_zookeeper").unwrap();
     let disks = Disks::new(&site, &[1]);
-    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let settings = settings().with(SESSION_KEY, 15_000);
-    let mut cluster = ClusterBuilder::new(&site, Route::None, SHAPE)
-        .zookeeper(zookeeper)
-        .properties(&settings)
-        .each_broker(|config| disks.attach(config))
-        .start();
+    let mut cluster =
+        disks.builder(Route::None, SHAPE).properties(&Properties::new().with(SESSION_KEY, 15_000)).start();
     // The victim is not the controller, and its session expires well before the controller's.
-    let victim = &mut cluster.brokers[0];
-    victim.stop();
-    victim.config = victim.config.clone().with(SESSION_KEY, 6_000);
-    victim.restart();
+    cluster.brokers[0].restart_with(|config| config.with(SESSION_KEY, 6_000));
     let load = start_load(&cluster);
     let active = |cluster: &Cluster| controller_id(cluster.zookeeper.as_ref().unwrap());
     let paused_id = active(&cluster).unwrap();
@@ -149,7 +141,7 @@ fn a_restart_that_no_zookeeper_controller_saw() {
     cluster.brokers[paused_id as usize - 1].process.pause();
     disks.lose_unsynced_records(&mut cluster.brokers[0]);
     cluster.brokers[0].respawn();
-    eventually(SOON, "another controller", || active(&cluster).filter(|id| *id != paused_id)).unwrap();
+    wait_for("another controller", || active(&cluster).filter(|id| *id != paused_id));
     cluster.brokers[paused_id as usize - 1].process.resume();
     assert_recovered(&mut cluster, load);
 }

@@ -15,11 +15,11 @@ use kedge_harness::{
     migration::MigrationCluster,
     page::Page,
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
-    topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
-    wire,
+    topics::{all_in_sync, create_in_sync, create_on_the_wire},
+    wait_for, wire,
 };
 use kedge_protocol::{ErrorCode, messages::FetchRequest};
-use kedge_real_parts::{ClassPath, Properties, TestSite, eventually};
+use kedge_real_parts::{ClassPath, Properties, TestSite};
 use serde_json::Value;
 
 /// The cluster ID that the page shows.
@@ -61,19 +61,11 @@ impl Journey {
     fn new(handover: Handover, load: Load) -> Journey {
         let mut page = Page::read(&handover.site, "apache-4.md");
         page.names = vec![
-            ("ctl1:9093,ctl2:9093,ctl3:9093".to_owned(), handover.controllers()),
+            ("ctl1:9093,ctl2:9093,ctl3:9093".to_owned(), handover.controllers.clone()),
             ("kafka1:9092".to_owned(), handover.bootstrap()),
             (SHOWN_CLUSTER_ID.to_owned(), handover.cluster_id.clone()),
         ];
         Journey { handover, page, load, watched: Vec::new(), step: 0 }
-    }
-
-    /// Runs a phase of the page, with further names replaced.
-    fn run(&mut self, phase: &str, names: &[(&str, String)]) {
-        let usual = self.page.names.len();
-        self.page.names.extend(names.iter().map(|(shown, real)| ((*shown).to_owned(), real.clone())));
-        self.page.phase(phase).iter().for_each(|block| self.page.run(block));
-        self.page.names.truncate(usual);
     }
 
     fn problems(&self) -> Vec<Value> {
@@ -88,8 +80,8 @@ impl Journey {
         let bootstrap = self.handover.bootstrap();
         let configs = [("segment.bytes", "100000"), ("message.timestamp.difference.max.ms", "60000")];
         create_on_the_wire(&bootstrap, "audit", (1, 2), &configs).unwrap().unwrap();
-        self.run("check", &[]);
-        self.run("fix", &[]);
+        self.page.run_phase("check");
+        self.page.run_phase("fix");
 
         self.handover.node(2).stop();
         assert_eq!(self.codes(), ["KM805", "KM809", "KM811"]);
@@ -105,7 +97,8 @@ impl Journey {
         for id in [&self.handover.broker_ids[..], &self.handover.voter_ids].concat() {
             let [from, to] = [self.handover.config(id).write().unwrap(), self.handover.new_file(id)]
                 .map(|it| it.display().to_string());
-            self.run("write", &[("/etc/kafka/server.properties", from), ("/etc/kafka/apache-4.properties", to)]);
+            let names = [("/etc/kafka/server.properties", from), ("/etc/kafka/apache-4.properties", to)];
+            self.page.run_phase_with("write", &names);
         }
     }
 
@@ -137,15 +130,15 @@ impl Journey {
     /// Step 4 of the page, up to the change of the leader. Returns the voter that runs Apache Kafka.
     fn hand_quorum_over(&mut self) -> i32 {
         let id = self.handover.followers_first("kedge")[0];
-        self.run("status", &[]);
-        self.run("release", &[("3003", id.to_string())]);
+        self.page.run_phase("status");
+        self.page.run_phase_with("release", &[("3003", id.to_string())]);
         self.handover.replace_with_apache(id);
         let kedge_leader = self.handover.wait_until_led_by("kedge");
         let has_three_voters = self.handover.voter_ids.len() == 3;
         if has_three_voters {
             self.assert_restart_is_unsafe(kedge_leader, &format!("Voter {id} does not count"));
         }
-        self.watching(|journey| journey.run("start", &[]));
+        self.watching(|journey| journey.page.run_phase("start"));
         assert_eq!(self.handover.wait_until_led_by("apache-kafka"), id);
         if has_three_voters {
             self.assert_restart_is_unsafe(id, "passive Kedge voters");
@@ -164,7 +157,7 @@ impl Journey {
 
     fn take_quorum(&mut self) {
         self.handover.wait_until_led_by("apache-kafka");
-        self.watching(|journey| journey.run("take", &[]));
+        self.watching(|journey| journey.page.run_phase("take"));
         self.handover.wait_until_led_by("kedge");
     }
 
@@ -179,18 +172,16 @@ impl Journey {
     /// Waits until a controller has written another snapshot.
     fn wait_for_snapshot(&mut self, id: i32) {
         let before = self.newest_snapshot(id);
-        self.watching(|journey| eventually(SOON, "a new snapshot", || journey.newest_snapshot(id) > before).unwrap());
+        self.watching(|journey| wait_for("a new snapshot", || journey.newest_snapshot(id) > before));
     }
 
     fn assert_migration_is_final(&self) {
-        let status =
-            format!("{} migrate status --json --bootstrap-controller {}", kedge(), self.handover.controllers());
-        eventually(SOON, "the state final", || {
+        let status = format!("{} migrate status --json --bootstrap-controller {}", kedge(), self.handover.controllers);
+        wait_for("the state final", || {
             let status: Value =
                 serde_json::from_str(&self.handover.site.shell(&status, "").unwrap().stdout).unwrap_or_default();
             if status["state"] == "final" { Ok(()) } else { Err(status.to_string()) }
-        })
-        .unwrap();
+        });
     }
 
     /// All replicas are in sync, records are acknowledged, and the metadata can be changed.
@@ -198,10 +189,9 @@ impl Journey {
         let bootstrap = self.handover.bootstrap();
         self.step += 1;
         let topic = format!("step-{}", self.step);
-        create_on_the_wire(&bootstrap, &topic, (2, 2), &[]).unwrap().unwrap();
-        wait_for_full_isr(&bootstrap, &topic, SOON);
+        create_in_sync(&bootstrap, &topic, (2, 2), &[]);
         all_in_sync(&bootstrap);
-        self.run("in-sync", &[]);
+        self.page.run_phase("in-sync");
         self.load.wait_for_more(100, SOON);
     }
 

@@ -6,8 +6,9 @@ use kedge_harness::{
     load::Load,
     metadata_watch::MetadataWatch,
     topics::{create_on_brokers, wait_for_full_isr},
+    wait_for,
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, TestSite};
 
 const APACHE: Tool = Tool::Apache(ClassPath::Kafka3_9_2);
 
@@ -32,7 +33,7 @@ fn one_voter_becomes_three_and_five_and_three_under_load_without_its_first_leade
     for id in 3002..=3005 {
         quorum.start(id, &["--no-initial-controllers"]);
     }
-    eventually(SOON, "the new controller observes", || quorum.describe().observer_ids.contains(&3002)).unwrap();
+    wait_for("the new controller observes", || quorum.describe().observer_ids.contains(&3002));
     quorum.add(3002, APACHE, &through(&kedge.bootstrap()));
     quorum.add(3003, Tool::Kedge, &through(&apache.bootstrap()));
     load.wait_for_more(100, SOON);

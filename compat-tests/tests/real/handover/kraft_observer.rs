@@ -3,11 +3,12 @@
 
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{broker_properties, controller_properties, started, with_all},
+    cluster::{broker_properties, controller_properties, with_all},
     load::Load,
-    topics::{create_topic, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
+    topics::{create_topic, list_topics, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
+    wait_for,
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite};
 
 const APACHE: i32 = 1;
 const KEDGE: i32 = 2;
@@ -18,8 +19,7 @@ fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum()
     let site = TestSite::new("observer").unwrap();
     let controllers = KafkaConfig::kraft_controllers(&site, &[3001, 3002, 3003]).unwrap();
     let voters = controllers[0].voters().to_owned();
-    let controllers = controllers.into_iter().map(|it| Kedge::spawn(&site, with_all(it, &controller_properties())));
-    let mut quorum = started(controllers.collect());
+    let mut quorum = Kedge::start_all(&site, controllers.into_iter().map(|it| with_all(it, &controller_properties())));
     let config =
         |broker_id| with_all(KafkaConfig::kraft_broker(&site, broker_id, &voters).unwrap(), &broker_properties(2));
     let mut apache = config(APACHE).format_storage(TEST_CLUSTER_ID).unwrap().start_without_waiting().unwrap();
@@ -33,9 +33,7 @@ fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum()
 
     let killed = leader(&site, &bootstrap);
     quorum.iter_mut().find(|node| node.config.name().ends_with(&killed.to_string())).unwrap().kill();
-    let next =
-        eventually(SOON, "another controller rules", || Some(leader(&site, &bootstrap)).filter(|id| *id != killed));
-    next.unwrap();
+    wait_for("another controller rules", || Some(leader(&site, &bootstrap)).filter(|id| *id != killed));
     load.wait_for_more(300, SOON);
     create_topic(&site, &bootstrap, "after-the-change", 3, 2);
     quorum.iter_mut().find(|node| node.config.name().ends_with(&killed.to_string())).unwrap().restart();
@@ -50,7 +48,7 @@ fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum()
     }
     load.wait_for_more(300, SOON);
 
-    // What Apache's broker followed and led is all there without the other.
+    // The Apache Kafka broker alone has every record, of the partitions that it followed as well as of those that it led.
     load.stop_producers(SOON);
     kedge.stop();
     wait_for_partitions(&apache.bootstrap(), "load", "Apache leads alone", SOON, |line| line.leader == Some(APACHE));
@@ -73,11 +71,10 @@ fn a_fresh_apache_39_broker_starts_from_a_kedge_snapshot() {
     for topic in ["before-1", "before-2", "before-3"] {
         create_topic(&site, &first.bootstrap(), topic, 20, 1);
     }
-    eventually(SOON, "a snapshot of the metadata log", || {
+    wait_for("a snapshot of the metadata log", || {
         let files = std::fs::read_dir(&metadata_dir).ok()?.filter_map(Result::ok);
         files.map(|file| file.file_name()).find(|name| name.to_string_lossy().ends_with(".checkpoint"))
-    })
-    .unwrap();
+    });
 
     let second = KafkaConfig::kraft_broker(&site, 2, &voters).unwrap();
     let fetched = second.log_dir().join("__cluster_metadata-0");
@@ -87,8 +84,8 @@ fn a_fresh_apache_39_broker_starts_from_a_kedge_snapshot() {
         name.ends_with(".checkpoint") && !name.starts_with("00000000000000000000-")
     });
     assert!(has_snapshot, "the second broker read the log from its beginning");
-    let listed = JavaTool::topics(&site, &second.bootstrap()).args(["--list"]).run().unwrap().success().unwrap();
-    assert_eq!(listed.lines().filter(|line| line.starts_with("before-")).count(), 3);
+    let listed = list_topics(&site, &second.bootstrap());
+    assert_eq!(listed.iter().filter(|line| line.starts_with("before-")).count(), 3);
     create_topic(&site, &second.bootstrap(), "after", 2, 2);
     let records = "one\ntwo\n".to_owned();
     let producer = JavaTool::console_producer(&site, &second.bootstrap(), "after");
@@ -100,11 +97,10 @@ fn a_fresh_apache_39_broker_starts_from_a_kedge_snapshot() {
 
 /// Who leads the quorum, as Apache's tool sees it.
 fn leader(site: &TestSite, bootstrap: &str) -> i32 {
-    let found = eventually(SOON, "the quorum has a leader", || {
+    wait_for("the quorum has a leader", || {
         let status = JavaTool::metadata_quorum(site, bootstrap).args(["describe", "--status"]).run().ok()?;
         let status = status.success().ok()?;
         let line = status.lines().find(|line| line.starts_with("LeaderId:"))?.to_owned();
         line.split_whitespace().nth(1)?.parse().ok().filter(|id: &i32| *id >= 0)
-    });
-    found.unwrap()
+    })
 }

@@ -9,11 +9,11 @@ use kedge_harness::{
     load::Load,
     metadata_watch::MetadataWatch,
     migration::MigrationCluster,
+    tools::{run_tool, try_tool},
     topics::{create_on_brokers, wait_for_full_isr},
+    wait_for,
 };
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually,
-};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 
 const NEWEST: ClassPath = ClassPath::Kafka4_4_0;
 const APACHE: Tool = Tool::Apache(NEWEST);
@@ -100,7 +100,7 @@ fn a_dead_voter_is_replaced_and_the_leader_dies_before_the_voters_record() {
     let lost_id = quorum.describe().leader_id;
     quorum.running.remove(&lost_id).unwrap().lose_disks();
     quorum.start(lost_id, &["--no-initial-controllers"]);
-    eventually(SOON, "another leader", || quorum.describe().leader_id != lost_id).unwrap();
+    wait_for("another leader", || quorum.describe().leader_id != lost_id);
     let early = quorum.try_add(lost_id, Tool::Kedge, &quorum.controllers());
     assert!(early.stderr.contains("is already a voter"), "{early:?}");
     quorum.remove(lost_id, Tool::Kedge, &quorum.controllers());
@@ -148,7 +148,7 @@ fn apache_kafka_continues_a_dynamic_quorum_and_removed_voters_do_not_block_its_u
         quorum.remove(id, Tool::Kedge, &quorum.controllers());
         quorum.stop(id);
     }
-    eventually(SOON, "only the broker observes", || quorum.describe().observer_ids == [1]).unwrap();
+    wait_for("only the broker observes", || quorum.describe().observer_ids == [1]);
     quorum.stop(3003);
 
     let mut apache = quorum.configs[&3003].clone().with_version(NEWEST).start().unwrap();
@@ -203,11 +203,11 @@ fn a_migrated_cluster_changes_its_voters_only_after_finalize() {
     let mut subject = MigrationCluster::prepare(&site, shape, &Properties::new());
     subject.forward();
     let broker = subject.cluster.bootstrap();
-    let upgrade = ["features", "--bootstrap-server", &broker, "upgrade", "--feature", "kraft.version=1"];
-    let early = KedgeProcess::run(&site, upgrade, SOON).unwrap();
+    let upgrade = "features upgrade --feature kraft.version=1";
+    let early = try_tool(&site, &broker, upgrade);
     assert!(early.stdout.contains("a migration from ZooKeeper is in progress"), "{early:?}");
     subject.finalize();
-    KedgeProcess::run(&site, upgrade, SOON).unwrap().success().unwrap();
+    run_tool(&site, &broker, upgrade);
     let connect = subject.cluster.zookeeper.as_ref().unwrap().connect_string("/unused");
     let refusal = subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &subject.cluster_id]);
     assert!(!refusal.status.success() && refusal.stdout.contains("KM825"), "{refusal:?}");

@@ -6,12 +6,13 @@ mod long;
 
 use kedge_harness::{
     SOON,
-    apache_move::{ApacheMove, Start, kraft_file},
+    apache_move::{ApacheMove, Start},
     cluster::{CHROOT, controller_id},
     load::{Library, Load},
     page::Page,
     recovery::{PARTITIONS, TOPIC, assert_equal_segments},
-    topics::{create_on_the_wire, delete_on_the_wire, wait_for_full_isr},
+    topics::{create_in_sync, create_on_the_wire, delete_on_the_wire},
+    wait_for,
 };
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite};
 
@@ -27,14 +28,14 @@ struct Journey {
 }
 
 impl Journey {
-    fn new(name: &str, n_controllers: usize, starts: &[Start], extra: &Properties) -> Journey {
-        Journey::of(ApacheMove::prepare(&TestSite::new(name).unwrap(), n_controllers, starts, extra, |config| config))
+    fn new(name: &str, n_controllers: usize, n_brokers: usize, start: Start, extra: &Properties) -> Journey {
+        let builder = ApacheMove::builder(&TestSite::new(name).unwrap(), n_controllers, n_brokers);
+        Journey::of(ApacheMove::start(builder.properties(extra), start))
     }
 
     fn of(mut subject: ApacheMove) -> Journey {
         let bootstrap = subject.bootstrap();
-        create_on_the_wire(&bootstrap, TOPIC, (PARTITIONS, subject.brokers.len() as i16), &[]).unwrap().unwrap();
-        wait_for_full_isr(&bootstrap, TOPIC, SOON);
+        create_in_sync(&bootstrap, TOPIC, (PARTITIONS, subject.brokers.len() as i16), &[]);
         let mut load = Load::new(subject.site(), &bootstrap, &[TOPIC.to_owned()]);
         load.add_producer(Library::Java, 200);
         load.add_group(Library::Librdkafka, "oracle", 2);
@@ -50,10 +51,6 @@ impl Journey {
         Journey { subject, page, load, step: 0 }
     }
 
-    fn run(&self, phase: &str) {
-        self.page.phase(phase).iter().for_each(|block| self.page.run(block));
-    }
-
     fn assert_conversion_asks_for_the_start(&self) {
         let file = self.subject.config(1).write().unwrap().display().to_string();
         let refused = self.subject.operator.command("config", &["--from", &file]);
@@ -62,19 +59,15 @@ impl Journey {
     }
 
     fn write_kraft_files(&mut self) {
-        let usual = self.page.names.clone();
-        for config in &self.subject.configs {
-            let files = [config.write().unwrap(), kraft_file(self.subject.site(), config)];
-            let shown = ["/etc/kafka/server.properties", "/etc/kafka/kraft.properties"];
-            self.page.names.extend(shown.map(str::to_owned).into_iter().zip(files.map(|it| it.display().to_string())));
-            self.run("write");
-            self.page.names.clone_from(&usual);
+        for [from, to] in self.subject.files_to_convert() {
+            let names = [("/etc/kafka/server.properties", from), ("/etc/kafka/kraft.properties", to)];
+            self.page.run_phase_with("write", &names);
         }
     }
 
     fn roll(&mut self, id: i32, start: Start) {
         self.subject.roll(id, start);
-        self.run("in-sync");
+        self.page.run_phase("in-sync");
         self.assert_healthy();
     }
 
@@ -87,16 +80,15 @@ impl Journey {
         create_on_the_wire(&bootstrap, &next, (1, self.subject.brokers.len() as i16), &[]).unwrap().unwrap();
         let has_log = |config: &KafkaConfig, topic: &str| kedge_harness::recovery::segment(config, topic, 0).is_some();
         let is_done = || self.subject.configs.iter().all(|config| has_log(config, &next) && !has_log(config, &last));
-        kedge_real_parts::eventually(SOON, format!("{next} in the place of {last} on every broker"), is_done).unwrap();
+        wait_for(format!("{next} in the place of {last} on every broker"), is_done);
         self.load.wait_for_more(100, SOON);
     }
 
     /// The rollback restarts no broker, and leaves no trace of the quorum in ZooKeeper.
     fn roll_back(&mut self) {
         let operator = &self.subject.operator;
-        kedge_real_parts::eventually(SOON, "a rollback is allowed", || operator.command("rollback", &[]).success())
-            .unwrap();
-        self.run("rollback");
+        wait_for("a rollback is allowed", || operator.command("rollback", &[]).success());
+        self.page.run_phase("rollback");
         let n_brokers = self.subject.brokers.len() as i32;
         let zookeeper = self.subject.zookeeper();
         assert!(controller_id(zookeeper).is_some_and(|id| id <= n_brokers));
@@ -111,7 +103,7 @@ impl Journey {
             self.roll(id, KAFKA_4);
         }
         self.subject.operator.wait_until_brokers_are(true, SOON);
-        self.run("finalize");
+        self.page.run_phase("finalize");
         self.subject.operator.stop_zookeeper();
         self.assert_healthy();
     }
@@ -125,13 +117,13 @@ impl Journey {
 #[cfg(not(feature = "long"))]
 #[test]
 fn apache_brokers_migrate_roll_back_and_end_as_kafka_4() {
-    let mut journey = Journey::new("apache_brokers", 1, &[Start::MigrationMode; 2], &Properties::new());
-    journey.run("ready");
+    let mut journey = Journey::new("apache_brokers", 1, 2, Start::MigrationMode, &Properties::new());
+    journey.page.run_phase("ready");
     journey.assert_conversion_asks_for_the_start();
-    journey.run("start");
+    journey.page.run_phase("start");
     journey.assert_healthy();
     journey.roll_back();
-    journey.run("start");
+    journey.page.run_phase("start");
     journey.write_kraft_files();
     journey.finish_on_kafka_4();
     journey.end();

@@ -3,8 +3,6 @@
 #[cfg(feature = "long")]
 mod long;
 
-use std::path::Path;
-
 use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
@@ -12,7 +10,7 @@ use kedge_harness::{
     load::Load,
     migration::MigrationCluster,
     page::Page,
-    topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, topic_id, wait_for_full_isr},
+    topics::{all_in_sync, create_in_sync, create_on_the_wire, delete_on_the_wire, topic_id},
 };
 use kedge_real_parts::{TestSite, ToolOutput};
 
@@ -34,8 +32,7 @@ fn start_load(subject: &MigrationCluster) -> Load {
 fn create_and_wait(subject: &MigrationCluster, topic: &str) -> String {
     let bootstrap = subject.cluster.bootstrap();
     let replicas = subject.cluster.brokers.len().min(3) as i16;
-    create_on_the_wire(&bootstrap, topic, (1, replicas), &[]).unwrap().unwrap();
-    wait_for_full_isr(&bootstrap, topic, SOON);
+    create_in_sync(&bootstrap, topic, (1, replicas), &[]);
     topic_id(&bootstrap, topic)
 }
 
@@ -43,12 +40,6 @@ fn create_and_wait(subject: &MigrationCluster, topic: &str) -> String {
 fn assert_refused(output: &ToolOutput, words: &[&str]) {
     let text = format!("{} {}", output.stdout, output.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(output.exit_code() == Some(3) && words.iter().all(|word| text.contains(word)), "{text}");
-}
-
-fn restart_with_file(broker: &mut Kedge, file: &Path) {
-    broker.stop();
-    broker.config = broker.config.clone().with_kraft_file(file);
-    broker.restart();
 }
 
 fn page_of(subject: &MigrationCluster) -> Page {
@@ -72,14 +63,11 @@ fn page_of(subject: &MigrationCluster) -> Page {
 fn the_page_does_what_it_says() {
     let site = TestSite::new("combined").unwrap();
     let mut subject = ClusterBuilder::new(&site, Route::Combined, THREE).prepare();
-    let identities =
-        |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
-    let before = identities(&subject);
+    let before = subject.cluster.broker_identities();
     let mut load = start_load(&subject);
     let page = page_of(&subject);
-    let run = |phase| page.phase(phase).iter().for_each(|block| page.run(block));
 
-    run("prepare");
+    page.run_phase("prepare");
     subject.preflight_finds(&[]);
     subject.forward();
     create_and_wait(&subject, "in-dual");
@@ -89,23 +77,24 @@ fn the_page_does_what_it_says() {
     assert_refused(&subject.command("config", &["--from", &file]), &["KM608", "the state is dual"]);
     assert!(subject.cluster.brokers[0].metrics().contains("kedge_migration_state"));
     subject.back();
-    run("dismiss");
+    page.run_phase("dismiss");
     for broker in &subject.cluster.brokers {
         assert!([VOTER_DIR, METADATA_LOG].iter().all(|name| !broker.config.log_dir().join(name).exists()));
         assert!(!broker.metrics().contains("kedge_migration_state"));
     }
     load.wait_for_more(100, SOON);
 
-    run("prepare");
+    page.run_phase("prepare");
     subject.forward();
     subject.finalize();
     subject.stop_zookeeper();
     create_and_wait(&subject, "finalized");
-    assert_eq!(identities(&subject), before, "no broker was restarted");
-    run("config");
+    assert_eq!(subject.cluster.broker_identities(), before, "no broker was restarted");
+    page.run_phase("config");
     let bootstrap = subject.cluster.bootstrap();
     for (id, broker) in (1..).zip(&mut subject.cluster.brokers) {
-        restart_with_file(broker, &site.directory().join(format!("kraft{id}.properties")));
+        let file = site.directory().join(format!("kraft{id}.properties"));
+        broker.restart_with(|config| config.with_kraft_file(&file));
         assert!(!broker.config.log_dir().join(VOTER_DIR).exists());
         all_in_sync(&bootstrap);
     }

@@ -15,8 +15,9 @@ use kedge_harness::{
     many_topics::create_topics,
     migration::MigrationCluster,
     topics::wait_for_full_isr,
+    wait_for,
 };
-use kedge_real_parts::{Properties, TestSite, eventually};
+use kedge_real_parts::{Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const N_TOPICS: usize = 5;
@@ -31,10 +32,10 @@ const KILLED_BROKERS: [usize; 3] = [0, 1, 2];
 #[test]
 fn many_changes_of_source_under_load_are_not_noticed() {
     let site = TestSite::new("flips").unwrap();
-    // A lagging replica on a busy machine would be a change of its own; only the deaths at the end need short sessions.
+    // A replica that lags on a busy machine would change the ISR. Only the kills at the end need short sessions.
     let extra = Properties::new()
         .with("min.insync.replicas", 2)
-        // The move overtakes only a death that nobody has noticed: one that was leaves partitions under-replicated, and it waits.
+        // A kill must go unnoticed: a noticed one leaves partitions under-replicated, and the migration waits for them.
         .with("kedge.fast.failover.enable", false)
         .with("zookeeper.session.timeout.ms", 12_000)
         .with("broker.session.timeout.ms", 12_000);
@@ -45,15 +46,14 @@ fn many_changes_of_source_under_load_are_not_noticed() {
     load.add_producer(Library::Librdkafka, RATE);
     load.add_group(Library::Librdkafka, "readers", 2);
     load.wait_for_more(1_000, SOON);
-    // Producers choose partitions by chance, and a first record would be a change.
-    eventually(SOON, "a record in every partition", || {
+    // Producers choose partitions at random, and a partition's first record would add a leader epoch.
+    wait_for("a record in every partition", || {
         let logs = leader_epochs(&subject.cluster.brokers).into_iter();
         let empty: Vec<_> = logs.filter(|(log, epochs)| log.starts_with("orders") && epochs.is_empty()).collect();
         if empty.is_empty() { Ok(()) } else { Err(format!("{empty:?}")) }
-    })
-    .unwrap();
+    });
     wait_for_full_isr(&bootstrap, "__consumer_offsets", SOON);
-    let mut conductor = Conductor::new(&site, subject);
+    let mut conductor = Conductor::new(subject);
     conductor.go(Way::Back, &mut None);
 
     calm(&mut conductor, &mut load);
@@ -128,7 +128,7 @@ fn overtake(conductor: &mut Conductor, load: &mut Load, victim: usize) {
     let began = Instant::now();
     conductor.subject.cluster.brokers[victim].kill();
     conductor.start_broker_again(victim);
-    eventually(SOON, "the broker's answer", || conductor.brokers().map(|_| ())).unwrap();
+    wait_for("the broker's answer", || conductor.brokers().map(|_| ()));
     conductor.go(Way::Forward, &mut None);
     let broker = &mut conductor.subject.cluster.brokers[victim];
     broker.process.wait_for_log_line(&["registered in ZooKeeper in addition to the quorum"], SOON).unwrap();
@@ -146,7 +146,7 @@ fn flip_without(conductor: &mut Conductor, load: &mut Load, victim: usize) {
         conductor.go(way, &mut None);
         load.wait_for_more(RECORDS_BETWEEN, SOON);
     }
-    eventually(SOON, "the killed broker's answer", || conductor.brokers().map(|_| ())).unwrap();
+    wait_for("the killed broker's answer", || conductor.brokers().map(|_| ()));
     println!("there and back while broker {} dies: {:.1} s", victim + 1, began.elapsed().as_secs_f32());
 }
 

@@ -8,17 +8,17 @@ use kedge_harness::{
     cluster::{CHROOT, Shape, ask_each, wait_for_controller},
     load::{Library, Load},
     migration::{MigrationCluster, unarmed},
-    topics::{create_on_the_wire, describe, wait_for_full_isr},
+    node::Node,
+    requests,
+    topics::{create_in_sync, describe, wait_for_full_isr},
+    wait_for,
 };
 use kedge_protocol::messages::{
-    AlterConfigsRequest, DeleteTopicsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    AlterConfigsRequest,
     alter_configs_request::{AlterConfigsResource, AlterableConfig},
-    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-    offset_fetch_request::OffsetFetchRequestTopic,
 };
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-    eventually,
 };
 use serde_json::{Value, json};
 
@@ -41,22 +41,17 @@ struct Users {
     step: i64,
 }
 
-fn create(bootstrap: &str, name: &str, format: Option<&str>) {
-    create_on_the_wire(bootstrap, name, (3, 3), format.map(|it| (FORMAT, it)).as_slice()).unwrap().unwrap();
-    wait_for_full_isr(bootstrap, name, SOON);
-}
-
 impl Users {
     fn begin(site: &TestSite, bootstrap: String) -> Users {
-        create(&bootstrap, NEW_TOPIC, None);
-        create(&bootstrap, "step-0", None);
+        create_in_sync(&bootstrap, NEW_TOPIC, (3, 3), &[]);
+        create_in_sync(&bootstrap, "step-0", (3, 3), &[]);
         let mut new = Load::start(site, &bootstrap, NEW_TOPIC, 1, 100);
         new.add_producer(Library::Java, 100);
         new.add_group(Library::Java, "java-readers", 2);
-        OLD_TOPICS.iter().for_each(|release| create(&bootstrap, release, Some(release)));
+        OLD_TOPICS.iter().for_each(|release| create_in_sync(&bootstrap, release, (3, 3), &[(FORMAT, release)]));
         let settings =
             json!({"api.version.request": false, "broker.version.fallback": "0.9.0", "compression.type": "gzip"});
-        // A site of their own: clients report into files of their names.
+        // They need their own site, because a client's log file is named after the client.
         let site = &TestSite::new("ladder_old_clients").unwrap();
         let mut old = Load::new(site, &bootstrap, &OLD_TOPICS.map(str::to_owned)).with_settings(&settings);
         old.add_producer(Library::Librdkafka, 100);
@@ -64,7 +59,7 @@ impl Users {
         old.wait_for_more(200, SOON);
         let users = Users { bootstrap, new, old, step: 0 };
         for release in OLD_TOPICS {
-            // Apache converts for old clients only where it expects the new format, and Kedge writes no other.
+            // Apache Kafka down-converts only if the topic is configured for the new format, and Kedge writes no other format.
             let resource = AlterConfigsResource {
                 resource_type: TOPIC_RESOURCE,
                 resource_name: release.to_owned(),
@@ -78,10 +73,7 @@ impl Users {
     }
 
     fn commit(&self) {
-        let partition = OffsetCommitRequestPartition { committed_offset: self.step, ..Default::default() };
-        let topic = OffsetCommitRequestTopic { name: NEW_TOPIC.to_owned(), partitions: vec![partition] };
-        let request =
-            OffsetCommitRequest { group_id: PARKED.to_owned(), topics: vec![topic].into(), ..Default::default() };
+        let request = requests::offset_commit(PARKED, NEW_TOPIC, 0, self.step);
         ask_each(&self.bootstrap, 2, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(()))
             .unwrap();
     }
@@ -94,9 +86,7 @@ impl Users {
         }
         [&mut self.old, &mut self.new].into_iter().for_each(|load| load.wait_for_more(50, SOON));
 
-        let topic = OffsetFetchRequestTopic { name: NEW_TOPIC.to_owned(), partition_indexes: vec![0] };
-        let request =
-            OffsetFetchRequest { group_id: PARKED.to_owned(), topics: Some(vec![topic].into()), ..Default::default() };
+        let request = requests::offset_fetch(PARKED, NEW_TOPIC, &[0]);
         let offset = ask_each(&self.bootstrap, 1, &request, |it| {
             it.topics[0].partitions.iter().find(|it| it.error_code == 0).map(|it| it.committed_offset)
         })
@@ -104,15 +94,13 @@ impl Users {
         assert_eq!(offset, self.step, "the offset of {PARKED}: {what}");
 
         let old_name = format!("step-{}", self.step);
-        let request =
-            DeleteTopicsRequest { topic_names: vec![old_name.clone()], timeout_ms: 1000, ..Default::default() };
-        ask_each(&self.bootstrap, 1, &request, |it| {
+        ask_each(&self.bootstrap, 1, &requests::delete_topic(&old_name), |it| {
             [0, UNKNOWN_TOPIC].contains(&it.responses[0].error_code).then_some(())
         })
         .unwrap();
-        eventually(SOON, format!("{old_name} is gone"), || describe(witness, &old_name).err()).unwrap();
+        wait_for(format!("{old_name} is gone"), || describe(witness, &old_name).err());
         self.step += 1;
-        create(&self.bootstrap, &format!("step-{}", self.step), None);
+        create_in_sync(&self.bootstrap, &format!("step-{}", self.step), (3, 3), &[]);
         self.commit();
     }
 
@@ -120,7 +108,7 @@ impl Users {
         self.new.stop_and_judge(SOON);
         self.old.stop_producers(SOON);
         let log = self.old.judge_log(&self.bootstrap, SOON);
-        // Without idempotence a record that is sent again is there twice, or late.
+        // Without idempotence, a retried record may be duplicated or reordered.
         let faults = self.old.judge_groups(SOON).into_values().chain([log]).flat_map(|verdict| verdict.faults);
         assert_eq!(
             faults.filter(|fault| !matches!(fault, Fault::Duplicated(..) | Fault::Reordered(..))).collect::<Vec<_>>(),
@@ -157,54 +145,46 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, server).unwrap();
     let connect = zookeeper.connect_string(CHROOT);
     let extra = Properties::new().with("delete.topic.enable", true).with("auto.create.topics.enable", false);
-    let mut users = None;
-    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
-        .zookeeper(zookeeper)
-        .properties(&extra)
-        .prepare_by(|zookeeper, configs| {
-            let held = |config| {
-                protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to))
-            };
-            let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
-            // The last to be replaced is the first to start: it rules until then.
-            let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
-            old.extend(
-                [1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()),
-            );
-            old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
-            let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
-            let users = users.insert(Users::begin(&site, bootstrap));
-            let mut kedges = Vec::new();
-            for config in configs {
-                let (mut node, address) = (old.pop().unwrap(), config.bootstrap());
-                node.stop().unwrap();
-                let mut kedge = Kedge::start(&site, config);
-                users.look(&address, "Kedge has come");
-                kedge.stop();
-                node.restart().unwrap();
-                users.look(&address, "Apache is back");
-                if old.is_empty() {
-                    hand_control_to(3, zookeeper, &mut kedges);
-                    users.look(&address, "Apache rules again");
-                }
-                node.stop().unwrap();
-                kedge.restart();
-                users.look(&address, "Kedge stays");
-                kedges.push(kedge);
-            }
-            kedges
-        });
-    let mut users = users.unwrap();
-    let identities =
-        |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
-    let (before, bootstrap) = (identities(&subject), users.bootstrap.clone());
+    let held =
+        |config: KafkaConfig| protocol.iter().fold(config, |it, to| it.with("inter.broker.protocol.version", to));
+    let builder = ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).properties(&extra);
+    let unstarted = builder.each_broker(held).configure();
+    let configs = unstarted.brokers.clone();
+    // The broker that is replaced last starts first, so it is the controller until then.
+    let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
+    old.extend([1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()));
+    old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
+    let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
+    let mut users = Users::begin(&site, bootstrap.clone());
+    let mut kedges = Vec::new();
+    for config in configs {
+        let (mut node, address) = (old.pop().unwrap(), config.bootstrap());
+        node.stop().unwrap();
+        let mut kedge = Kedge::start(&site, config);
+        users.look(&address, "Kedge has come");
+        kedge.stop();
+        node.restart().unwrap();
+        users.look(&address, "Apache is back");
+        if old.is_empty() {
+            hand_control_to(3, unstarted.zookeeper.as_ref().unwrap(), &mut kedges);
+            users.look(&address, "Apache rules again");
+        }
+        node.stop().unwrap();
+        kedge.restart();
+        users.look(&address, "Kedge stays");
+        kedges.push(kedge);
+    }
+    let mut subject =
+        MigrationCluster::from(unstarted.start_controllers(kedges.into_iter().map(Node::Kedge).collect()));
+
+    let before = subject.cluster.broker_identities();
     census_names_the_old_clients(&site, &bootstrap, &connect);
     subject.forward();
     users.look(&bootstrap, "dual");
     subject.finalize();
     subject.stop_zookeeper();
     users.look(&bootstrap, "ZooKeeper is off");
-    assert_eq!(identities(&subject), before, "the move restarts no broker");
+    assert_eq!(subject.cluster.broker_identities(), before, "the move restarts no broker");
     users.end();
 }
 

@@ -10,9 +10,10 @@ use kedge_harness::{
     load::Load,
     page::Page,
     topics::wait_for_full_isr,
+    wait_for,
 };
 use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
 use crate::packaging::dist::tree::Tree;
@@ -31,7 +32,7 @@ impl ApacheTree {
         for directory in ["bin", "config/kraft", "logs"] {
             std::fs::create_dir_all(tree.0.join(directory)).unwrap();
         }
-        // The log directory is Kafka's own `logs`, as in the tutorials: it holds such files too.
+        // As in the tutorials, the log directory is Kafka's own `logs`, which also holds application logs.
         std::fs::write(tree.0.join("logs/server.log"), "a line\n").unwrap();
         let java = JavaTool::new(site, "kafka.Kafka").of_version(version).command().unwrap();
         let words = std::iter::once(java.get_program()).chain(java.get_args());
@@ -53,7 +54,7 @@ impl ApacheTree {
     }
 
     fn wait_until_ended(&self) {
-        eventually(SOON, "end of Apache", || self.pid().is_none().then_some(())).unwrap();
+        wait_for("end of Apache", || self.pid().is_none());
     }
 }
 
@@ -85,7 +86,7 @@ fn a_kedge_broker_comes_into_an_old_cluster_and_goes_again() {
         (APACHE.to_owned(), apache.0.display().to_string()),
         ("/app/kedge".to_owned(), tree.path("").display().to_string()),
     ];
-    // What the page's own file has is not repeated.
+    // The page's file already sets this key.
     page.write_files(&more.without("offsets.topic.replication.factor").to_string());
     page.succeed("/app/kafka/bin/kafka-server-start.sh -daemon /app/kafka/config/server.properties");
 

@@ -8,7 +8,7 @@ use kedge_harness::{
     cluster::{CHROOT, Cluster, Mode, Shape, broker_properties, controller_id, wait_for_controller, with_all},
     node_calls::ASK_TIMEOUT,
     topics::{describe, list_topics, topic_id, wait_for_full_isr, wait_for_partitions},
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::messages::{
     DescribeClientQuotasRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
@@ -72,7 +72,7 @@ impl Tools {
 #[test]
 fn old_tools_change_a_cluster_that_kedge_rules() {
     let site = TestSite::new("legacy_tools").unwrap();
-    // Leaders that come back stay away until a tool asks for them.
+    // A restarted broker gets its leaderships back only when a tool asks for an election.
     let extra = Properties::new().with("auto.leader.rebalance.enable", false);
     let mut cluster = Cluster::start(&site, Mode::ZooKeeper, SHAPE, &extra);
     let connect = cluster.zookeeper.as_ref().unwrap().connect_string(CHROOT);
@@ -100,15 +100,14 @@ fn a_topic_is_created_and_extended(tools: &Tools, cluster: &Cluster, topic: &str
     let id = topic_id(&bootstrap, topic);
 
     tools.topics(&["--alter", "--topic", topic, "--partitions", "3", "--replica-assignment", "1:2,2:1,2:1"]);
-    eventually(SOON, "a third partition, led by its first replica", || {
+    wait_for("a third partition, led by its first replica", || {
         let lines = describe(&bootstrap, topic)?;
         match lines.get(2) {
             Some(line) if line.leader == Some(2) && line.isr.len() == 2 => Ok(()),
             _ => Err(format!("{lines:?}")),
         }
-    })
-    .unwrap();
-    // Tools before 2.8 wipe the id; it is the old one again, or brokers would take it for another topic.
+    });
+    // Tools before 2.8 remove the topic ID. The controller must restore it, or brokers would see a different topic.
     assert_eq!(topic_id(&bootstrap, topic), id);
     let znode = cluster.zookeeper.as_ref().unwrap().znode(&format!("{CHROOT}/brokers/topics/{topic}")).unwrap();
     assert!(znode.as_ref().is_some_and(|data| data.contains(&id)), "{znode:?}");
@@ -127,38 +126,36 @@ fn configs(address: &str, resource_type: i8, name: &str) -> Result<Vec<String>, 
 fn wait_for_configs(address: &str, resource_type: i8, name: &str, wanted: &[&str]) {
     let mut wanted: Vec<String> = wanted.iter().map(|config| (*config).to_owned()).collect();
     wanted.sort();
-    eventually(SOON, format!("{wanted:?} on {address}"), || {
+    wait_for(format!("{wanted:?} on {address}"), || {
         let mut found = configs(address, resource_type, name)?;
         found.sort();
         if found == wanted { Ok(()) } else { Err(format!("{found:?}")) }
-    })
-    .unwrap();
+    });
 }
 
 fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     tools.alter_config("topics", topic, &["--add-config", "max.message.bytes=200001"]);
     let addresses: Vec<String> = cluster.brokers.iter().map(kedge_harness::Kedge::bootstrap).collect();
     for address in &addresses {
-        // The config that came with the topic had no notice; the later one had.
+        // The config that was set at creation had no change notification, and the later one had one.
         wait_for_configs(address, TOPIC, topic, &["retention.ms=3600001", "max.message.bytes=200001"]);
     }
     tools.alter_config("topics", topic, &["--delete-config", "max.message.bytes"]);
     addresses.iter().for_each(|address| wait_for_configs(address, TOPIC, topic, &["retention.ms=3600001"]));
-    // All that tools of before 1.1 let one set on a broker that runs.
+    // Tools before 1.1 can set only throttles on a running broker.
     tools.alter_config("brokers", "1", &["--add-config", "leader.replication.throttled.rate=1000003"]);
     wait_for_configs(&addresses[0], BROKER, "1", &["leader.replication.throttled.rate=1000003"]);
     tools.alter_config("brokers", "1", &["--delete-config", "leader.replication.throttled.rate"]);
     wait_for_configs(&addresses[0], BROKER, "1", &[]);
     tools.alter_config("clients", "reader", &["--add-config", "consumer_byte_rate=1000"]);
     for address in &addresses {
-        eventually(SOON, format!("the client's quota on {address}"), || {
+        wait_for(format!("the client's quota on {address}"), || {
             let all = DescribeClientQuotasRequest::default();
             let answer = wire::call(address, DESCRIBE_QUOTAS_VERSION, &all, ASK_TIMEOUT)?;
             let values = answer.entries.iter().flatten().flat_map(|entry| &entry.values);
             let found: Vec<_> = values.map(|value| (value.key.as_str(), value.value)).collect();
             if found == [("consumer_byte_rate", 1000.0)] { Ok(()) } else { Err(format!("{found:?}")) }
-        })
-        .unwrap();
+        });
     }
 }
 
@@ -174,7 +171,7 @@ fn preferred_leaders_are_elected(tools: &Tools, cluster: &mut Cluster, topic: &s
     wait_for_partitions(&bootstrap, topic, "one leader and full ISRs", SOON, |line| {
         line.leader == Some(controller) && line.isr.len() == 2
     });
-    // With a file one partition, without one all.
+    // With a file, the tool elects the leader of one partition. Without one, it elects all.
     let json = format!(r#"{{"version":1,"partitions":[{{"topic":"{topic}","partition":{}}}]}}"#, other - 1);
     let file = tools.file("election.json", &json);
     tools.succeed("PreferredReplicaLeaderElectionCommand", &["--path-to-json-file", &file]);
@@ -216,7 +213,7 @@ fn the_topic_is_deleted_and_made_again(tools: &Tools, cluster: &Cluster, topic: 
         zookeeper.wait_until_gone(&format!("{CHROOT}/{path}/{topic}"), SOON).unwrap();
     }
     assert!(!list_topics(&tools.site, &bootstrap).contains(&topic.to_owned()));
-    // The same name again is another topic, without what was set on the first.
+    // A topic that is created again under the same name has none of the old configs.
     tools.topics(&["--create", "--topic", topic, "--partitions", "1", "--replication-factor", "2"]);
     wait_for_full_isr(&bootstrap, topic, SOON);
     cluster.brokers.iter().for_each(|broker| wait_for_configs(&broker.bootstrap(), TOPIC, topic, &[]));

@@ -6,15 +6,15 @@ use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
     cluster::{Shape, with_two_log_dirs},
-    load::{Library, Load},
-    migration::{MigrationCluster, unarmed},
-    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load},
+    load::Load,
+    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    node::Node,
+    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load, write_records},
     shares::all_topics,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+    wait_for,
 };
-use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
 
@@ -25,12 +25,6 @@ fn migrate_and_stop_broker(subject: &mut MigrationCluster) -> (Load, KafkaConfig
     let broker = &mut subject.cluster.brokers[1];
     broker.stop();
     (load, broker.config.clone())
-}
-
-fn start_in_kraft_mode(config: KafkaConfig) -> KafkaNode {
-    let zookeeper_keys = ["broker.id", "zookeeper.connect", "zookeeper.metadata.migration.enable"];
-    let config = zookeeper_keys.into_iter().fold(config, KafkaConfig::without);
-    config.with("process.roles", "broker").with("node.id", 2).start().unwrap()
 }
 
 /// Broker 2 is in sync and leads its partitions, the migration can be finalized, and no record is lost.
@@ -53,19 +47,15 @@ fn a_broker_without_the_migration_settings_is_reported() {
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
     let mut apache = unarmed(&config).start().unwrap();
-    eventually(SOON, "KM509 in the status", || {
+    wait_for("KM509 in the status", || {
         let status = subject.status()?.document().to_string();
         if status.contains("KM509") { Ok(()) } else { Err(status) }
-    })
-    .unwrap();
+    });
     let bootstrap = subject.cluster.brokers[0].bootstrap();
     assert_eq!(all_topics(&bootstrap).unwrap().brokers.len(), 1);
     create_on_brokers(&bootstrap, "later", &[2, 1], &[]);
     // That broker answers Metadata with no brokers and no topics, so a client that bootstraps from it gets no further.
-    let mut later = Load::separate(&site, &bootstrap, "later");
-    later.add_producer(Library::Librdkafka, 200);
-    later.wait_for_more(100, SOON);
-    later.stop_producers(SOON);
+    let mut later = write_records(Load::separate(&site, &bootstrap, "later"));
 
     apache.kill();
     subject.cluster.brokers[1].respawn();
@@ -78,7 +68,7 @@ fn a_broker_in_kraft_mode_counts_as_migrated() {
     let site = TestSite::new("apache_kraft_mode").unwrap();
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
-    let _apache = start_in_kraft_mode(config);
+    let _apache = in_kraft_mode(&config).start().unwrap();
     assert_finalizes(&subject, load);
 }
 
@@ -86,23 +76,21 @@ fn a_broker_in_kraft_mode_counts_as_migrated() {
 #[test]
 fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
     let site = TestSite::new("apache_directory_ids").unwrap();
-    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let mut subject =
-        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).prepare_by(|_, configs| {
-            let first = Kedge::start(&site, configs[0].clone());
-            let (config, _) = with_two_log_dirs(configs[1].clone());
-            let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
-            create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
-            wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
-            old.stop().unwrap();
-            vec![first, Kedge::start(&site, config)]
-        });
+    let unstarted = ClusterBuilder::new(&site, Route::Separate, SHAPE).configure();
+    let first = Kedge::start(&site, unstarted.brokers[0].clone());
+    let (config, _) = with_two_log_dirs(unstarted.brokers[1].clone());
+    let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
+    create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
+    wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
+    old.stop().unwrap();
+    let brokers = [first, Kedge::start(&site, config)].map(Node::Kedge);
+    let mut subject = unstarted.start_controllers(brokers.into()).into();
     let (load, config) = migrate_and_stop_broker(&mut subject);
     for log_dir in config.properties().get("log.dirs").unwrap().split(',') {
         let text = fs::read_to_string(format!("{log_dir}/meta.properties")).unwrap();
         assert!(text.lines().any(|line| line.starts_with('#') && line.contains("directory.id")), "{text}");
         assert!((0..PARTITIONS).any(|partition| fs::exists(format!("{log_dir}/{TOPIC}-{partition}")).unwrap()));
     }
-    let _apache = start_in_kraft_mode(config);
+    let _apache = in_kraft_mode(&config).start().unwrap();
     assert_finalizes(&subject, load);
 }

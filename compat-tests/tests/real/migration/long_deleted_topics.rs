@@ -11,8 +11,9 @@ use kedge_harness::{
     recovery::{assert_equal_replicas, produce, segment},
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+    wait_for,
 };
-use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite, eventually};
+use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const TOPIC: &str = "reused";
@@ -20,7 +21,7 @@ const TOPIC: &str = "reused";
 /// Creates the topic with broker 2 as its leader, and checks that it holds exactly what is then written.
 fn create_and_use(cluster: &Cluster) {
     let bootstrap = cluster.bootstrap();
-    eventually(SOON, "three live brokers", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 3)).unwrap();
+    wait_for("three live brokers", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 3));
     create_on_brokers(&bootstrap, TOPIC, &[2, 1, 3], &[]);
     wait_for_full_isr(&bootstrap, TOPIC, SOON);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
@@ -33,7 +34,7 @@ fn create_and_use(cluster: &Cluster) {
 fn hold_at(subject: &MigrationCluster, verb: &str, place: &'static str) -> Trap {
     let trap = Trap::set(&subject.cluster.site, place, Deed::Pause);
     subject.order(verb);
-    eventually(SOON, format!("the controller at {place}"), || trap.was_passed(place)).unwrap();
+    wait_for(format!("the controller at {place}"), || trap.was_passed(place));
     trap
 }
 
@@ -63,7 +64,7 @@ fn a_broker_left_out_of_a_rollback_misses_a_deletion() {
     subject.cluster.brokers[1].stop();
     delete_on_the_wire(&subject.cluster.brokers[0].bootstrap(), TOPIC);
     let args = ["--execute", "--cluster", &subject.cluster_id, "--without-broker", "2"];
-    eventually(SOON, "the rollback is allowed", || subject.command("rollback", &args).success()).unwrap();
+    wait_for("the rollback is allowed", || subject.command("rollback", &args).success());
     subject.wait_for_state(&["zk", "prepared"], SOON, |_| ());
     subject.cluster.brokers[1].restart();
     create_and_use(&subject.cluster);

@@ -9,11 +9,13 @@ use kedge_harness::{
     cluster::{CHROOT, with_two_log_dirs},
     load::client_source,
     offline::{OfflineCluster, TOPICS},
-    topics::{all_in_sync, create_on_the_wire, describe, wait_for_full_isr},
+    secured::{DIGEST, PLAIN, SCRAM},
+    tools::run_tool,
+    topics::{all_in_sync, create_in_sync, describe, wait_for_full_isr},
+    wait_for,
 };
 use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble,
-    ZooKeeperVersion, eventually,
+    ClassPath, JavaTool, KafkaConfig, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 use serde_json::{Value, json};
 
@@ -37,10 +39,7 @@ fn secured(site: &TestSite, version: ClassPath, config: KafkaConfig) -> KafkaCon
         return config;
     }
     // From protocol version 3.0 on, Kafka ignores message.format.version. These brokers also authenticate to each other.
-    let login = format!(
-        "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" \
-         password=\"{NODE_PASSWORD}\" user_node=\"{NODE_PASSWORD}\";"
-    );
+    let login = format!(r#"{PLAIN} username="node" password="{NODE_PASSWORD}" user_node="{NODE_PASSWORD}";"#);
     let listeners = format!("{},NODES://127.0.0.1:{}", config.properties().get("listeners").unwrap(), site.next_port());
     config
         .with("inter.broker.protocol.version", "2.8")
@@ -86,8 +85,7 @@ impl SecuredCluster {
         let acl = "--add --allow-principal User:alice --consumer --topic orders --group readers";
         tool("kafka.admin.AclCommand", format!("--authorizer-properties zookeeper.connect={connect} {acl}"));
 
-        create_on_the_wire(&cluster.bootstrap(), "payments", (1, 3), &[]).unwrap().unwrap();
-        wait_for_full_isr(&cluster.bootstrap(), "payments", SOON);
+        create_in_sync(&cluster.bootstrap(), "payments", (1, 3), &[]);
         let mut command = Python::command(&client_source("open_transaction.py"), ["payments"]).unwrap();
         command.env("CLIENT_SETTINGS", json!({"bootstrap.servers": cluster.bootstrap()}).to_string());
         let mut transaction = ManagedProcess::spawn(&site, "open-transaction", command).unwrap();
@@ -133,10 +131,7 @@ impl SecuredCluster {
         assert_eq!(read_by_alice, self.cluster.client("read", &json!({}), &TOPICS[..1]).unwrap());
         let hidden = self.cluster.client("read", &self.login("tiger"), &TOPICS[1..2]).unwrap_err();
         assert!(hidden.contains("KeyError: 'format-v0'"), "{hidden}");
-        let kedge = |line: &str| {
-            let args = line.split(' ').chain(["--bootstrap-server", &bootstrap]);
-            KedgeProcess::run(&self.cluster.site, args, SOON).unwrap().success().unwrap()
-        };
+        let kedge = |line| run_tool(&self.cluster.site, &bootstrap, line);
         let quotas = kedge("configs --describe --entity-type users --entity-name alice");
         assert!(quotas.contains("consumer_byte_rate=1"), "{quotas}");
         let configs = kedge("configs --describe --topic orders");
@@ -144,8 +139,7 @@ impl SecuredCluster {
 
         assert!(self.transaction.terminate_and_wait(SOON * 2).unwrap().success());
         assert_eq!(self.transaction.log_lines(&["committed:"]).unwrap(), ["committed: before after"]);
-        create_on_the_wire(&bootstrap, "new", (3, 3), &[]).unwrap().unwrap();
-        wait_for_full_isr(&bootstrap, "new", SOON);
+        create_in_sync(&bootstrap, "new", (3, 3), &[]);
         self.cluster.write();
         self.cluster.assert_nothing_is_lost();
     }
@@ -173,7 +167,7 @@ fn from_2_0_to_kafka_4_4_by_the_page_with_a_late_node() {
     cluster.follow_page("export", 1, &[]);
     [1, 2].into_iter().for_each(|id| cluster.follow_page("adopt", id, &[]));
     let mut nodes = cluster.start_apache(ClassPath::Kafka4_4_0, &[1, 2]);
-    let partitions = eventually(SOON, "the topic", || describe(&cluster.config(1).bootstrap(), TOPICS[0])).unwrap();
+    let partitions = wait_for("the topic", || describe(&cluster.config(1).bootstrap(), TOPICS[0]));
     assert!(partitions.iter().all(|it| it.leader.is_none() && it.isr == [3]), "{partitions:?}");
     cluster.assert_refused("cancel", 3, "KM914");
     cluster.follow_page("adopt", 3, &[]);
@@ -191,12 +185,12 @@ fn from_2_8_after_a_kill_to_kafka_4_0() {
     let before = leaders(&subject.cluster);
     subject.cluster.brokers.drain(..).for_each(|mut broker| broker.kill());
     subject.cluster.assert_refused("export", 1, "KM901");
-    eventually(SOON, "the sessions expire", || subject.cluster.run("export", 1, &[]).status.success()).unwrap();
+    wait_for("the sessions expire", || subject.cluster.run("export", 1, &[]).status.success());
     // The command cannot tell a kill from a power loss.
     subject.cluster.assert_refused("adopt", 1, "KM922");
     subject.convert(&[], &["--accept-loss"]);
     let _nodes = subject.cluster.start_apache(ClassPath::Kafka4_0_2, &BROKERS);
-    eventually(SOON, "the same leaders", || leaders(&subject.cluster) == before).unwrap();
+    wait_for("the same leaders", || leaders(&subject.cluster) == before);
     subject.assert_converted();
 }
 
@@ -249,7 +243,7 @@ fn to_kedge_with_three_dedicated_controllers_and_without_a_lost_broker() {
     // Killed together, all brokers stay in the ISRs.
     cluster.brokers.drain(..).for_each(|mut broker| broker.kill());
     let options = ["--to", "kedge", "--without-broker", "3"];
-    eventually(SOON, "the sessions expire", || cluster.run("export", 1, &options).success()).unwrap();
+    wait_for("the sessions expire", || cluster.run("export", 1, &options).success());
     let nodes = [&CONTROLLERS[..], &[1, 2]].concat();
     for id in &nodes {
         cluster.run("adopt", *id, &["--accept-loss"]).success().unwrap();
@@ -269,7 +263,6 @@ fn to_kedge_with_three_dedicated_controllers_and_without_a_lost_broker() {
 
 #[test]
 fn from_a_secured_zookeeper_to_a_single_node_that_logs_in_with_scram() {
-    const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
     const STORED_PASSWORD: &str = "dynamic-secret";
     let site = TestSite::new("long_offline").unwrap();
     let logins = format!("Server {{ {DIGEST} user_kafka=\"tiger\"; }};");
@@ -286,14 +279,12 @@ fn from_a_secured_zookeeper_to_a_single_node_that_logs_in_with_scram() {
         format!("--entity-type users --entity-name node --add-config {MECHANISM}=[password={NODE_PASSWORD}]"),
         format!("--broker 1 --add-config listener.name.other.ssl.key.password={STORED_PASSWORD}"),
     ] {
-        let line = format!("configs --bootstrap-server {} --alter {change}", cluster.bootstrap());
-        KedgeProcess::run(&site, line.split(' '), SOON).unwrap().success().unwrap();
+        run_tool(&site, &cluster.bootstrap(), &format!("configs --alter {change}"));
     }
     cluster.stop_brokers();
 
     // The user exists now, so the node can use it towards itself.
-    let module = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-    let login = format!("{module} username=\"node\" password=\"{NODE_PASSWORD}\";");
+    let login = format!("{SCRAM} username=\"node\" password=\"{NODE_PASSWORD}\";");
     let listeners = format!("PLAINTEXT://{},SASL_PLAINTEXT://127.0.0.1:{}", cluster.bootstrap(), site.next_port());
     cluster.configs[0] = cluster.configs[0]
         .clone()

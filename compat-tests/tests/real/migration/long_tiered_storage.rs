@@ -4,13 +4,14 @@
 use std::path::{Path, PathBuf};
 
 use kedge_harness::{
-    SOON,
     apache_move::{ApacheMove, Start},
     load::client_source,
     offline::OfflineCluster,
+    tools::{produce_lines, try_tool},
     topics::{create_on_the_wire, delete_on_the_wire},
+    wait_for,
 };
-use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
+use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, TestSite};
 
 const TOPIC: &str = "archive";
 const TIERED: [(&str, &str); 4] = [
@@ -51,26 +52,21 @@ impl RemoteStorage {
     fn fill(&self, broker: &KafkaConfig, topic: &str) {
         let bootstrap = broker.bootstrap();
         create_on_the_wire(&bootstrap, topic, (1, 1), &TIERED).unwrap().unwrap();
-        let kedge = KedgeProcess::binary().unwrap();
-        let produce = format!("{} produce --bootstrap-server {bootstrap} --topic {topic}", kedge.display());
         let records: String = (0..2_500).map(|number| format!("record {number} {}\n", "x".repeat(1_000))).collect();
-        self.site.shell(&produce, &records).unwrap().success().unwrap();
+        produce_lines(&self.site, &bootstrap, &format!("--topic {topic}"), &records);
         let partition = Path::new(broker.properties().get("log.dirs").unwrap()).join(format!("{topic}-0"));
         let is_only_remote = || partition.exists() && !partition.join("00000000000000000000.log").exists();
-        eventually(SOON, "the deletion of the first local segment", is_only_remote).unwrap();
+        wait_for("the deletion of the first local segment", is_only_remote);
     }
 
     fn assert_first_record_is_read(&self, bootstrap: &str, step: &str) {
-        let line = format!(
-            "consume --bootstrap-server {bootstrap} --topic {TOPIC} --partition 0 --offset 0 --max-messages 1 \
-             --timeout-ms 10000"
-        );
+        let line = format!("consume --topic {TOPIC} --partition 0 --offset 0 --max-messages 1 --timeout-ms 10000");
         // A broker that has just started must first read the topic with the remote segments' metadata.
-        let read = || match KedgeProcess::run(&self.site, line.split(' '), SOON).unwrap() {
+        let read = || match try_tool(&self.site, bootstrap, &line) {
             output if output.stdout.is_empty() => Err(output.stderr),
             output => Ok(output.stdout),
         };
-        let record = eventually(SOON, format!("a record {step}"), read).unwrap();
+        let record = wait_for(format!("a record {step}"), read);
         assert!(record.starts_with("record 0 "), "{step}: {}", &record[..20]);
     }
 
@@ -112,8 +108,8 @@ fn the_offline_conversion_keeps_remote_records() {
 fn a_migration_of_apache_brokers_keeps_remote_records() {
     let site = TestSite::new("tiered-live").unwrap();
     let remote = RemoteStorage::new(&site);
-    let starts = [Start::MigrationMode];
-    let mut subject = ApacheMove::prepare(&site, 1, &starts, &Properties::new(), |config| remote.enable_on(config));
+    let builder = ApacheMove::builder(&site, 1, 1).each_broker(|config| remote.enable_on(config));
+    let mut subject = ApacheMove::start(builder, Start::MigrationMode);
     let bootstrap = subject.bootstrap();
     remote.fill(subject.config(1), TOPIC);
     remote.assert_first_record_is_read(&bootstrap, "before the migration");
@@ -126,7 +122,7 @@ fn a_migration_of_apache_brokers_keeps_remote_records() {
     remote.fill(subject.config(1), "created-in-dual-write");
     assert!(remote.file_count() > files_of_first_topic);
     delete_on_the_wire(&bootstrap, "created-in-dual-write");
-    eventually(SOON, "the deletion of the remote segments", || remote.file_count() == files_of_first_topic).unwrap();
+    wait_for("the deletion of the remote segments", || remote.file_count() == files_of_first_topic);
 
     subject.write_kraft_files();
     subject.restart(1, Start::KRaftMode(ClassPath::Kafka4_4_0));

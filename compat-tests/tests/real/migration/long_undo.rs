@@ -6,12 +6,14 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, short_sessions},
     conductor::{Conductor, Deed, Trap},
-    load::{Library, Load},
-    migration::{MigrationCluster, unarmed},
-    recovery::{TOPIC, assert_recovered, start_load},
+    load::Load,
+    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    recovery::{TOPIC, assert_recovered, start_load, write_records},
+    tools::run_tool,
     topics::{all_in_sync, create_on_brokers, delete_on_the_wire},
+    wait_for,
 };
-use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, eventually};
+use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const CRASH_POINTS: &str = include_str!("../../../../migration/src/runtime/crash_points.rs");
@@ -31,9 +33,7 @@ fn zookeeper(subject: &MigrationCluster) -> &ZooKeeperEnsemble {
 
 /// Runs one of Kedge's tools against the first broker.
 fn tool(subject: &MigrationCluster, line: &str) -> String {
-    let server = subject.cluster.brokers[0].bootstrap();
-    let args = line.split(' ').chain(["--bootstrap-server", &server]);
-    KedgeProcess::run(&subject.cluster.site, args, SOON).unwrap().success().unwrap()
+    run_tool(&subject.cluster.site, &subject.cluster.brokers[0].bootstrap(), line)
 }
 
 fn set_user(subject: &MigrationCluster, user: &str) {
@@ -80,10 +80,7 @@ fn changes_since_the_finalization_reach_apache_brokers_on_a_new_zookeeper() {
     for topic in ["deleted", "recreated"] {
         create_on_brokers(&bootstrap, topic, &[1, 2, 3], &[]);
     }
-    let mut earlier = Load::separate(&site, &bootstrap, "recreated");
-    earlier.add_producer(Library::Librdkafka, 200);
-    earlier.wait_for_more(100, SOON);
-    earlier.stop_producers(SOON);
+    write_records(Load::separate(&site, &bootstrap, "recreated"));
     set_user(&subject, "removed");
     subject.forward();
     subject.finalize();
@@ -142,7 +139,7 @@ fn changes_since_the_finalization_reach_apache_brokers_on_a_new_zookeeper() {
 fn the_former_zookeeper_is_repaired_and_another_cluster_is_left_untouched() {
     let site = TestSite::new("undo_former").unwrap();
     let (mut subject, load) = finalized(&site, &Properties::new());
-    let identities: Vec<_> = subject.cluster.brokers.iter().map(Kedge::identity).collect();
+    let identities = subject.cluster.broker_identities();
     create_on_brokers(&subject.cluster.bootstrap(), "later", &[2, 3], &[]);
 
     let other = zookeeper(&subject).connect_string("/other");
@@ -166,7 +163,7 @@ fn the_former_zookeeper_is_repaired_and_another_cluster_is_left_untouched() {
     assert_eq!(subject.status().unwrap().document()["foreign_writes"]["total"], 0);
     subject.back();
     assert!(zookeeper(&subject).znode(&format!("{CHROOT}/brokers/topics/later")).unwrap().is_some());
-    assert_eq!(subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>(), identities);
+    assert_eq!(subject.cluster.broker_identities(), identities);
     assert_recovered(&mut subject.cluster, load);
 }
 
@@ -177,9 +174,7 @@ fn an_apache_broker_rolls_back_after_an_undo_but_only_with_the_new_address() {
     let bootstrap = subject.cluster.brokers[0].bootstrap();
     subject.cluster.brokers[2].stop();
     let in_migration_mode = subject.cluster.brokers[2].config.clone();
-    let zookeeper_keys = ["broker.id", "zookeeper.connect", "zookeeper.metadata.migration.enable"];
-    let in_kraft_mode = zookeeper_keys.into_iter().fold(in_migration_mode.clone(), KafkaConfig::without);
-    let mut apache = in_kraft_mode.with("process.roles", "broker").with("node.id", 3).start().unwrap();
+    let mut apache = in_kraft_mode(&in_migration_mode).start().unwrap();
     all_in_sync(&bootstrap);
 
     let connect = zookeeper(&subject).connect_string("/new");
@@ -206,7 +201,7 @@ fn an_undo_survives_the_death_of_the_active_controller_at_each_step() {
     let site = TestSite::new("undo_kills").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
     let (subject, load) = finalized(&site, &Properties::new());
-    let mut conductor = Conductor::new(&site, subject);
+    let mut conductor = Conductor::new(subject);
     let quoted = CRASH_POINTS.lines().filter_map(|line| line.split('"').nth(1));
     let places: BTreeSet<&str> = quoted.filter(|place| place.starts_with("undo-")).collect();
     assert_eq!(places.len(), 7);
@@ -217,22 +212,20 @@ fn an_undo_survives_the_death_of_the_active_controller_at_each_step() {
         // The controller may die before it answers.
         conductor.subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &cluster_id]);
         conductor.wait_for(&mut trap);
-        eventually(SOON, "the dead controller runs again", || {
+        wait_for("the dead controller runs again", || {
             conductor.tend(&mut trap);
             conductor.subject.cluster.controllers.iter_mut().all(|controller| controller.process.is_running())
-        })
-        .unwrap();
+        });
         if place == "undo-before-order" {
             conductor.subject.undo(&connect);
         }
         conductor.subject.wait_for_state(&["dual"], SOON, |_| ());
         conductor.wait_until_equal();
-        eventually(SOON, format!("the brokers' znodes after {place}"), || {
+        wait_for(format!("the brokers' znodes after {place}"), || {
             let ids = zookeeper(&conductor.subject).children(&format!("/{place}/brokers/ids")).unwrap();
             ids.is_some_and(|ids| ids.len() == SHAPE.n_brokers)
-        })
-        .unwrap();
-        eventually(SOON, "finalize is allowed", || conductor.subject.try_order("finalize")).unwrap();
+        });
+        wait_for("finalize is allowed", || conductor.subject.try_order("finalize"));
     }
     let mut subject = conductor.subject;
     subject.undo(&zookeeper(&subject).connect_string("/last"));

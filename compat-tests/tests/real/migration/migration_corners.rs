@@ -11,6 +11,7 @@ use kedge_harness::{
     migration::{MigrationCluster, Status},
     recorder::now_ms,
     topics::{create_on_brokers, create_topic, describe, lose_a_log_dir, wait_for_full_isr, wait_for_partitions},
+    wait_for,
 };
 use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite, eventually};
 
@@ -36,12 +37,12 @@ fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     raise_the_raft_epoch(&mut subject);
     let (_, second_dir) = with_two_log_dirs(subject.cluster.brokers[1].config.clone());
     lose_a_log_dir(&bootstrap, "load", 2, &second_dir);
-    // A broker that is replaced while the quorum rules must not close the way back.
+    // Replacing a broker in `dual` must not prevent a rollback.
     subject.cluster.brokers[1].lose_disks();
     subject.cluster.brokers[1].restart();
     wait_for_full_isr(&bootstrap, "load", SOON);
     load.wait_for_more(300, SOON);
-    eventually(SOON, "rollback is allowed", || subject.try_order("rollback")).unwrap();
+    wait_for("rollback is allowed", || subject.try_order("rollback"));
     subject.wait_for_state(&["zk", "prepared"], SOON, |_| ());
     subject.wait_until_brokers_are(false, SOON);
     stop_in_order_and_start_again(&bootstrap, &mut subject.cluster.brokers[2], &mut load);
@@ -71,12 +72,11 @@ fn a_migration_right_after_a_rolling_restart_fences_no_broker() {
         MigrationCluster::prepare(&site, shape, &Properties::new().with("broker.session.timeout.ms", 15_000));
     let bootstrap = subject.cluster.bootstrap();
     create_on_brokers(&bootstrap, "kept", &[1, 2, 3], &[]);
-    eventually(SOON, "every broker alive in the quorum", || {
+    wait_for("every broker alive in the quorum", || {
         let status = subject.status()?;
         let is_alive = |id: &&str| status.document()["brokers"][*id]["is_alive"] == true;
         if ["1", "2", "3"].iter().all(is_alive) { Ok(()) } else { Err(status.document().to_string()) }
-    })
-    .unwrap();
+    });
     for broker in &mut subject.cluster.brokers {
         broker.stop();
         broker.restart();
@@ -111,7 +111,7 @@ fn stop_in_order_and_start_again(bootstrap: &str, broker: &mut Kedge, load: &mut
 /// Kills the active controller again and again. ZooKeeper is away meanwhile, or each successor's claim would raise its epoch too.
 fn raise_the_raft_epoch(subject: &mut MigrationCluster) {
     let claimed = || subject.status()?.zk_controller_epoch().ok_or_else(|| "no claim yet".to_owned());
-    let zk_epoch = eventually(SOON, "a claim", claimed).unwrap();
+    let zk_epoch = wait_for("a claim", claimed);
     subject.stop_zookeeper();
     eventually(Duration::from_secs(120), "a Raft epoch above ZooKeeper's", || {
         let status = subject.status()?;
@@ -156,7 +156,7 @@ fn an_old_tool_s_writes_are_found_and_put_right(subject: &MigrationCluster) {
         ("/config/topics/kept", "changed"),
         ("/admin/delete_topics/kept", "created"),
     ]);
-    // The minute of the promise begins with each write; the deadline only ends a test that has failed.
+    // The promised minute is counted from each write. The deadline only ends a test that has failed.
     eventually(Duration::from_secs(90), "every write is named", || {
         let listed = subject.status()?.document()["foreign_writes"]["listed"].as_array().cloned().unwrap_or_default();
         let found_ms = now_ms();
@@ -171,12 +171,11 @@ fn an_old_tool_s_writes_are_found_and_put_right(subject: &MigrationCluster) {
         if missing.is_empty() { Ok(()) } else { Err(format!("not named are {missing:?}; named are {listed:?}")) }
     })
     .unwrap();
-    eventually(SOON, "the quorum's content is back", || {
+    wait_for("the quorum's content is back", || {
         let now = znode(zookeeper, "/config/topics/kept");
         let (exit_code, proof) = subject.verify();
         if now == config_before && exit_code == 0 { Ok(()) } else { Err(format!("{now}: {exit_code} {proof}")) }
-    })
-    .unwrap();
+    });
     subject.command("acknowledge", &[]).success().unwrap();
     assert_eq!(subject.status().unwrap().document()["foreign_writes"]["unacknowledged"], 0);
     let request = zookeeper.znode(&format!("{CHROOT}/admin/delete_topics/kept")).unwrap();
@@ -207,8 +206,8 @@ fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
     let left = znode(zookeeper, "/migration");
     subject.back();
 
-    // The controllers' disks are lost, and an old copy of /migration is put back, as in real moves.
-    let brokers: Vec<_> = subject.cluster.brokers.iter().map(Kedge::identity).collect();
+    // The controllers lose their disks, and an old copy of /migration is restored, as has happened in real migrations.
+    let brokers = subject.cluster.broker_identities();
     subject.cluster.controllers.iter_mut().for_each(Kedge::lose_disks);
     let configs: Vec<_> = subject.cluster.controllers.iter().map(|controller| controller.config.clone()).collect();
     let formatted = configs.into_iter().map(|config| Kedge::spawn_in(&site, config, &subject.cluster_id));
@@ -216,12 +215,11 @@ fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
     zookeeper.shell(&["create", &format!("{CHROOT}/migration"), &left]).unwrap().success().unwrap();
     let before = (znode(zookeeper, "/controller"), znode(zookeeper, "/controller_epoch"));
-    let refused = eventually(SOON, "an answer to the order", || {
+    let refused = wait_for("an answer to the order", || {
         let order = subject.command("start", &["--execute", "--cluster", &subject.cluster_id]);
-        // 4: nobody leads yet. Then the controller has to make itself known.
+        // Exit code 4 means that the quorum has no leader yet, and KM302 that the controller has not registered yet.
         (order.exit_code() != Some(4) && !order.stdout.contains("KM302")).then_some(order)
-    })
-    .unwrap();
+    });
     assert_eq!(refused.exit_code(), Some(3), "{}{}", refused.stdout, refused.stderr);
     assert!(refused.stdout.contains("KM103"), "{}", refused.stdout);
     let status = subject.status().unwrap();
@@ -231,5 +229,5 @@ fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
     zookeeper.shell(&["delete", &format!("{CHROOT}/migration")]).unwrap().success().unwrap();
     subject.forward();
     subject.wait_until_equal();
-    assert_eq!(brokers, subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>());
+    assert_eq!(brokers, subject.cluster.broker_identities());
 }

@@ -15,8 +15,9 @@ use kedge_harness::{
     cluster::{FIRST_CONTROLLER_ID, Shape},
     migration::MigrationCluster,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire},
+    wait_for,
 };
-use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput, eventually};
+use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput};
 use serde_json::Value;
 
 const THREE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -53,14 +54,13 @@ fn assert_shipped_queries_use_served_metrics(subject: &MigrationCluster) {
     let all = [queries("prometheus-alerts.yaml"), queries("grafana-dashboard.json")].concat().join(" ");
     let words = all.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let names: BTreeSet<&str> = words.filter(|word| word.contains('_')).collect();
-    eventually(SOON, "every metric of the alert rules and the Grafana dashboard", || {
+    wait_for("every metric of the alert rules and the Grafana dashboard", || {
         let nodes = subject.cluster.controllers.iter().chain(&subject.cluster.brokers);
         let pages: String = nodes.map(|node| node.metrics()).collect();
         let served: BTreeSet<&str> = pages.lines().filter_map(|line| line.split([' ', '{']).next()).collect();
         let missing: Vec<_> = names.difference(&served).collect();
         if missing.is_empty() { Ok(()) } else { Err(format!("{missing:?}")) }
-    })
-    .unwrap();
+    });
 }
 
 /// Writes a signed report, and checks that the signatures hold for exactly these bytes. Returns the JSON document.
@@ -127,7 +127,7 @@ fn an_offline_partition_holds_the_migration_and_the_report_tells_it_after_a_fail
         "1 of 3 voters",
     );
     subject.cluster.controllers[index].restart();
-    eventually(SOON, "finalize is allowed", || subject.command("finalize", &[]).success()).unwrap();
+    wait_for("finalize is allowed", || subject.command("finalize", &[]).success());
     subject.finalize();
 
     let report = signed_report(&subject);

@@ -8,11 +8,12 @@ use std::{
 
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{CHROOT, Shape, broker_properties, controller_id, wait_for_controller, with_all},
+    cluster::{CHROOT, Shape, broker_properties, controller_id, short_sessions, wait_for_controller, with_all},
     load::Load,
     migration::MigrationCluster,
+    tools::run_tool,
     topics::{create_topic, wait_for_full_isr, wait_for_partitions},
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::{
     Request,
@@ -21,9 +22,7 @@ use kedge_protocol::{
         alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     },
 };
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{JavaTool, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const TOPIC: &str = "moved";
 const PARTITIONS: i32 = 3;
@@ -71,11 +70,10 @@ fn moving(bootstrap: &str) -> Result<Vec<Way>, String> {
 
 fn wait_until_moving(bootstrap: &str, adding: i32, removing: i32) {
     let expected = vec![(vec![adding], vec![removing]); PARTITIONS as usize];
-    eventually(SOON, "the new controller knows of the move", || match moving(bootstrap)? {
+    wait_for("the new controller knows of the move", || match moving(bootstrap)? {
         found if found == expected => Ok(()),
         found => Err(format!("{found:?}")),
-    })
-    .unwrap();
+    });
 }
 
 fn wait_until_moved(bootstrap: &str, replicas: &[i32]) {
@@ -104,7 +102,7 @@ fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
     let mut load = Load::start(&site, &all, TOPIC, 1, 50);
     load.wait_for_more(100, SOON);
 
-    // 1 gives its replicas to 3, which is there and does nothing. Then both die, the controller with them.
+    // Reassign from broker 1 to broker 3, which is paused. Then both are killed, and broker 1 was the controller.
     third.process.pause();
     move_to(&first.bootstrap(), &[2, 3]);
     third.kill();
@@ -115,7 +113,7 @@ fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
     wait_until_moved(&apache.bootstrap(), &[2, 3]);
     load.wait_for_more(100, SOON);
 
-    // The way back is begun by Apache, and ended by Kedge.
+    // Apache Kafka starts the reassignment back, and Kedge completes it.
     wait_until_gone(1);
     first.restart();
     first.process.pause();
@@ -130,10 +128,9 @@ fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
     wait_until_moved(&third.bootstrap(), &[1, 2]);
     assert_eq!(moving(&third.bootstrap()), Ok(vec![]));
     let log_dir = third.config.log_dir().to_owned();
-    eventually(SOON, "no log is left where the partitions were", || {
+    wait_for("no log is left where the partitions were", || {
         (0..PARTITIONS).all(|partition| !log_dir.join(format!("{TOPIC}-{partition}")).exists())
-    })
-    .unwrap();
+    });
     load.wait_for_more(100, SOON);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
     first.stop();
@@ -144,10 +141,8 @@ fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
 #[test]
 fn a_move_in_flight_goes_to_the_quorum_and_back() {
     let site = TestSite::new("moving_partitions_migrated").unwrap();
-    let sessions =
-        Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000);
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
-    let mut subject = MigrationCluster::prepare(&site, shape, &sessions);
+    let mut subject = MigrationCluster::prepare(&site, shape, &short_sessions());
     leave_the_controllers_place(&mut subject, 2);
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, TOPIC, PARTITIONS, 2);
@@ -156,7 +151,7 @@ fn a_move_in_flight_goes_to_the_quorum_and_back() {
     let mut load = Load::start(&site, &bootstrap, TOPIC, 1, 50);
     load.wait_for_more(100, SOON);
 
-    // Whoever is to get the replicas dies, and the cluster moves without it.
+    // The target broker of the reassignment is killed, and the cluster migrates without it.
     subject.cluster.brokers[2].process.pause();
     move_to(&bootstrap, &[2, 3]);
     subject.cluster.brokers[2].kill();
@@ -188,14 +183,14 @@ fn leave_the_controllers_place(subject: &mut MigrationCluster, index: usize) {
         return;
     }
     subject.cluster.brokers[index].stop();
-    eventually(SOON, "another controller", || controller_id(zookeeper).filter(|id| !rules(*id))).unwrap();
+    wait_for("another controller", || controller_id(zookeeper).filter(|id| !rules(*id)));
     subject.cluster.brokers[index].restart();
 }
 
 /// It is refused until the dead one is known to be dead.
 fn order_without(subject: &MigrationCluster, verb: &str, args: &[&str]) {
     let args = [&["--execute", "--cluster", &subject.cluster_id], args].concat();
-    eventually(SOON, format!("{verb} is allowed"), || subject.command(verb, &args).success()).unwrap();
+    wait_for(format!("{verb} is allowed"), || subject.command(verb, &args).success());
 }
 
 /// Bytes a second.
@@ -206,7 +201,7 @@ const RATE: u64 = 300_000;
 fn no_copy_is_faster_than_its_throttle_whoever_holds_it_back() {
     let site = TestSite::new("moving_throttled").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    // Small fetches: a throttle counts what has been sent, and lets the next one wait.
+    // Fetches are small, because a throttle counts the bytes already sent and delays only the next fetch.
     let properties = broker_properties(2)
         .with("replica.fetch.max.bytes", 20_000)
         .with("replica.fetch.response.max.bytes", 20_000)
@@ -218,22 +213,17 @@ fn no_copy_is_faster_than_its_throttle_whoever_holds_it_back() {
     wait_for_controller(&zookeeper, 1);
     let mut apache = broker(2).start().unwrap();
     let bootstrap = [kedge.bootstrap(), apache.bootstrap()].join(",");
-    let run = |args: &[&str]| {
-        let args = [&args[..1], &["--bootstrap-server", &bootstrap], &args[1..]].concat();
-        KedgeProcess::run(&site, args, SOON).unwrap().success().unwrap()
-    };
-    run(&["topics", "--create", "--topic", TOPIC, "--replica-assignment", "1,2,1,2"]);
-    let fill = ["--topic", TOPIC, "--num-records", "12000", "--record-size", "1024", "--throughput", "-1"];
-    let fill = JavaTool::new(&site, "org.apache.kafka.tools.ProducerPerformance").args(fill);
-    fill.args(["--producer-props", &format!("bootstrap.servers={bootstrap}")]).run().unwrap().success().unwrap();
+    let run = |line: &str| run_tool(&site, &bootstrap, line);
+    run(&format!("topics --create --topic {TOPIC} --replica-assignment 1,2,1,2"));
+    JavaTool::producer_performance(&site, &bootstrap, TOPIC, 12_000, 1024).run().unwrap().success().unwrap();
 
     let mut rates = BTreeMap::new();
     for (side, partitions) in [("leader", [0, 1]), ("follower", [2, 3])] {
-        let all = format!("{side}.replication.throttled.replicas=*");
-        run(&["configs", "--alter", "--entity-type", "topics", "--entity-name", TOPIC, "--add-config", &all]);
+        let throttled = format!("{side}.replication.throttled.replicas");
+        run(&format!("configs --alter --entity-type topics --entity-name {TOPIC} --add-config {throttled}=*"));
         let rate = format!("{side}.replication.throttled.rate={RATE}");
         for broker in ["1", "2"] {
-            run(&["configs", "--alter", "--entity-type", "brokers", "--entity-name", broker, "--add-config", &rate]);
+            run(&format!("configs --alter --entity-type brokers --entity-name {broker} --add-config {rate}"));
         }
         let sizes = sizes(&bootstrap);
         order(
@@ -250,18 +240,9 @@ fn no_copy_is_faster_than_its_throttle_whoever_holds_it_back() {
                 rates.insert((side, done % 2), sizes[&done] as f64 / began.elapsed().as_secs_f64());
             }
         }
-        run(&[
-            "configs",
-            "--alter",
-            "--entity-type",
-            "topics",
-            "--entity-name",
-            TOPIC,
-            "--delete-config",
-            &all[..all.len() - 2],
-        ]);
+        run(&format!("configs --alter --entity-type topics --entity-name {TOPIC} --delete-config {throttled}"));
     }
-    // A replica that is filled on Kedge also rests for others' sake: it may be slower, never faster.
+    // Kedge also pauses a new replica's fetches in favour of other traffic, so a copy may be slower, but never faster.
     let parts = rates.values().map(|rate| rate / RATE as f64);
     assert!(
         parts.clone().all(|part| (0.05..1.2).contains(&part)),

@@ -13,7 +13,7 @@ use kedge_harness::{
     cluster::{CHROOT, broker_properties, with_all},
     load::Load,
     page::Page,
-    topics::{create_on_the_wire, wait_for_full_isr},
+    topics::{create_in_sync, create_on_the_wire},
 };
 use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, ZooKeeperEnsemble,
@@ -45,8 +45,7 @@ impl Stage {
         let server = if is_old { ZooKeeperVersion::V3_4_14 } else { ZooKeeperVersion::V3_9_5 };
         let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
         let stage = Stage::start_brokers(site, zookeeper, version, n_brokers, change);
-        create_on_the_wire(&stage.bootstrap(), "orders", (4, n_brokers as i16), &[]).unwrap().unwrap();
-        wait_for_full_isr(&stage.bootstrap(), "orders", SOON);
+        create_in_sync(&stage.bootstrap(), "orders", (4, n_brokers as i16), &[]);
         stage
     }
 

@@ -87,15 +87,12 @@ fn everything_that_is_wrong_is_found_at_once() {
     let site = TestSite::new("preflight").unwrap();
     let mut zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let create: String = TREE.iter().map(|(path, data)| format!("create /bad{path} {data}\n")).collect();
-    // A generated id moves the version of this znode.
+    // Generating a broker ID increments the version of this znode.
     shell(&site, &zookeeper, format!("create /bad\n{create}set /bad/brokers/seqid x\nquit\n"));
     let connect = zookeeper.connect_string("/bad");
-    let mut config = KafkaConfig::kraft_controllers(&site, &[1]).unwrap().remove(0);
-    config = config.with("kedge.admin.listen", "");
-    let mut controller = Kedge::spawn(&site, config);
-    controller.wait_until_started();
-    let voters = controller.config.voters().to_owned();
-    let address = voters.split_once('@').expect("id@address").1;
+    let config = KafkaConfig::kraft_controllers(&site, &[1]).unwrap().remove(0);
+    let controller = Kedge::start(&site, config.with("kedge.admin.listen", ""));
+    let address = &controller.address_of("CONTROLLER");
 
     let all = preflight(&site, &["--zookeeper", &connect, "--bootstrap-controller", address, "--json"]);
     assert_eq!((codes(&all), all.exit_code()), (FOUND.iter().map(|code| (*code).to_owned()).collect(), Some(3)));
@@ -109,11 +106,11 @@ fn everything_that_is_wrong_is_found_at_once() {
         let text = screen.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(text.contains(line), "{line} is not in\n{}", screen.stdout);
     }
-    // A dead broker that is named does not block; nor does what it leaves under-replicated.
+    // A dead broker that --without-broker names does not block, and neither do its under-replicated partitions.
     let named = codes(&preflight(&site, &["--zookeeper", &connect, "--without-broker", "7", "--json"]));
     assert!(!named.contains(&"KM205".to_owned()), "{named:?}");
 
-    // It only reads.
+    // Preflight has changed no znode.
     let versions = shell(&site, &zookeeper, "stat /bad/migration\nstat /bad/brokers/topics/t\nquit\n".to_owned());
     assert_eq!(versions.matches("dataVersion = 0").count(), 2, "{versions}");
 

@@ -90,7 +90,7 @@ fn the_runbook_does_what_it_says() {
     after.iter().for_each(|block| stage.page.run(block));
 
     for phase in ["forward", "back", "forward"] {
-        stage.page.phase(phase).iter().for_each(|block| stage.page.run(block));
+        stage.page.run_phase(phase);
         load.wait_for_more(100, SOON);
     }
     let is_stop = |block: &&Block| block.attribute("stop") == Some("zookeeper");
@@ -105,7 +105,7 @@ fn the_runbook_does_what_it_says() {
     let empty = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     stage.page.names.insert(0, (SHOWN_ZOOKEEPER.to_owned(), empty.connect_string("")));
     for phase in ["undo", "back"] {
-        stage.page.phase(phase).iter().for_each(|block| stage.page.run(block));
+        stage.page.run_phase(phase);
         load.wait_for_more(100, SOON);
     }
     assert_eq!(load.stop_and_judge(SOON).faults, []);

@@ -1,11 +1,10 @@
 //! The options of the cluster builder in combination: each live route with its own security between the nodes, and two log directories.
 
 use kedge_harness::{
-    SOON,
     builder::{ClusterBuilder, Route},
     cluster::Shape,
     secured::Security,
-    topics::{create_on_the_wire, wait_for_full_isr},
+    topics::create_in_sync,
 };
 use kedge_real_parts::TestSite;
 
@@ -13,8 +12,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers
 
 /// A full ISR shows that the brokers reach the controller and each other.
 fn assert_replicates(bootstrap: &str, topic: &str) {
-    create_on_the_wire(bootstrap, topic, (4, 2), &[]).unwrap().unwrap();
-    wait_for_full_isr(bootstrap, topic, SOON);
+    create_in_sync(bootstrap, topic, (4, 2), &[]);
 }
 
 fn migrates(route: Route, security: Security) {

@@ -1,12 +1,10 @@
 //! A Kedge broker in a ZooKeeper cluster with an Apache Kafka 3.9 controller. It gets replicas, leads, loses a disk, is killed, restarts,
 //! and finally becomes the controller. Another test checks its replicas of transactions that Apache Kafka coordinated.
 
-use std::path::Path;
-
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, wait_for_controller, with_all, with_two_log_dirs},
-    load::Library,
+    load::{Library, client_source},
     pair::Pair,
     topics::{wait_for_full_isr, wait_for_partitions},
 };
@@ -36,7 +34,7 @@ fn a_kedge_broker_takes_replicas_leads_dies_and_comes_back() {
     kedge.restart();
     pair.wait_until_whole();
 
-    // The controller dies: Kedge takes over with the tree that Apache wrote, and hands its leaders back.
+    // The controller is killed. Kedge takes over from the znodes that Apache Kafka wrote, and later returns its leaderships.
     apache.kill();
     pair.wait_until_other_rules(APACHE, KEDGE, &kedge.bootstrap());
     apache.restart().unwrap();
@@ -57,7 +55,7 @@ fn what_apache_aborted_is_aborted_on_kedge_and_on_apache_after_it() {
         config.with("zookeeper.session.timeout.ms", 6_000)
     };
     let clients = |what, bootstrap: &str| {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/transactions.py");
+        let script = client_source("transactions.py");
         Python::run(&site, &script, [what, bootstrap, TOPIC], SOON).unwrap().success().unwrap()
     };
     // While Apache is alone, it gets all of __transaction_state.

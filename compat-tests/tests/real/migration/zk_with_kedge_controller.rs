@@ -1,11 +1,7 @@
 //! An Apache Kafka 3.9 broker in a ZooKeeper cluster with a Kedge controller. It gets replicas, leads, loses a disk, is killed and
 //! restarts. Topics are created, changed and deleted through both brokers, and then the controller is killed.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::{Read, Write},
-    net::TcpStream,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_harness::{
     Kedge, SOON,
@@ -16,16 +12,17 @@ use kedge_harness::{
         add_partitions, alter_topic_config, create_topic, create_topic_with, delete_topic, describe, list_topics,
         remove_topic_config, topic_configs, wait_for_full_isr,
     },
-    wire,
+    wait_for, wire,
 };
 use kedge_protocol::messages::{
     ApiVersionsRequest, DescribeClusterRequest, DescribeConfigsRequest, MetadataRequest,
     describe_configs_request::DescribeConfigsResource, describe_configs_response::DescribeConfigsResourceResult,
 };
-use kedge_real_parts::{KafkaConfig, KafkaNode, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+use kedge_real_parts::{KafkaConfig, KafkaNode, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const KEDGE: i32 = 1;
 const APACHE: i32 = 2;
+const ACTIVE_CONTROLLERS: &str = "kafka_controller_kafkacontroller_activecontrollercount";
 
 #[test]
 fn an_apache_39_broker_obeys_dies_comes_back_and_takes_over() {
@@ -33,13 +30,12 @@ fn an_apache_39_broker_obeys_dies_comes_back_and_takes_over() {
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let connect = zookeeper.connect_string(CHROOT);
     let properties = broker_properties(2);
-    let admin = format!("127.0.0.1:{}", site.next_port());
-    let kedge = KafkaConfig::zookeeper_broker(&site, KEDGE, &connect).unwrap().with("kedge.admin.listen", &admin);
-    // As the other has it, whose configs are compared with these.
+    let kedge = KafkaConfig::zookeeper_broker(&site, KEDGE, &connect).unwrap();
+    // The Apache Kafka broker has this setting too, and the two brokers' configs are compared.
     let kedge = kedge.with("replica.high.watermark.checkpoint.interval.ms", 1_000);
     let mut kedge = Kedge::start(&site, with_all(kedge, &properties));
     wait_for_controller(&zookeeper, KEDGE);
-    assert_eq!(active_controllers(&admin), "1");
+    assert_eq!(kedge.metric(ACTIVE_CONTROLLERS), 1.0);
     let apache = KafkaConfig::zookeeper_broker(&site, APACHE, &connect).unwrap();
     let (apache, second_dir) = with_two_log_dirs(apache);
     let mut apache = with_all(apache, &properties).start().unwrap();
@@ -54,14 +50,14 @@ fn an_apache_39_broker_obeys_dies_comes_back_and_takes_over() {
     apache.restart().unwrap();
     pair.wait_until_whole();
 
-    // The controller dies: Apache takes over the tree that Kedge wrote.
+    // The controller is killed. Apache Kafka takes over from the znodes that Kedge wrote.
     kedge.kill();
     pair.wait_until_other_rules(KEDGE, APACHE, &apache.bootstrap());
     create_topic(&site, &apache.bootstrap(), "while-kedge-was-away", 2, 1);
     kedge.restart();
     pair.wait_until_whole();
     assert!(list_topics(&site, &kedge.bootstrap()).contains(&"while-kedge-was-away".to_owned()));
-    assert_eq!(active_controllers(&admin), "0");
+    assert_eq!(kedge.metric(ACTIVE_CONTROLLERS), 0.0);
     pair.end();
     apache.stop().unwrap();
     kedge.stop();
@@ -80,44 +76,31 @@ fn topics_are_made_changed_and_deleted(
     both_describe_the_same(&both);
     alter_topic_config(site, &both[1], "orders", "max.message.bytes=200000");
     for bootstrap in &both {
-        eventually(SOON, "both configs on both brokers", || {
+        wait_for("both configs on both brokers", || {
             let configs = topic_configs(site, bootstrap, "orders");
             configs.contains("retention.ms=3600000") && configs.contains("max.message.bytes=200000")
-        })
-        .unwrap();
+        });
     }
     remove_topic_config(site, &both[0], "orders", "retention.ms");
     for bootstrap in &both {
-        eventually(SOON, "the default again on both brokers", || {
+        wait_for("the default again on both brokers", || {
             !topic_configs(site, bootstrap, "orders").contains("retention.ms=3600000")
-        })
-        .unwrap();
+        });
     }
     add_partitions(site, &both[0], "orders", 5);
     for bootstrap in &both {
-        eventually(SOON, "five partitions on both brokers", || {
+        wait_for("five partitions on both brokers", || {
             describe(bootstrap, "orders").is_ok_and(|lines| lines.len() == 5)
-        })
-        .unwrap();
+        });
     }
     wait_for_full_isr(&both[0], "orders", SOON);
     delete_topic(site, &both[0], "orders");
     for bootstrap in &both {
-        eventually(SOON, "no topic any more", || !list_topics(site, bootstrap).contains(&"orders".to_owned())).unwrap();
+        wait_for("no topic any more", || !list_topics(site, bootstrap).contains(&"orders".to_owned()));
     }
     for path in ["brokers/topics/orders", "config/topics/orders", "admin/delete_topics/orders"] {
         zookeeper.wait_until_gone(&format!("{CHROOT}/{path}"), SOON).unwrap();
     }
-}
-
-/// `activecontrollercount` of a node's `/metrics`.
-fn active_controllers(admin: &str) -> String {
-    let mut socket = TcpStream::connect(admin).unwrap();
-    socket.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
-    let mut page = String::new();
-    socket.read_to_string(&mut page).unwrap();
-    let name = "kafka_controller_kafkacontroller_activecontrollercount ";
-    page.lines().find_map(|line| line.strip_prefix(name)).expect("the gauge is there").to_owned()
 }
 
 /// Two brokers of one cluster with the same properties, the first a Kedge: what a client is told about APIs, configs and rights.
@@ -134,7 +117,7 @@ fn both_describe_the_same(both: &[String; 2]) {
     assert_eq!(ours, apaches);
     let [ours, apaches] =
         [(&both[0], KEDGE), (&both[1], APACHE)].map(|(address, id)| configs(address, 4, &id.to_string()));
-    // Who the node is; the order of a Java map; a short here that is an int there.
+    // These identify the node, depend on the order of a Java map, or have a different type (short or int).
     let differ = [
         "broker.id",
         "node.id",

@@ -47,7 +47,7 @@ fn the_tree_runs_a_node_and_its_tools_speak_as_apaches() {
     load_tools::check(&site, &tree, &mut differences);
     assert!(differences.0.is_empty(), "{}", differences.0.concat());
 
-    // Only the node that is meant, and only by this tree's own script.
+    // The script stops only the node that its options select, and only a node of this distribution.
     assert_eq!(tree.run("kafka-server-stop.sh", &["--node-id=99"], "").0, 0);
     assert_eq!(tree.run("kafka-server-stop.sh", &["--process-role=controller"], "").0, 0);
     assert!(tree.is_running());
@@ -107,14 +107,14 @@ fn format(tree: &Tree, config: &str) {
 }
 
 fn topics(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java = |args: &[&str]| tree::outcome(JavaTool::topics(site, &tree.bootstrap()).args(args.iter().copied()));
-    let ours = |args: &[&str]| tree.tool("kafka-topics.sh", args, "");
-    // The name of the third tutorial, with its warning.
+    let java = |line: &str| tree::outcome(JavaTool::topics(site, &tree.bootstrap()).args(line.split(' ')));
+    let ours = |line: &str| tree.tool("kafka-topics.sh", line);
+    // The third tutorial's topic name, which causes a warning.
     assert_eq!(
-        ours(&["--create", "--topic", "my_topic_srebro.cn"]),
-        renamed(java(&["--create", "--topic", "your_topic_srebro.cn"]), "your_", "my_")
+        ours("--create --topic my_topic_srebro.cn"),
+        renamed(java("--create --topic your_topic_srebro.cn"), "your_", "my_")
     );
-    // One that differs from another only in . and _, one that is there, one that is not, wrong numbers.
+    // A name that collides in . and _, an existing topic, a missing topic, and invalid numbers.
     let always = [
         "--create --topic my_topic_srebro_cn",
         "--create --topic my_topic_srebro.cn",
@@ -127,7 +127,7 @@ fn topics(site: &TestSite, tree: &Tree, differences: &mut Differences) {
         "--describe --topic nothing",
         "--delete --topic nothing",
     ];
-    // Each costs a Java machine.
+    // Each of these starts a JVM, so only the long run has them.
     let rest = [
         "--create --topic my_topic_srebro.cn --if-not-exists",
         "--create --topic none --partitions 0",
@@ -143,24 +143,20 @@ fn topics(site: &TestSite, tree: &Tree, differences: &mut Differences) {
         "--delete --topic nothing --if-exists",
     ];
     for line in always.into_iter().chain(rest.into_iter().filter(|_| is_long())) {
-        let args: Vec<&str> = line.split(' ').collect();
-        differences.note(line, &ours(&args), &java(&args));
+        differences.note(line, &ours(line), &java(line));
     }
-    assert_eq!(ours(&["--alter", "--topic", "my_topic_srebro.cn", "--partitions", "3"]), (0, String::new()));
-    assert_eq!(ours(&["--delete", "--topic", "your_topic_srebro.cn"]), (0, String::new()));
-    assert_eq!(
-        ours(&["--create", "--topic", "byhand", "--replica-assignment", "1,1", "--config", "retention.ms=7"]).0,
-        0
-    );
-    let args = ["--describe", "--topic", "byhand"];
-    differences.note("--describe", &ours(&args), &java(&args));
-    assert!(ours(&args).1.contains("PartitionCount: 2\tReplicationFactor: 1\tConfigs: retention.ms=7"));
-    assert_eq!(ours(&["--list"]).1, "byhand\nmy_topic_srebro.cn\n");
+    assert_eq!(ours("--alter --topic my_topic_srebro.cn --partitions 3"), (0, String::new()));
+    assert_eq!(ours("--delete --topic your_topic_srebro.cn"), (0, String::new()));
+    assert_eq!(ours("--create --topic byhand --replica-assignment 1,1 --config retention.ms=7").0, 0);
+    let line = "--describe --topic byhand";
+    differences.note("--describe", &ours(line), &java(line));
+    assert!(ours(line).1.contains("PartitionCount: 2\tReplicationFactor: 1\tConfigs: retention.ms=7"));
+    assert_eq!(ours("--list").1, "byhand\nmy_topic_srebro.cn\n");
 }
 
 fn configs(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java = |args: &[&str]| tree::outcome(JavaTool::configs(site, &tree.bootstrap()).args(args.iter().copied()));
-    let ours = |args: &[&str]| tree.tool("kafka-configs.sh", args, "");
+    let java = |line: &str| tree::outcome(JavaTool::configs(site, &tree.bootstrap()).args(line.split(' ')));
+    let ours = |line: &str| tree.tool("kafka-configs.sh", line);
     let always = [
         "--describe --topic byhand --all",
         "--alter --topic byhand --add-config retention.ms=9,cleanup.policy=[compact,delete]",
@@ -178,9 +174,8 @@ fn configs(site: &TestSite, tree: &Tree, differences: &mut Differences) {
         "--alter --entity-type brokers",
     ];
     for line in always.into_iter().chain(rest.into_iter().filter(|_| is_long())) {
-        let args: Vec<&str> = line.split(' ').collect();
-        let (ours, java) = (ours(&args), java(&args));
-        // The second deletion finds nothing: both are asked for the same, one after the other.
+        let (ours, java) = (ours(line), java(line));
+        // Both tools delete the same config in turn, so the second finds nothing to delete.
         if !line.contains("--delete-config retention.ms") {
             differences.note(line, &ours, &java);
         }
@@ -202,8 +197,8 @@ fn metadata_version_moves(site: &TestSite, tree: &Tree) {
 fn records(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     let bootstrap = tree.bootstrap();
     let keyed = ["--property", "parse.key=true", "--property", "key.separator=:"];
-    let create = ["--create", "--topic", "lines", "--partitions", "1", "--replication-factor", "1"];
-    assert_eq!(tree.tool("kafka-topics.sh", &create, "").0, 0);
+    let create = "--create --topic lines --partitions 1 --replication-factor 1";
+    assert_eq!(tree.tool("kafka-topics.sh", create).0, 0);
     // The old name of the flag, as the second tutorial has it.
     let produce = ["--broker-list", &bootstrap, "--topic", "lines"];
     let sent = tree.run("kafka-console-producer.sh", &[&produce[..], &keyed[..]].concat(), "a:1\nb:2\n:no key text\n");
@@ -217,7 +212,7 @@ fn records(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     ] {
         let args: Vec<&str> = line.split(' ').collect();
         let java = JavaTool::console_consumer(site, &bootstrap, "lines").args(args.clone()).run().unwrap();
-        // The group's offsets must not be those that the other has left.
+        // Each consumer needs its own group, or it would resume at the other's offsets.
         let group = args.iter().map(|word| if *word == "readers" { "our-readers" } else { word });
         let ours: Vec<&str> = ["--topic", "lines", "--from-beginning"].into_iter().chain(group).collect();
         let ours =
@@ -227,79 +222,62 @@ fn records(site: &TestSite, tree: &Tree, differences: &mut Differences) {
         let java_outcome = (java.exit_code().unwrap_or(-1), java.stdout.clone() + &told(&java.stderr));
         differences.note(line, &(ours.0, ours.1.clone() + &told(&ours.2)), &java_outcome);
     }
-    let idle = [
-        "--bootstrap-server",
-        &bootstrap,
-        "--topic",
-        "lines",
-        "--timeout-ms",
-        "500",
-        "--partition",
-        "0",
-        "--offset",
-        "3",
-    ];
-    let idle = tree.run("kafka-console-consumer.sh", &idle, "");
+    let idle = format!("--bootstrap-server {bootstrap} --topic lines --timeout-ms 500 --partition 0 --offset 3");
+    let idle = tree.run("kafka-console-consumer.sh", &idle.split(' ').collect::<Vec<_>>(), "");
     assert_eq!((idle.0, idle.1.as_str()), (0, "from java\n"));
     assert!(idle.2.ends_with("Processed a total of 1 messages\n"), "{idle:?}");
 }
 
 fn groups(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java =
-        |args: &[&str]| tree::outcome(JavaTool::consumer_groups(site, &tree.bootstrap()).args(args.iter().copied()));
-    let ours = |args: &[&str]| tree.tool("kafka-consumer-groups.sh", args, "");
+    let java = |line: &str| tree::outcome(JavaTool::consumer_groups(site, &tree.bootstrap()).args(line.split(' ')));
+    let ours = |line: &str| tree.tool("kafka-consumer-groups.sh", line);
     for line in [
         "--describe --group our-readers",
         "--describe --group our-readers --state",
         "--describe --group nobody",
         "--list --type classic --state",
     ] {
-        let args: Vec<&str> = line.split(' ').collect();
         // Apache lists groups in the order of a hash table.
-        let [ours, java] = [ours(&args), java(&args)].map(|(code, text)| {
+        let [ours, java] = [ours(line), java(line)].map(|(code, text)| {
             let mut lines: Vec<&str> = text.lines().collect();
             lines.sort_unstable();
             (code, lines.join("\n"))
         });
         differences.note(line, &ours, &java);
     }
-    let listed = ours(&["--list"]).1;
+    let listed = ours("--list").1;
     assert!(listed.lines().any(|group| group == "our-readers") && listed.lines().any(|group| group == "readers"));
-    let described = ours(&["--describe", "--group", "our-readers"]).1;
+    let described = ours("--describe --group our-readers").1;
     let row: Vec<&str> = described.lines().last().unwrap_or_default().split_whitespace().collect();
     assert_eq!(row, ["our-readers", "lines", "0", "2", "4", "2", "-", "-", "-"], "{described}");
 
     let line =
         "--reset-offsets --group our-readers --topic lines --to-datetime 2001-01-01T00:00:00.000 --dry-run --export";
-    let args: Vec<&str> = line.split(' ').collect();
-    differences.note(line, &ours(&args), &java(&args));
-    let reset = ["--reset-offsets", "--group", "our-readers", "--topic", "lines", "--shift-by", "-1", "--execute"];
-    assert_eq!(ours(&reset).0, 0);
-    let described = java(&["--describe", "--group", "our-readers"]).1;
+    differences.note(line, &ours(line), &java(line));
+    let reset = "--reset-offsets --group our-readers --topic lines --shift-by -1 --execute";
+    assert_eq!(ours(reset).0, 0);
+    let described = java("--describe --group our-readers").1;
     assert!(described.contains(" 1 "), "{described}");
-    assert_eq!(
-        ours(&["--delete", "--group", "readers"]),
-        (0, java(&["--delete", "--group", "our-readers"]).1.replace("our-", ""))
-    );
+    assert_eq!(ours("--delete --group readers"), (0, java("--delete --group our-readers").1.replace("our-", "")));
 
-    // With its last offset the group goes, so each tool is given a new one. Apache's prints the whole table on one line.
-    let reset = ["--reset-offsets", "--group", "left", "--topic", "lines", "--to-earliest", "--execute"];
-    let forget = ["--delete-offsets", "--group", "left", "--topic", "lines"];
-    let [ours_told, java_told] = [&ours as &dyn Fn(&[&str]) -> (i32, String), &java].map(|tool| {
-        assert_eq!(ours(&reset).0, 0);
-        let (code, text) = tool(&forget);
+    // Deleting a group's last offset deletes the group, so it is created for each tool. Apache Kafka's prints the table on one line.
+    let reset = "--reset-offsets --group left --topic lines --to-earliest --execute";
+    let forget = "--delete-offsets --group left --topic lines";
+    let [ours_told, java_told] = [&ours as &dyn Fn(&str) -> (i32, String), &java].map(|tool| {
+        assert_eq!(ours(reset).0, 0);
+        let (code, text) = tool(forget);
         (code, text.replace('\n', ""))
     });
     differences.note("--delete-offsets", &ours_told, &java_told);
-    let listed = ours(&["--list"]).1;
+    let listed = ours("--list").1;
     assert!(!listed.lines().any(|group| group == "left"), "{listed}{ours_told:?}{java_told:?}");
 }
 
 fn quorum(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let args = ["describe", "--status"];
-    let ours = tree.tool("kafka-metadata-quorum.sh", &args, "");
-    let java = tree::outcome(JavaTool::metadata_quorum(site, &tree.bootstrap()).args(args));
-    // The log grows between the two.
+    let args = "describe --status";
+    let ours = tree.tool("kafka-metadata-quorum.sh", args);
+    let java = tree::outcome(JavaTool::metadata_quorum(site, &tree.bootstrap()).args(args.split(' ')));
+    // The metadata log grows between the two calls.
     let still = |outcome: (i32, String)| {
         let lines = outcome.1.lines().filter(|line| !line.starts_with("HighWatermark:"));
         (outcome.0, lines.map(|line| format!("{line}\n")).collect::<String>())

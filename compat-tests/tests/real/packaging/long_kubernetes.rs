@@ -2,8 +2,8 @@
 
 use std::{path::Path, process::Command};
 
-use kedge_harness::{SOON, load::Load, page::Page};
-use kedge_real_parts::{ClassPath, KedgeProcess, Parts, TestSite, eventually};
+use kedge_harness::{SOON, load::Load, page::Page, wait_for};
+use kedge_real_parts::{ClassPath, KedgeProcess, Parts, TestSite};
 
 const MANIFESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/dist/kubernetes");
 const TOPIC: &str = "orders";
@@ -72,25 +72,25 @@ fn a_cluster_grows_shrinks_and_is_upgraded() {
         let mut load = Load::start(site, "kedge-bootstrap.kafka.svc:9092", TOPIC, 1, 200);
         load.wait_for_more(200, SOON);
 
-        // Stopped in order within its time, it has nothing to recover.
+        // After a clean shutdown within the grace period, the broker has no log to recover.
         let before = address(&page, "kedge-broker-1");
         page.succeed("kubectl delete pod kedge-broker-1");
         page.succeed("kubectl wait --for=condition=Ready pod/kedge-broker-1 --timeout=60s");
         assert_ne!(address(&page, "kedge-broker-1"), before);
         page.succeed("kubectl logs kedge-broker-1 | grep 'logs opened.*segments_scanned=0 '");
-        // Its successor may come while it is still there.
+        // After a forced deletion, the new pod may start while the old one still runs.
         page.succeed("kubectl delete pod kedge-broker-2 --force");
         page.succeed("kubectl wait --for=condition=Ready pod/kedge-broker-2 --timeout=60s");
         load.wait_for_more(200, SOON);
 
-        // One at a time leaves for maintenance.
+        // The disruption budget allows one eviction at a time.
         let evict = |pod: &str| {
             let order = r#"{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "POD"}}"#;
             let create = "kubectl create --raw /api/v1/namespaces/kafka/pods/POD/eviction -f -";
             let output = page.shell(&format!("echo '{order}' | {create}").replace("POD", pod));
             if output.status.success() { Ok(()) } else { Err(String::from_utf8(output.stderr).unwrap()) }
         };
-        eventually(SOON, "an eviction", || evict("kedge-broker-0")).unwrap();
+        wait_for("an eviction", || evict("kedge-broker-0"));
         let refused = evict("kedge-controller-0").unwrap_err();
         assert!(refused.contains("disruption budget"), "{refused}");
 

@@ -3,10 +3,12 @@
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 
-use kedge_harness::load::{Library, Load};
-use kedge_real_parts::{
-    Host, HostNetwork, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, eventually, skipped,
+use kedge_harness::{
+    SOON,
+    load::{Library, Load},
+    wait_for,
 };
+use kedge_real_parts::{Host, HostNetwork, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, skipped};
 
 mod image;
 mod name_server;
@@ -15,7 +17,8 @@ mod pod;
 use image::Image;
 use pod::{Kubernetes, Pod};
 
-const SOON: Duration = Duration::from_secs(60);
+use super::stdout_of;
+
 /// A broker that was killed is taken for alive for `broker.session.timeout.ms`; the rest is what finding it again may take.
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 const TOPIC: &str = "orders";
@@ -27,14 +30,9 @@ fn the_image_is_small_and_the_same_each_time() {
     assert_eq!(image.digest(), Image::build(&site).digest());
     assert_eq!(image.config["config"]["User"], "1001:0");
     let root = image.unpack(&site);
-    let run = |words: &[&str]| {
-        let mut command = Command::new("chroot");
-        let output = command.arg("--userspec=12345:0").arg(&root).args(words).output().unwrap();
-        assert!(output.status.success(), "{words:?}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
+    let run = |words: &[&str]| stdout_of(Command::new("chroot").arg("--userspec=12345:0").arg(&root).args(words));
     assert_eq!(run(&["/usr/bin/kedge", "--version"]), kedge_harness::version_line(&site));
-    // What one calls in a pod by habit.
+    // Operators run Kafka's scripts from this path in a pod.
     assert!(run(&["/opt/kafka/bin/kafka-topics.sh", "--version"]).starts_with("3.9.2 "));
 }
 
@@ -48,8 +46,7 @@ fn the_manifests_are_what_kubernetes_takes() {
     for release in ["1.33", "1.37"] {
         let script = Path::new("-m");
         let mut check = Python::command(script, ["kubernetes_validate", "--strict", "-k", release]).unwrap();
-        let checked = check.args(&files).output().unwrap();
-        assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stdout));
+        stdout_of(check.args(&files));
     }
 }
 
@@ -88,19 +85,17 @@ fn pods_that_come_back_elsewhere_are_found() {
     let kedge = |words: &[&str]| {
         let mut command = Command::new(KedgeProcess::binary().unwrap());
         command.args(words).args(["--bootstrap-server", bootstrap]);
-        let output = client.command(command).output().unwrap();
-        assert!(output.status.success(), "{words:?}: {output:?}");
+        stdout_of(&mut client.command(command));
     };
     kedge(&["topics", "--create", "--topic", TOPIC, "--partitions", "6"]);
     let mut load = Load::new(&site, bootstrap, &[TOPIC.to_owned()]).on(&client);
     load.add_producer(Library::Librdkafka, 200);
     load.add_group(Library::Librdkafka, "readers", 1);
     load.wait_for_more(500, SOON);
-    eventually(SOON, "records read by the group", || {
+    wait_for("records read by the group", || {
         load.update();
         load.read_by("readers") > 0
-    })
-    .unwrap();
+    });
 
     // The pod is started on another machine, and its former address swallows every packet. Where the machine has lost its power, nobody hears
     // of it; librdkafka would wait for a minute then.

@@ -4,16 +4,14 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    time::Duration,
 };
 
+use kedge_harness::{SOON, wait_for};
 use kedge_real_parts::{
     KedgeProcess, ManagedProcess, PortBlock, Properties, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
     eventually,
 };
 
-/// How long anything may take to come true, on a machine that has other things to do.
-const SOON: Duration = Duration::from_secs(60);
 const FORMAT_1: &str = "2aa3760";
 const FORMAT_2: &str = "45d1eda";
 const FORMAT_3: &str = "8c4999a";
@@ -41,7 +39,7 @@ impl Released {
         let file = released_file(release, &format!("{archive}.tar.gz"));
         let unpacked = Command::new("tar").arg("-xzf").arg(&file).arg("-C").arg(&root).status().unwrap();
         assert!(unpacked.success(), "{}", file.display());
-        // Those of a whole cluster are in a folder of the archive's name.
+        // The files of a whole cluster are in a directory that is named after the archive.
         let directory = [root.join(archive), root.clone()].into_iter().find(|directory| directory.is_dir()).unwrap();
         let mut ports: Vec<(u16, u16)> = ports.iter().map(|port| (*port, site.next_port())).collect();
         let zookeeper = tree.map(|(data, port)| {
@@ -63,7 +61,7 @@ impl Released {
     /// A file of the archive, with the ports of this test.
     fn adapt(&self, file: &Path) {
         let mut text = std::fs::read_to_string(file).unwrap();
-        // In two steps, since one of ours may be another one of the archive's.
+        // Replace in two steps, because one of this test's ports may equal another port of the archive.
         for (there, here) in &self.ports {
             text = text.replace(&there.to_string(), &format!("<{here}>"));
         }
@@ -95,12 +93,11 @@ impl Released {
 
     /// Waits until a command ends with 0 and has said all of `expected`.
     fn says(&self, words: &str, expected: &[&str]) {
-        eventually(SOON, format!("{expected:?} from kedge {words}"), || {
+        wait_for(format!("{expected:?} from kedge {words}"), || {
             let (code, text) = self.kedge(words);
             let is_right = code == 0 && expected.iter().all(|expected| text.contains(expected));
             if is_right { Ok(()) } else { Err(format!("{code}: {text}")) }
-        })
-        .unwrap();
+        });
     }
 
     /// Every record of `kept` from `first` on is there once, and the group stands where it stood.
@@ -144,7 +141,7 @@ fn a_combined_node_opens_what_it_stored() {
     let mut node = Released::unpack(FORMAT_1, "kraft", &[23092, 23093, 23094], None);
     node.start(&["server"]);
     a_single_node_is_whole(&node);
-    // Compaction may have been there meanwhile.
+    // The topic may have been compacted meanwhile.
     let all = "--topic compacted --partition 0 --from-beginning --timeout-ms 3000 --property print.key=true";
     let (_, consumed) = node.kedge(&format!("consume --bootstrap-server {} {all}", node.address(23092)));
     let last = |key: &str| consumed.lines().filter_map(|line| line.strip_prefix(key)).next_back().map(str::to_owned);
@@ -177,38 +174,35 @@ impl Moved {
 
     /// Waits for a state in which so many brokers take their metadata from the log.
     fn wait_for(&self, states: &[&str], on_the_log: usize) {
-        eventually(SOON, format!("{states:?} with {on_the_log} brokers on the log"), || {
+        wait_for(format!("{states:?} with {on_the_log} brokers on the log"), || {
             let (_, text) = self.migrate("status --json");
             let status: serde_json::Value = serde_json::from_str(&text).map_err(|error| format!("{error}: {text}"))?;
             let brokers = status["brokers"].as_object().into_iter().flat_map(|brokers| brokers.values());
             let follow = brokers.filter(|broker| broker["follows_log"] == true).count();
             let is_there = states.iter().any(|state| status["state"] == *state) && follow == on_the_log;
             if is_there { Ok(()) } else { Err(text) }
-        })
-        .unwrap();
+        });
     }
 
     /// Refused as long as the brokers' former sessions with ZooKeeper last.
     fn order(&self, verb: &str) {
-        eventually(SOON, format!("{verb} is allowed"), || {
+        wait_for(format!("{verb} is allowed"), || {
             match self.migrate(&format!("{verb} --execute --cluster {MOVED_CLUSTER_ID}")) {
                 (0, _) => Ok(()),
                 (_, text) => Err(text),
             }
-        })
-        .unwrap();
+        });
     }
 
     fn is_whole(&self) {
         let server = self.0.address(26901);
         let whole = ["PartitionCount: 3", "ReplicationFactor: 3", "retention.ms=-1", "max.message.bytes=654321"];
         self.0.says(&format!("topics --bootstrap-server {server} --describe --topic kept"), &whole);
-        eventually(SOON, "three in sync everywhere", || {
+        wait_for("three in sync everywhere", || {
             let (code, text) =
                 self.0.kedge(&format!("topics --bootstrap-server {server} --describe --under-replicated-partitions"));
             if code == 0 && text.trim().is_empty() { Ok(()) } else { Err(text) }
-        })
-        .unwrap();
+        });
         self.0.holds_records_and_offsets(26901, 0, [95, 55, 100]);
         self.0.says(&format!("cluster cluster-id --bootstrap-server {server}"), &[MOVED_CLUSTER_ID]);
     }
@@ -221,11 +215,10 @@ fn a_cluster_in_dual_goes_on_to_the_end() {
     let cluster = Moved::open("dual", TREE);
     cluster.wait_for(&["dual"], 3);
     cluster.is_whole();
-    eventually(SOON, "both sides are equal", || match cluster.migrate("verify") {
+    wait_for("both sides are equal", || match cluster.migrate("verify") {
         (0, _) => Ok(()),
         (_, text) => Err(text),
-    })
-    .unwrap();
+    });
     cluster.order("finalize");
     cluster.wait_for(&["final"], 3);
     cluster.is_whole();

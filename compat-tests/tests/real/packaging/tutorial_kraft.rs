@@ -9,7 +9,7 @@
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 
-use kedge_harness::wire;
+use kedge_harness::{SOON, cluster::with_all, wire};
 use kedge_protocol::messages::MetadataRequest;
 use kedge_real_parts::{
     ClassPath, HostNetwork, JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite, ToolOutput,
@@ -22,7 +22,6 @@ const HOST: (&str, Ipv4Addr) = ("kafka", Ipv4Addr::new(172, 22, 33, 204));
 const TOPIC: &str = "my_topic_srebro.cn";
 const TWIN: &str = "my_topic_srebro_cn";
 const SHELL_DEADLINE: Duration = Duration::from_secs(20);
-const SOON: Duration = Duration::from_secs(60);
 
 #[test]
 fn the_tutorials_steps_read_the_same_on_kedge_and_on_apache() {
@@ -133,11 +132,8 @@ fn take_turn(tree: &Tree, number: usize, name: &str, unread: &str) {
 
 fn on_kedge(site: &TestSite, tree: &Tree, file: &str) -> Vec<String> {
     let data = tree.path("data").display().to_string();
-    let mut steps = storage(&data, |args| {
-        let (code, out, err) = tree.run("kafka-storage.sh", &with_config(args, file), "");
-        (code, out, err)
-    });
-    // The line of the tutorial's unit; systemd runs it in the foreground, which `-daemon` only leaves.
+    let mut steps = storage(&data, |args| tree.run("kafka-storage.sh", &with_config(args, file), ""));
+    // The command of the tutorial's systemd unit, with `-daemon` because systemd runs it in the foreground.
     assert_eq!(tree.run("kafka-server-start.sh", &["-daemon", file], "").0, 0);
     tree.wait_until_started("kafkaServer.out");
     steps.extend(clients(site, tree, ClassPath::Kafka3_9_2));
@@ -152,7 +148,7 @@ fn on_kedge(site: &TestSite, tree: &Tree, file: &str) -> Vec<String> {
 fn apache_node(site: &TestSite, tree: &Tree, file: &str) -> KafkaConfig {
     let properties = Properties::read(Path::new(file)).unwrap().without("log.dirs");
     let config = KafkaConfig::kraft_combined(site, 1).unwrap().on(&tree.host);
-    properties.iter().fold(config, |config, (key, value)| config.with(key, value))
+    with_all(config, &properties)
 }
 
 fn on_apache(site: &TestSite, tree: &Tree, file: &str) -> (Vec<String>, KafkaConfig) {

@@ -8,20 +8,21 @@
 use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use kedge_harness::{
     SOON,
     load::{Library, Load},
+    recorder::now_ms,
     topics::{PartitionLine, describe, wait_for_full_isr, wait_for_partitions},
+    wait_for,
 };
 use kedge_real_parts::{
-    Host, HostNetwork, JavaTool, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-    skipped,
+    Host, HostNetwork, JavaTool, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped,
 };
 
-use crate::packaging::dist::tree::Tree;
+use crate::packaging::{Product, dist::tree::Tree};
 
 /// The tutorial's edits, word for word.
 const FOUR_KEYS: &str = include_str!("../../../tutorials/tut0-broker.properties");
@@ -44,12 +45,6 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(18);
 const AFTER_SESSION: Duration = Duration::from_secs(1 + 2);
 /// Anything that waited for ZooKeeper's election or for a session would take longer.
 const NO_GAP: Duration = Duration::from_secs(2);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Product {
-    Kedge,
-    Apache,
-}
 
 #[test]
 fn three_brokers_on_an_external_zookeeper_with_kedge() {
@@ -82,20 +77,20 @@ fn follow(product: Product) {
     steps.extend(one_host_dies(&mut tutorial, &mut load));
     load.stop_producers(SOON);
 
-    // Kafka's application log lies among the partitions, as the tutorial has it.
+    // As in the tutorial, Kafka's application logs are in the log directory.
     for name in ["server.log", "kafkaServer-gc.log"] {
         std::fs::write(tutorial.brokers[0].tree.path("logs").join(name), "[2026-01-01] INFO a line\n").unwrap();
     }
     tutorial.brokers[0].start();
     client.run(|| [TOPIC, LINES].map(|topic| wait_for_full_isr(&all, topic, SOON))).unwrap();
-    // Every record at the offset that was acknowledged, from the directory of the broker that was killed.
+    // The broker that was killed alone serves every record at its acknowledged offset.
     tutorial.brokers[1].stop();
     tutorial.brokers[2].stop();
     steps.push(format!("the first leads {:?}", tutorial.leaders(&[0], |it| it.isr == [0])));
     let first = tutorial.bootstrap(&[0]);
     assert_eq!(load.judge_log(&first, SOON).faults, []);
 
-    // The way back to Apache Kafka: its own broker on a directory of ours, alone in the end.
+    // Apache Kafka starts on a log directory that Kedge has written, and in the end is the only broker.
     tutorial.brokers[1].product = Product::Apache;
     tutorial.brokers[1].start();
     let follows = |topic| wait_for_partitions(&first, topic, "Apache's in the ISR", SOON, |it| it.isr.contains(&1));
@@ -179,7 +174,7 @@ impl Tutorial {
 
     fn start_all(&mut self) {
         let took: Vec<Duration> = self.brokers.iter_mut().map(Broker::command_start).collect();
-        // The tutorial's second, on a machine that may be busy: once in three must do.
+        // The tutorial allows one second. The machine may be busy, so one start of the three has to meet that.
         assert!(took.iter().min() < Some(&Duration::from_secs(1)), "-daemon returns after {took:?}");
         self.brokers.iter().for_each(Broker::wait_until_started);
     }
@@ -188,7 +183,7 @@ impl Tutorial {
     fn registrations(&self) -> String {
         let commands = "ls /brokers/ids\nget /brokers/ids/0\nget /brokers/ids/1\nget /brokers/ids/2\nquit\n";
         let shell = JavaTool::zookeeper_shell(&self.site, &self.zookeeper.connect_string("")).on(&self.client());
-        let mut registered = eventually(SOON, "three registrations", || {
+        let mut registered = wait_for("three registrations", || {
             let printed = shell.clone().input(commands).run().unwrap().stdout;
             let answers = printed.lines().filter(|line| *line == "[0, 1, 2]" || line.starts_with('{'));
             let timeless = |line: &str| match line.split_once(",\"timestamp\":") {
@@ -197,10 +192,9 @@ impl Tutorial {
             };
             let answers: Vec<String> = answers.map(timeless).collect();
             if answers.len() == 4 { Ok(answers) } else { Err(printed) }
-        })
-        .unwrap();
+        });
         if self.network.refused().is_some() {
-            // They are given the address and the ports that they register: nothing to compare.
+            // Without namespaces, the test chooses the registered addresses and ports, so they are not compared.
             for ((line, broker), (name, _)) in registered[1..].iter_mut().zip(&self.brokers).zip(HOSTS) {
                 *line = line.replace(&broker.port.to_string(), &BROKER_PORT.to_string()).replace("127.0.0.1", name);
             }
@@ -260,7 +254,7 @@ impl Broker {
     fn wait_until_started(&self) {
         match self.product {
             Product::Kedge => self.tree.wait_until_started("kafkaServer.out"),
-            // Its tools' log has no such line; what needs the broker waits for it.
+            // With the tools' log level it prints no "started" line. The steps that need the broker wait for it.
             Product::Apache => {}
         }
     }
@@ -283,10 +277,6 @@ impl Broker {
         assert_eq!(self.tree.run("kafka-server-stop.sh", &[], "").0, 0);
         self.tree.wait_until_ended();
     }
-}
-
-fn now_ms() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
 /// The one that leads the others. Clients do not notice, nor do tools that begin just then.
@@ -316,7 +306,7 @@ fn one_host_dies(tutorial: &mut Tutorial, load: &mut Load) -> [String; 2] {
     let slowest = Duration::from_millis(load.slowest_ms_since(killed_ms));
     println!("a broker died: the slowest record took {slowest:?}");
     assert!(slowest <= SESSION_TIMEOUT + AFTER_SESSION, "a record took {slowest:?}");
-    // Who follows where is drawn at random, and so is the number of partitions that each takes over.
+    // Replicas are assigned at random, so the number of partitions that each broker takes over varies.
     [refused, format!("without the first lead {:?}", led.keys())]
 }
 

@@ -13,10 +13,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::{SOON, wire};
-use kedge_protocol::messages::{MetadataRequest, metadata_request::MetadataRequestTopic};
-use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, TestSite, eventually, skipped};
-use tutorial::{Product, Tutorial};
+use kedge_harness::{SOON, requests, wait_for, wire};
+use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, TestSite, skipped};
+use tutorial::Tutorial;
+
+use super::Product;
 
 /// Keys of the master's file that are translated or have no effect: each is named once.
 const KEYS_WITH_A_LINE: [&str; 10] = [
@@ -69,7 +70,7 @@ fn follow(tutorial: &mut Tutorial) -> Vec<String> {
     tutorial.start_brokers(&[0]);
     let mut steps = topic_by_the_old_tool(tutorial);
 
-    // One broker is up, and the offsets topic wants three.
+    // Only one broker is running, and the offsets topic needs three.
     let mut consumer = tutorial.consumer("test");
     steps.push(tutorial.produce("test", "hello"));
     tutorial.broker(0).wait_for_log_line(&[OFFSETS_TOPIC_REFUSED], SOON).unwrap();
@@ -97,11 +98,10 @@ fn printed(consumer: &ManagedProcess) -> Vec<String> {
 
 /// Waits until a console consumer has printed exactly that.
 fn printed_lines(consumer: &ManagedProcess, wanted: &[&str]) {
-    eventually(SOON, format!("{wanted:?}"), || {
+    wait_for(format!("{wanted:?}"), || {
         let lines = printed(consumer);
         if lines == wanted { Ok(()) } else { Err(format!("{lines:?}")) }
-    })
-    .unwrap();
+    });
 }
 
 /// The tool writes a znode, and the partition can be used two seconds later at the latest.
@@ -111,14 +111,12 @@ fn topic_by_the_old_tool(tutorial: &Tutorial) -> Vec<String> {
     let written = Instant::now();
     let host = tutorial.master();
     let address = tutorial.bootstrap();
-    let named = MetadataRequestTopic { name: Some("test".to_owned()), ..MetadataRequestTopic::default() };
-    let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
-    eventually(SOON, "a leader of test-0", || {
+    let request = requests::metadata("test");
+    wait_for("a leader of test-0", || {
         let answer = host.run(|| wire::call(&address, METADATA_VERSION, &request, TIMEOUT)).unwrap()?;
         let leader = answer.topics.first().and_then(|topic| topic.partitions.first()).map(|it| it.leader_id);
         if leader == Some(1) { Ok(()) } else { Err(format!("{answer:?}")) }
-    })
-    .unwrap();
+    });
     assert!(written.elapsed() <= Duration::from_secs(2), "usable after {:?}", written.elapsed());
     vec![created, tutorial.topics("--list"), tutorial.topics("--describe --topic test")]
 }
@@ -207,12 +205,12 @@ fn flushes(tutorial: &mut Tutorial, product: Product) {
     produce(60, 10);
     if product == Product::Kedge {
         let flushed = || if count() >= 4 { Ok(()) } else { Err(format!("{} flushes", count())) };
-        eventually(SOON, "a flush for each second", flushed).unwrap();
+        wait_for("a flush for each second", flushed);
     }
     // Fast: by count, beside those by time. What is over 10,000 with the batch that crosses it is not counted again.
     let slow = count();
     produce(60_000, -1);
     let flushed = || if count() >= slow + 5 { Ok(()) } else { Err(format!("{} after {slow}", count())) };
-    eventually(SOON, "a flush for each 10,000 records", flushed).unwrap();
+    wait_for("a flush for each 10,000 records", flushed);
     strace.kill_hard();
 }

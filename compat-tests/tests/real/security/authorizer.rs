@@ -1,10 +1,11 @@
 //! Kedge's authorizer makes the same decisions as Apache Kafka's on generated ACLs and requests. Another test checks that a node denies
 //! Apache Kafka's tools what their user is not permitted to do.
 
-use std::{fmt::Write, path::Path, time::Duration};
+use std::fmt::Write;
 
 use imbl::OrdMap;
 use kedge_authorizer::{Acls, Asker, Policy};
+use kedge_harness::{SOON, load::client_source};
 use kedge_metadata_state::{
     Uuid,
     acl::{Operation, PatternType, Permission, ResourceType},
@@ -13,7 +14,6 @@ use kedge_metadata_state::{
 use kedge_protocol::split_mix::Random;
 use kedge_real_parts::{JavaProgram, JavaTool, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 
-const SOON: Duration = Duration::from_secs(60);
 const SEED: u64 = 0x6b65_6467;
 /// Clusters, each with rules and settings of its own.
 const CLUSTERS: usize = 250;
@@ -38,7 +38,7 @@ fn generate() -> (String, Vec<(bool, String)>) {
         let (mut by_id, mut acls) = (OrdMap::new(), Acls::default());
         for number in 0..dice.below(RULES_MAX) {
             let acl = acl(&mut dice, number);
-            // Apache keeps no two equal ones.
+            // Apache Kafka stores no duplicate ACLs.
             let is_same =
                 |other: &AccessControlEntryRecord| AccessControlEntryRecord { id: acl.id, ..other.clone() } == acl;
             if !by_id.values().any(is_same) {
@@ -102,8 +102,8 @@ fn ten_thousand_requests_are_judged_as_apaches_authorizer_does() {
     let (script, expected) = generate();
     let files = ["questions", "answers"].map(|name| site.directory().join(name));
     std::fs::write(&files[0], &script).unwrap();
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Decisions.java");
-    let mut apache = JavaProgram::compile(&site, &source).unwrap().spawn("decisions", &files).unwrap();
+    let mut apache =
+        JavaProgram::compile(&site, &client_source("Decisions.java")).unwrap().spawn("decisions", &files).unwrap();
     assert!(apache.wait_for_exit(SOON).unwrap().success());
     let answers = std::fs::read_to_string(&files[1]).unwrap();
     let answers: Vec<&str> = answers.lines().collect();

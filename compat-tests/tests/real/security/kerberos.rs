@@ -8,10 +8,10 @@ use kedge_harness::{
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, with_all},
     secured::Credentials,
+    wait_for,
 };
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-    eventually,
 };
 
 const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule required";
@@ -111,7 +111,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     new_tickets();
     let kcat =
         format!("kcat -b {bootstrap} -X security.protocol=SASL_PLAINTEXT -X sasl.kerberos.min.time.before.relogin=0");
-    // As a client of 0.11, whose tokens have frames of their own.
+    // As a Kafka 0.11 client, which sends its SASL tokens without a Kafka request header.
     let old = mit(&site, &format!("{kcat} -X api.version.request=false -X broker.version.fallback=0.10.0 -L"));
     assert!(old.contains("topic \"orders\""), "{old}");
     let listed = |cache: &str| files.tool_with(&bootstrap, &with_cache(cache), "topics --list");
@@ -121,7 +121,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     };
     rights_hold();
 
-    // Each follows the other: a record is acknowledged when both have it.
+    // Each broker follows the other, so a record is acknowledged only when both have it.
     let apache = with_all(KafkaConfig::zookeeper_broker(&site, 2, &connect).unwrap(), &secured());
     // ZooKeeper's Java client spins on a ticket of less than a minute.
     mit(&site, "kadmin.local modprinc -maxlife 1h kafka/localhost");
@@ -136,11 +136,10 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     let owners = zookeeper.shell(&["getAcl", &format!("{CHROOT}/brokers/topics/orders")]).unwrap().success().unwrap();
     assert!(owners.contains("'sasl,'kafka/localhost@ACME"), "{owners}");
 
-    eventually(SOON, "the end of the first tickets", || {
+    wait_for("the end of the first tickets", || {
         let told = listed("first").stdout;
         if told.contains("expired") { Ok(()) } else { Err(told) }
-    })
-    .unwrap();
+    });
     zookeeper.kill_server(0);
     zookeeper.restart_server(0).unwrap();
     subject.log_in_with(files.write("client.properties", client(&node)).as_ref());
@@ -150,7 +149,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     subject.finalize();
     new_tickets();
     rights_hold();
-    // Who has a ticket comes in while the KDC hangs.
+    // A client that has a ticket can authenticate while the KDC hangs.
     kdc.pause();
     rights_hold();
     kdc.resume();

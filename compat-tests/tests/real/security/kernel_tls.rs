@@ -7,8 +7,9 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::with_all,
     secured::{Credentials, Login},
+    wait_for,
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite, eventually, skipped};
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite, skipped};
 
 const GUEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/lib/guest.sh");
 const RECORDS: usize = 3_000;
@@ -78,17 +79,14 @@ fn consumers_get_the_same_records_whoever_encrypts() {
     let mut check = |read: String, is_by_kernel: bool| {
         assert!(read == records, "{} of {} bytes", read.len(), records.len());
         expected += usize::from(is_by_kernel);
-        eventually(SOON, format!("all records {expected} times by sendfile"), || {
-            (by_sendfile() == expected).then_some(())
-        })
-        .unwrap();
+        wait_for(format!("all records {expected} times by sendfile"), || by_sendfile() == expected);
     };
     check(librdkafka(), true);
     check(java("TLSv1.3", "TLS_CHACHA20_POLY1305_SHA256"), false);
     check(java("TLSv1.3", "TLS_AES_128_GCM_SHA256"), true);
     check(java("TLSv1.2", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"), true);
 
-    // A Java that asks for a new key after 2 MiB connects anew, and misses nothing.
+    // A Java client that requests a key update after 2 MiB reconnects, and misses no record.
     let limits = credentials.write("java.security", "jdk.tls.keyLimits=AES/GCM/NoPadding KeyUpdate 2^21");
     site.set_variable("JAVA_TOOL_OPTIONS", &format!("-Djava.security.properties={limits}"));
     assert!(java("TLSv1.3", "TLS_AES_128_GCM_SHA256") == records);

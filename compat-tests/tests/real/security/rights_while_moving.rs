@@ -12,11 +12,10 @@ use kedge_harness::{
     guard::{Guard, Login, wait_for_right},
     load::{Library, Load},
     migration::MigrationCluster,
-    secured::{self, Credentials, PLAIN, SCRAM, STORE_PASSWORD},
+    secured::{self, Credentials, DIGEST, PLAIN, SCRAM, STORE_PASSWORD},
+    wait_for,
 };
-use kedge_real_parts::{
-    JavaTool, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{JavaTool, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion};
 use serde_json::json;
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -30,7 +29,6 @@ const CAROL: Login = Login { user: "carol", password: "carol-secret" };
 const MALLORY: Login = Login { user: "mallory", password: "mallory-secret" };
 const ADMIN: secured::Login<'_> = secured::Login::Password("SCRAM-SHA-512", "admin", "admin-secret");
 
-const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 const ENCODER_SECRET: &str = "of-all-nodes";
 const SUPER_USERS: &str = "User:admin;User:CN=admin;User:node;User:CN=controller";
 
@@ -48,7 +46,7 @@ impl Operator {
         for name in ["admin", "carol"] {
             credentials.sign(name, &format!("/CN={name}"), 20);
         }
-        // What is signed as `node` names this machine.
+        // Only a certificate that is signed as `node` has this machine's host name.
         for (store, name, days) in
             [("broker", "broker", 20), ("renewed", "broker", 29), ("controller", "controller", 20)]
         {
@@ -135,7 +133,7 @@ impl Operator {
             .each_broker(|config| {
                 let listeners =
                     ["CLIENTS", "NODES"].map(|name| format!("{name}://127.0.0.1:{}", self.site.next_port()));
-                // They learn the voters from `start`, and have the token secret by its former name.
+                // The brokers learn the voters from `start`, and have the token secret under its deprecated key.
                 with_all(config, &self.credentials.stores_of("broker"))
                     .with("listeners", listeners.join(","))
                     .with("super.users", SUPER_USERS)
@@ -200,12 +198,11 @@ impl Operator {
     fn wait_for_token(&self, brokers: &[String], (id, hmac): &(String, String), is_good: bool) {
         let file = self.credentials.client_file(secured::Login::Token(id, hmac));
         for broker in brokers {
-            eventually(SOON, format!("token {id} is good at {broker}: {is_good}"), || {
+            wait_for(format!("token {id} is good at {broker}: {is_good}"), || {
                 let args = ["topics", "--list", "--bootstrap-server", broker, "--command-config", &file];
                 let mut tool = KedgeProcess::start(&self.site, "by-token", args, self.site.directory()).unwrap();
                 tool.wait_for_log_line(&[if is_good { TOPIC } else { "invalid credentials" }], SOON)
-            })
-            .unwrap();
+            });
         }
     }
 
@@ -254,7 +251,7 @@ fn every_right_holds_while_a_secured_cluster_moves() {
     load.add_group(Library::Librdkafka, "readers", 2);
     load.wait_for_more(RECORDS_A_PHASE, SOON);
 
-    // Carol's right changes in each phase, and must be the same behind the next step.
+    // Carol's ACL changes in each phase, and must still apply after the next step.
     let mut may_carol = false;
     let mut answers = 0;
     let steps = ["start", "rollback", "start", "finalize", "undo", "rollback", "start", "finalize"];
@@ -274,7 +271,7 @@ fn every_right_holds_while_a_secured_cluster_moves() {
             operator.wait_for_token(&nodes, &revoked, true);
             kedge(&format!("delegation-tokens --expire --expiry-time-period -1 --hmac {}", revoked.1));
             kedge("configs --alter --user dora --add-config SCRAM-SHA-256=[password=dora-scram]");
-            // The mirror writes the znode with the password anew.
+            // This makes dual-write rewrite the znode that holds the password.
             kedge("configs --alter --broker 1 --add-config log.retention.ms=999999999");
             operator.orders_need_alter(&mut subject, true);
             let refusal = operator.users_in_zookeeper("--alter --entity-name admin --delete-config SCRAM-SHA-512");
@@ -301,11 +298,11 @@ fn every_right_holds_while_a_secured_cluster_moves() {
     load.stop_and_judge(SOON);
     println!("{answers} answers about rights, all as they had to be");
 
-    // The password has come through every step: it opens the key store that the broker's file does not name.
+    // The password has survived every step: it opens the keystore that only the dynamic config names.
     let first = &mut subject.cluster.brokers[0];
     first.stop();
     first.restart();
     let days = || first.metric("kedge_tls_certificate_expiry_days{listener=\"NODES\"}");
-    eventually(SOON, "the renewed certificate", || (days() > 25.0).then_some(())).unwrap();
+    wait_for("the renewed certificate", || days() > 25.0);
     assert!(!kedge("configs --describe --broker 1").contains(STORE_PASSWORD));
 }

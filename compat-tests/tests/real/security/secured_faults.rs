@@ -11,10 +11,11 @@ use kedge_harness::{
     cluster::{CHROOT, Shape, started, with_all},
     load::client_source,
     secured::{Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
+    wait_for,
 };
 use kedge_real_parts::{
     JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TEST_CLUSTER_ID, TestSite,
-    ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
 const ALICE: Login = Login::Password("PLAIN", "alice", "planted-alice");
@@ -146,7 +147,7 @@ fn a_thousand_that_stop_in_a_handshake_hold_up_nobody_and_are_gone_after_30_seco
     let kept = stall.wait_for_log_line(&["kept for"], SOON).unwrap();
     let seconds: Vec<u32> = kept.split(' ').filter_map(|word| word.parse().ok()).collect();
     assert!(matches!(seconds[..], [30..40, 30..40]), "{kept}");
-    eventually(SOON, "end of all connections", || open() == 0.0).unwrap();
+    wait_for("end of all connections", || open() == 0.0);
     let told = ["no TLS handshake within 30s", "the client did not authenticate within 30s"];
     assert_eq!(told.map(|reason| node.process.log_lines(&[reason]).unwrap().len()), [600, 400]);
 }
@@ -208,13 +209,12 @@ fn plant_in_the_tree(site: &TestSite, zookeeper: &ZooKeeperEnsemble) {
 fn dumps(site: &TestSite, controller: &Kedge) -> [String; 2] {
     let directory = controller.config.log_dir().join("__cluster_metadata-0");
     ["log", "checkpoint"].map(|ending| {
-        let dump = eventually(SOON, format!("a password's record in a .{ending}"), || {
+        wait_for(format!("a password's record in a .{ending}"), || {
             let files = files_in(&directory).filter(|file| file.extension().is_some_and(|it| it == ending));
             let files = files.map(|file| file.display().to_string()).collect::<Vec<_>>().join(",");
             let run = KedgeProcess::run(site, ["dump-log", "--cluster-metadata-decoder", "--files", &files], SOON);
             run.unwrap().success().ok().filter(|dump| dump.contains("ssl.keystore.password"))
-        });
-        dump.unwrap()
+        })
     })
 }
 
@@ -240,7 +240,7 @@ fn no_secret_is_printed() {
     subject.log_in_with(Path::new(&credentials.client_file(ALICE)));
     let bootstrap = subject.cluster.brokers[0].address_of("CLIENTS");
     let private_key = std::fs::read_to_string(credentials.path("node.key")).unwrap().lines().nth(2).unwrap().to_owned();
-    // Also as Rust prints bytes.
+    // Also search for the password as Rust prints a byte slice.
     let as_numbers = format!("{:?}", PLANTED.as_bytes()).replace(['[', ']'], "");
     let mut secrets = vec![PLANTED.to_owned(), as_numbers, private_key, credentials.bearer_token.clone()];
     let mut printed = Vec::new();

@@ -7,18 +7,19 @@ use kedge_harness::{
     guard::{Guard, Login, wait_for_right},
     migration::MigrationCluster,
     secured::PLAIN,
+    tools::run_tool,
+    wait_for,
 };
-use kedge_real_parts::{
-    ClassPath, JavaTool, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
 /// As Apache Kafka 3.9.2 writes a token; only a broker's API makes one.
 const TOKEN: &str = r#"{"issueTimestamp":1000,"renewers":["User%3Ar1"],"tokenRequester":"User%3Aad%3Amin","tokenId":"tok-1","owner":"User%3Aal%20ice","expiryTimestamp":9000000000000,"maxTimestamp":9000000000000,"version":3}"#;
 
-fn run(site: &TestSite, main_class: &str, version: ClassPath, args: &[&str]) -> String {
-    let tool = JavaTool::new(site, main_class).of_version(version).args(args.iter().copied());
-    tool.run().unwrap().success().unwrap()
+/// Runs Apache Kafka's `kafka-acls.sh` directly on the ZooKeeper at `connect`.
+fn apache_acls(site: &TestSite, connect: &str, line: &str) -> String {
+    let line = format!("--authorizer-properties zookeeper.connect={connect} {line}");
+    JavaTool::new(site, "kafka.admin.AclCommand").args(line.split(' ')).run().unwrap().success().unwrap()
 }
 
 #[test]
@@ -28,39 +29,13 @@ fn rights_users_quotas_and_tokens_survive_every_step() {
     let zookeeper = subject.cluster.zookeeper.as_ref().expect("it runs");
     let connect = zookeeper.connect_string(CHROOT);
     let token_path = format!("{CHROOT}/delegation_token/tokens/tok-1");
-    let acls = |args: &[&str]| {
-        let place = format!("zookeeper.connect={connect}");
-        run(
-            &site,
-            "kafka.admin.AclCommand",
-            ClassPath::Kafka3_9_2,
-            &[&["--authorizer-properties", &place], args].concat(),
-        )
-    };
+    let acls = |line: &str| apache_acls(&site, &connect, line);
     let configs = |args: &[&str]| {
-        run(&site, "kafka.admin.ConfigCommand", ClassPath::Kafka2_0_0, &[&["--zookeeper", &connect], args].concat())
+        let tool = JavaTool::new(&site, "kafka.admin.ConfigCommand").of_version(ClassPath::Kafka2_0_0);
+        tool.args(["--zookeeper", &connect]).args(args.iter().copied()).run().unwrap().success().unwrap()
     };
-    acls(&[
-        "--add",
-        "--allow-principal",
-        "User:ann",
-        "--deny-principal",
-        "User:mallory",
-        "--operation",
-        "Read",
-        "--topic",
-        "orders",
-    ]);
-    acls(&[
-        "--add",
-        "--allow-principal",
-        "User:bob",
-        "--producer",
-        "--topic",
-        "ord",
-        "--resource-pattern-type",
-        "prefixed",
-    ]);
+    acls("--add --allow-principal User:ann --deny-principal User:mallory --operation Read --topic orders");
+    acls("--add --allow-principal User:bob --producer --topic ord --resource-pattern-type prefixed");
     let credential = "SCRAM-SHA-256=[iterations=8192,password=tiger],SCRAM-SHA-512=[password=tiger]";
     configs(&["--alter", "--add-config", credential, "--entity-type", "users", "--entity-name", "al ice"]);
     let rate = "producer_byte_rate=1048576,request_percentage=12.5";
@@ -68,10 +43,10 @@ fn rights_users_quotas_and_tokens_survive_every_step() {
     configs(&["--alter", "--add-config", "consumer_byte_rate=1024", "--entity-type", "clients", "--entity-default"]);
     zookeeper.shell(&["create", &token_path, TOKEN]).unwrap().success().unwrap();
 
-    // As the tools print it from ZooKeeper: order is not part of it.
+    // What the tools print from ZooKeeper, in any order.
     let seen = || {
         let listed = [
-            acls(&["--list"]),
+            acls("--list"),
             configs(&["--describe", "--entity-type", "users"]),
             configs(&["--describe", "--entity-type", "clients"]),
             zookeeper.znode(&token_path).unwrap().unwrap_or_default(),
@@ -95,8 +70,8 @@ fn rights_users_quotas_and_tokens_survive_every_step() {
     assert_eq!(seen(), before);
     subject.back();
     assert_eq!(seen(), before);
-    // What is taken away between two moves does not come back with the second.
-    acls(&["--remove", "--force", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "orders"]);
+    // An ACL that is removed between two migrations does not return with the second.
+    acls("--remove --force --allow-principal User:ann --operation Read --topic orders");
     let without = seen();
     assert!(without != before && !without.contains("User:ann") && without.contains("User:mallory"), "{without}");
     subject.forward();
@@ -133,17 +108,11 @@ fn acls_in_another_ensemble_are_in_force_and_go_along() {
     let site = TestSite::new("acls_apart").unwrap();
     let mut apart = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let url = apart.connect_string("/acls");
-    let apache = |line: &str| {
-        let line = format!("--authorizer-properties zookeeper.connect={url} {line}");
-        run(&site, "kafka.admin.AclCommand", ClassPath::Kafka3_9_2, &line.split(' ').collect::<Vec<_>>())
-    };
+    let apache = |line: &str| apache_acls(&site, &url, line);
     apache("--add --deny-principal User:mallory --topic orders");
     let mut subject = with_acls_at(&site, &url);
     let bootstrap = subject.cluster.bootstrap();
-    let kedge = |line: &str| {
-        let args = line.split(' ').chain(["--bootstrap-server", &bootstrap]);
-        KedgeProcess::run(&site, args, SOON).unwrap().success().unwrap()
-    };
+    let kedge = |line: &str| run_tool(&site, &bootstrap, line);
     kedge("topics --create --topic orders");
     let broker = [subject.cluster.brokers[0].address_of("CLIENTS")];
     let guard = Guard::begin(&broker, "orders", &[(MALLORY, false)]);
@@ -165,21 +134,20 @@ fn acls_in_another_ensemble_are_in_force_and_go_along() {
     let (exit_code, proof) = subject.verify();
     assert_eq!((exit_code, proof["classes"]["acls"]["zookeeper_count"].as_u64()), (0, Some(3)), "{proof}");
 
-    // The quorum rules without that ensemble, and the mirror catches up.
+    // The quorum works without that ensemble, and dual-write catches up later.
     apart.kill_server(0);
     kedge(&format!("acls --remove --force {of_ann}"));
     wait_for_right(&broker, ANN, "orders", false);
     apart.restart_server(0).unwrap();
-    eventually(SOON, "both sides equal", || (subject.verify().0 == 0).then_some(())).unwrap();
+    wait_for("both sides equal", || subject.verify().0 == 0);
     let own_tree = subject.cluster.zookeeper.as_ref().unwrap();
     assert_eq!(own_tree.children(&format!("{CHROOT}/kafka-acl")).unwrap(), None);
 
-    // A controller that has lost the key since the start proves nothing.
+    // Verification fails on a controller that has lost this setting since the migration began.
     subject.restart_controller(0, |config| config.without(ACL_PLACE));
-    eventually(SOON, "verify says KM415", || subject.command("verify", &[]).stdout.contains("KM415").then_some(()))
-        .unwrap();
+    wait_for("verify says KM415", || subject.command("verify", &[]).stdout.contains("KM415"));
     subject.restart_controller(0, |_| agreeing);
-    eventually(SOON, "the way back", || subject.try_order("rollback")).unwrap();
+    wait_for("the way back", || subject.try_order("rollback"));
     subject.wait_for_state(&["prepared"], SOON, |_| ());
     subject.wait_until_brokers_are(false, SOON);
     let listed = apache("--list");

@@ -6,8 +6,9 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{started, with_all},
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+    wait_for,
 };
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
 
 const TOPIC: &str = "secured";
 const ADMIN: Login = Login::Password("SCRAM-SHA-512", "broker", "lion");
@@ -85,11 +86,10 @@ fn clients_log_in_by_each_mechanism_and_brokers_replicate() {
     let token = credentials.delegation_token(&bootstrap, ALICE);
     credentials.every_client_works(&bootstrap, TOPIC, &logins(&credentials, &token));
 
-    eventually(SOON, "both replicas in sync", || {
+    wait_for("both replicas in sync", || {
         let told = credentials.tool(&bootstrap, ADMIN, "topics --describe --under-replicated-partitions");
         if told.is_empty() { Ok(()) } else { Err(told) }
-    })
-    .unwrap();
+    });
     for node in &nodes {
         let log = std::fs::read_to_string(node.process.log()).unwrap();
         assert!(["tiger", "lion", "hare", &credentials.bearer_token].iter().all(|secret| !log.contains(secret)));
@@ -144,7 +144,7 @@ fn whoever_is_turned_away_reads_apaches_words() {
         .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
         .with("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER")
     };
-    let kedge = started(vec![Kedge::spawn(&site, combined(1))]);
+    let kedge = Kedge::start(&site, combined(1));
     let apache = combined(2).format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
     let told = |bootstrap: String| {
         let mut told = String::new();
@@ -166,5 +166,5 @@ fn whoever_is_turned_away_reads_apaches_words() {
     };
     let expected = told(apache.bootstrap());
     assert!(expected.contains("Invalid username or password"), "{expected}");
-    assert_eq!(told(kedge[0].config.bootstrap()), expected);
+    assert_eq!(told(kedge.bootstrap()), expected);
 }

@@ -6,8 +6,9 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{started, with_all},
     secured::{Credentials, Login, STANDARD_AUTHORIZER, STORE_PASSWORD},
+    wait_for,
 };
-use kedge_real_parts::{KafkaConfig, TestSite, eventually};
+use kedge_real_parts::{KafkaConfig, TestSite};
 
 const TOPIC: &str = "secured";
 
@@ -45,20 +46,19 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     tool(&format!("topics --create --topic {TOPIC} --replication-factor 2 --partitions 2"));
     credentials.every_client_works(&bootstrap, TOPIC, &[Login::Certificate("alice")]);
 
-    eventually(SOON, "both replicas in sync", || {
+    wait_for("both replicas in sync", || {
         let told = tool("topics --describe --under-replicated-partitions");
         if told.is_empty() { Ok(()) } else { Err(told) }
-    })
-    .unwrap();
+    });
 
-    // A renewal hook puts a new certificate in its place, and sends a signal at most.
+    // A renewal hook replaces the certificate file, and at most sends a signal.
     let days = || nodes[1].metric("kedge_tls_certificate_expiry_days{listener=\"SSL\"}");
     assert!((19.0..=20.0).contains(&days()), "{}", days());
     credentials.sign("node", "/O=Acme/CN=node", 25);
     let pid = nodes[1].process.pid().to_string();
     assert!(Command::new("kill").args(["-HUP", &pid]).status().unwrap().success());
-    eventually(SOON, "the new certificate", || if days() > 24.0 { Ok(()) } else { Err(days().to_string()) }).unwrap();
-    // Or it names another store, with a password of its own.
+    wait_for("the new certificate", || if days() > 24.0 { Ok(()) } else { Err(days().to_string()) });
+    // Or a dynamic config names another keystore, with a different password.
     std::fs::copy(credentials.path("node.p12"), credentials.path("kept.p12")).unwrap();
     credentials.sign("node", "/O=Acme/CN=node", 28);
     let export = format!(
@@ -67,7 +67,7 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     site.shell(&export, "").unwrap().success().unwrap();
     let (key, store) = ("listener.name.ssl.ssl.keystore", credentials.path("next.p12"));
     tool(&format!("configs --alter --broker 1 --add-config {key}.location={store},{key}.password={STORE_PASSWORD}-2"));
-    eventually(SOON, "the next certificate", || (days() > 27.0).then_some(())).unwrap();
+    wait_for("the next certificate", || days() > 27.0);
     tool("topics --list");
     // The controller has kept a connection to each broker, and need not wait for the end of a session.
     nodes[2].kill();

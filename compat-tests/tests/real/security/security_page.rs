@@ -11,16 +11,12 @@ fn a_cluster_is_secured_from_nothing() {
     page.names = vec![("/etc/kedge".to_owned(), directory.clone())];
     page.names.extend([9092, 9093, 9094].map(|port| (format!(":{port}"), format!(":{}", site.next_port()))));
     page.write_files("");
-    for block in page.phase("prepare") {
-        page.run(&block);
-    }
+    page.run_phase("prepare");
     let file = format!("{directory}/server.properties");
     let args = ["server", &file, "--override", "kedge.admin.listen="];
     let mut node = KedgeProcess::start(&site, "kedge", args, site.directory()).unwrap();
     node.wait_for_log_line(&["Kafka Server started"], SOON).unwrap();
-    for block in page.phase("use") {
-        page.run(&block);
-    }
+    page.run_phase("use");
     let log = std::fs::read_to_string(node.log()).unwrap();
     assert!(!log.contains("-secret"), "{log}");
 }

@@ -2,9 +2,13 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_real_parts::{JavaProgram, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TEST_CLUSTER_ID, TestSite};
+use kedge_harness::{
+    Kedge,
+    load::client_source,
+    secured::{PLAIN, STANDARD_AUTHORIZER},
+};
+use kedge_real_parts::{JavaProgram, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
 
-const STARTED: Duration = Duration::from_secs(120);
 const RUN: Duration = Duration::from_secs(240);
 
 /// Tools and flags, in the order of an operator's day.
@@ -50,7 +54,6 @@ const LINES: &[&str] = &[
 fn secured(site: &TestSite, node_id: i32) -> KafkaConfig {
     let config = KafkaConfig::kraft_combined(site, node_id).unwrap();
     let listeners = config.properties().get("listeners").unwrap().replace("PLAINTEXT://", "SASL_PLAINTEXT://");
-    let module = "org.apache.kafka.common.security.plain.PlainLoginModule required";
     config
         .with("listeners", listeners)
         .with("inter.broker.listener.name", "SASL_PLAINTEXT")
@@ -59,23 +62,11 @@ fn secured(site: &TestSite, node_id: i32) -> KafkaConfig {
         .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
         .with(
             "listener.name.sasl_plaintext.plain.sasl.jaas.config",
-            format!("{module} username=\"admin\" password=\"secret\" user_admin=\"secret\";"),
+            format!("{PLAIN} username=\"admin\" password=\"secret\" user_admin=\"secret\";"),
         )
-        .with("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .with("authorizer.class.name", STANDARD_AUTHORIZER)
         .with("super.users", "User:admin;User:ANONYMOUS")
         .with("delegation.token.secret.key", "of-all-nodes")
-}
-
-fn start_kedge(site: &TestSite, config: &KafkaConfig) -> ManagedProcess {
-    let file = config.write().unwrap();
-    let file = file.to_str().unwrap();
-    KedgeProcess::run(site, ["storage", "format", "-t", TEST_CLUSTER_ID, "-c", file], STARTED)
-        .unwrap()
-        .success()
-        .unwrap();
-    let mut node = KedgeProcess::start(site, "kedge", ["server", file], site.directory()).unwrap();
-    node.wait_for_log_line(&["Kafka Server started"], STARTED).unwrap();
-    node
 }
 
 /// What differs from run to run: ids, HMACs, dates, places in Java's code, and the order of what is a set.
@@ -106,27 +97,24 @@ fn lines(file: &Path, bootstrap: &str) -> Vec<String> {
 fn apaches_tools_print_on_kedge_what_they_print_on_apache() {
     let site = TestSite::new("security_tools").unwrap();
     let apache = secured(&site, 1).format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
-    let kedge_config = secured(&site, 2);
-    let _kedge = start_kedge(&site, &kedge_config);
+    let kedge = Kedge::start(&site, secured(&site, 2));
 
     let client = site.directory().join("client.properties");
-    let module = "org.apache.kafka.common.security.plain.PlainLoginModule required";
     Properties::new()
         .with("security.protocol", "SASL_PLAINTEXT")
         .with("sasl.mechanism", "PLAIN")
-        .with("sasl.jaas.config", format!("{module} username=\"admin\" password=\"secret\";"))
+        .with("sasl.jaas.config", format!("{PLAIN} username=\"admin\" password=\"secret\";"))
         .write(&client)
         .unwrap();
     let file = site.directory().join("lines");
     std::fs::write(&file, LINES.join("\n")).unwrap();
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/SecurityTools.java");
-    let program = JavaProgram::compile(&site, &source).unwrap();
-    let args = [file.to_str().unwrap(), client.to_str().unwrap(), &apache.bootstrap(), &kedge_config.bootstrap()];
+    let program = JavaProgram::compile(&site, &client_source("SecurityTools.java")).unwrap();
+    let args = [file.to_str().unwrap(), client.to_str().unwrap(), &apache.bootstrap(), &kedge.bootstrap()];
     let mut run = program.spawn("tools", args).unwrap();
     run.wait_for_log_line(&["all lines were run"], RUN).unwrap();
 
     let on_apache = lines(&file.with_extension("0"), &apache.bootstrap());
-    let on_kedge = lines(&file.with_extension("1"), &kedge_config.bootstrap());
+    let on_kedge = lines(&file.with_extension("1"), &kedge.bootstrap());
     let differences = on_apache.iter().zip(&on_kedge).filter(|(apache, kedge)| apache != kedge);
     let differences: Vec<String> =
         differences.map(|(apache, kedge)| format!("Apache: {apache}\nKedge:  {kedge}")).collect();

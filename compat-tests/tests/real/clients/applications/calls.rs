@@ -1,7 +1,7 @@
 //! Valid and invalid requests as applications send them, with a transcript line for each response. The topic `a` has three partitions, `b`
 //! has a compression codec, and `c` is compacted.
 
-use kedge_harness::{SOON, recorder::now_ms, wire};
+use kedge_harness::{SOON, recorder::now_ms, requests, wait_for, wire};
 use kedge_protocol::{
     ErrorCode, Request,
     batch::{BatchBuilder, BatchHeader},
@@ -50,10 +50,7 @@ pub(crate) fn leave_hanging(address: &str) -> Option<()> {
 fn produce_request((topic, index): (&str, i32), producer: Producer, sequence: i32) -> ProduceRequest {
     let mut batch = BatchBuilder::new(0).producer(producer.0, producer.1, sequence).transactional();
     batch.append(now_ms() as i64 - 1, None, Some(b"value"), &[]);
-    let partition_data =
-        vec![produce_request::PartitionProduceData { index, records: Some(Records::Bytes(batch.build())) }];
-    let topic_data = vec![produce_request::TopicProduceData { name: topic.to_owned(), partition_data }];
-    ProduceRequest { transactional_id: Some("t".to_owned()), acks: -1, timeout_ms: 10_000, topic_data }
+    ProduceRequest { transactional_id: Some("t".to_owned()), ..requests::produce(topic, index, &batch.build(), 10_000) }
 }
 
 impl Client<'_> {
@@ -65,12 +62,11 @@ impl Client<'_> {
         request: &R,
         codes: fn(&R::Response) -> Vec<i16>,
     ) -> R::Response {
-        let answer = eventually(SOON, what, || {
+        let answer = wait_for(what, || {
             let answer = wire::call(self.address, api_version, request, SOON)?;
             let later = codes(&answer).into_iter().map(ErrorCode).find(|code| LATER.contains(code));
             later.map_or(Ok(answer), |code| Err(code.to_string()))
         });
-        let answer = answer.unwrap();
         let names: Vec<_> = codes(&answer).into_iter().map(|code| ErrorCode(code).name()).collect();
         self.text += &format!("{what} (v{api_version}): {}\n", names.join(", "));
         answer
@@ -166,13 +162,7 @@ impl Client<'_> {
     }
 
     fn offset(&mut self, require_stable: bool) {
-        let topic = offset_fetch_request::OffsetFetchRequestTopic { name: "a".to_owned(), partition_indexes: vec![0] };
-        let request = OffsetFetchRequest {
-            group_id: "g".to_owned(),
-            topics: Some(vec![topic].into()),
-            require_stable,
-            ..Default::default()
-        };
+        let request = OffsetFetchRequest { require_stable, ..requests::offset_fetch("g", "a", &[0]) };
         let answer = self.ask("the group's offset", 7, &request, |answer| {
             vec![answer.topics.first().map_or(answer.error_code, |it| it.partitions[0].error_code)]
         });
@@ -198,10 +188,8 @@ impl Client<'_> {
 
     /// What a `read_committed` consumer is told of a partition.
     fn fetch(&mut self, topic: &str, fetch_offset: i64) {
-        let partitions =
-            vec![fetch_request::FetchPartition { fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() }];
-        let topics = vec![fetch_request::FetchTopic { topic: topic.to_owned(), partitions, ..Default::default() }];
-        let request = FetchRequest { isolation_level: 1, max_bytes: 1 << 20, topics, ..Default::default() };
+        let request = requests::fetch(topic, 0, fetch_offset, 1 << 20);
+        let request = FetchRequest { isolation_level: 1, max_bytes: 1 << 20, ..request };
         let only = |answer: &FetchResponse| answer.responses.clone().into_vec().remove(0).partitions.remove(0);
         let data = only(&self.ask(&format!("fetch {topic} at {fetch_offset}"), 11, &request, |answer| {
             vec![answer.responses.clone().into_vec()[0].partitions[0].error_code]

@@ -1,14 +1,13 @@
 //! Valid and invalid heartbeats of the consumer protocol, mixed with classic members, with a transcript line for each response. The topic
 //! `t` has four partitions. The assignor chooses which member gets which, so the transcript has only their numbers.
 
-use kedge_harness::{SOON, wire};
+use kedge_harness::{SOON, requests, wait_for, wire};
 use kedge_protocol::{
     ErrorCode, Request,
     consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, decode_prefixed},
     group_records::encode_versioned,
     messages::{consumer_group_heartbeat_request::TopicPartitions, *},
 };
-use kedge_real_parts::eventually;
 
 const GROUP: &str = "g";
 
@@ -33,15 +32,14 @@ fn member(id: &str) -> Member {
 /// A line for the group and one for each member, without their partitions.
 pub(crate) fn described(address: &str) -> String {
     let request = ConsumerGroupDescribeRequest { group_ids: vec![GROUP.to_owned()], ..Default::default() };
-    let mut group = eventually(SOON, "the group is loaded", || {
+    let mut group = wait_for("the group is loaded", || {
         let group = wire::call(address, 0, &request, SOON)?.groups.remove(0);
         if [0, ErrorCode::GROUP_ID_NOT_FOUND.0].contains(&group.error_code) {
             Ok(group)
         } else {
             Err(format!("{group:?}"))
         }
-    })
-    .unwrap();
+    });
     group.members.sort_by_key(|member| member.member_id.clone());
     let members = group.members.iter().map(|member| {
         let name = member.member_id.get(..2).filter(|_| member.member_id.len() == 2).unwrap_or("classic");
@@ -59,7 +57,7 @@ pub(crate) fn described(address: &str) -> String {
 pub(crate) fn transcript(address: &str) -> String {
     let mut client = Client { address, text: String::new() };
     let find = FindCoordinatorRequest { key: GROUP.to_owned(), ..Default::default() };
-    eventually(SOON, "a coordinator", || (client.call(3, &find).error_code == 0).then_some(())).unwrap();
+    wait_for("a coordinator", || client.call(3, &find).error_code == 0);
     client.describe();
     client.refusals();
     client.two_members();
@@ -126,13 +124,10 @@ impl Client<'_> {
     }
 
     fn commit(&mut self, api_version: i16, member_id: &str, epoch: i32) {
-        let partitions = vec![Default::default()];
         let request = OffsetCommitRequest {
-            group_id: GROUP.to_owned(),
             generation_id_or_member_epoch: epoch,
             member_id: member_id.to_owned(),
-            topics: vec![offset_commit_request::OffsetCommitRequestTopic { name: "t".to_owned(), partitions }].into(),
-            ..Default::default()
+            ..requests::offset_commit(GROUP, "t", 0, 0)
         };
         let code = self.call(api_version, &request).topics[0].partitions[0].error_code;
         self.note(&format!("commit v{api_version} in epoch {epoch}"), code, "");

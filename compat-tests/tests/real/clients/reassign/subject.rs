@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, with_all, with_two_log_dirs},
+    node::Node,
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{
-    JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, ToolOutput,
-    ZooKeeperEnsemble, ZooKeeperVersion,
+    JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, ToolOutput, ZooKeeperEnsemble,
+    ZooKeeperVersion,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,18 +37,13 @@ pub(crate) struct Subject {
     nodes: Vec<Node>,
 }
 
-enum Node {
-    Kedge(Kedge),
-    Apache(KafkaNode),
-}
-
 impl Subject {
     pub(crate) fn start(product: Product, on: On, n_brokers: i32) -> Subject {
         let site = TestSite::new(&format!("reassign_{product:?}_{on:?}").to_lowercase()).unwrap();
-        // Leaders stay where they are, and a follower takes few records at once, so that a throttle holds it at once.
+        // Leaders do not move, and fetches are small, so that a throttle takes effect at once.
         let properties = Properties::new()
             .with("auto.leader.rebalance.enable", false)
-            // How full the disk of this machine is has nothing to do with it.
+            // The test must not depend on this machine's free disk space.
             .with("kedge.balance.disk.max.percent", 100)
             .with("replica.fetch.max.bytes", 20_000)
             .with("replica.fetch.response.max.bytes", 20_000);
@@ -89,13 +85,8 @@ impl Subject {
             let create = ["topics", "--create", "--topic", topic, "--replica-assignment", replicas];
             self.kedge(&create).success().unwrap();
         }
-        let load = ["--topic", "orders", "--num-records", "200", "--record-size", "10000", "--throughput", "-1"];
-        let load = JavaTool::new(&self.site, "org.apache.kafka.tools.ProducerPerformance").args(load);
-        load.args(["--producer-props", &format!("bootstrap.servers={}", self.bootstrap)])
-            .run()
-            .unwrap()
-            .success()
-            .unwrap();
+        let load = JavaTool::producer_performance(&self.site, &self.bootstrap, "orders", 200, 10_000);
+        load.run().unwrap().success().unwrap();
         wait_for_full_isr(&self.bootstrap, "orders", SOON);
     }
 
@@ -107,10 +98,9 @@ impl Subject {
 
     /// Stops the broker with the highest id that is left.
     pub(crate) fn stop_last(&mut self) {
-        match self.nodes.pop().expect("there is one") {
-            Node::Kedge(mut node) => node.stop(),
-            Node::Apache(mut node) => node.stop().unwrap(),
-        }
+        let mut node = self.nodes.pop().expect("there is one");
+        assert!(node.process().is_running());
+        node.stop();
     }
 
     pub(crate) fn stop(mut self) {

@@ -5,15 +5,16 @@ use std::{collections::BTreeSet, thread::sleep, time::Duration};
 use kedge_compat_tests::oracle::{Fault, RecordName};
 use kedge_harness::{
     Kedge, SOON,
-    builder::{ClusterBuilder, Route},
+    builder::Route,
     cluster::{Cluster, Shape},
     load::{Library, Load},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
-    topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
+    tools::run_tool,
+    topics::{all_in_sync, create_in_sync, create_on_the_wire, delete_on_the_wire, wait_for_partitions},
 };
-use kedge_real_parts::{Host, KedgeProcess, TestSite, skipped};
+use kedge_real_parts::{Host, TestSite, skipped};
 
-use super::{Disks, SHAPE, settings};
+use super::{Disks, SHAPE};
 
 /// Time for a sync that is due within a second to finish on a busy machine.
 const SYNC_TIME: Duration = Duration::from_secs(4);
@@ -21,10 +22,7 @@ const SYNC_TIME: Duration = Duration::from_secs(4);
 fn start(name: &str, shape: Shape, ids_with_disks: &[i32]) -> Option<(Disks, Cluster)> {
     let site = TestSite::new(name).unwrap();
     let disks = Disks::new(&site, ids_with_disks);
-    let cluster = ClusterBuilder::new(&site, Route::KRaft, shape)
-        .properties(&settings())
-        .each_node(|config| disks.attach(config))
-        .start();
+    let cluster = disks.builder(Route::KRaft, shape).start();
     if !disks.are_mounted() {
         skipped(name, "it needs a real power loss");
         return None;
@@ -61,8 +59,7 @@ fn all_nodes_lose_power() {
     let bootstrap = cluster.bootstrap();
     create_on_the_wire(&bootstrap, "deleted", (1, 3), &[]).unwrap().unwrap();
     let mut loads = TOPICS.map(|(topic, configs)| {
-        create_on_the_wire(&bootstrap, topic, (PARTITIONS, 3), configs).unwrap().unwrap();
-        wait_for_full_isr(&bootstrap, topic, SOON);
+        create_in_sync(&bootstrap, topic, (PARTITIONS, 3), configs);
         let mut load = Load::separate(&cluster.site, &bootstrap, topic);
         load.add_producer(Library::Librdkafka, 100);
         load.wait_for_more(100, SOON);
@@ -82,8 +79,7 @@ fn all_nodes_lose_power() {
     nodes.iter_mut().for_each(|node| node.wait_until_started());
     cluster.brokers.iter().for_each(|broker| all_in_sync(&broker.bootstrap()));
 
-    let describe = ["topics", "--bootstrap-server", &bootstrap, "--describe"];
-    let metadata = KedgeProcess::run(&cluster.site, describe, SOON).unwrap().success().unwrap();
+    let metadata = run_tool(&cluster.site, &bootstrap, "topics --describe");
     assert!(metadata.contains("retention.ms=123456789") && !metadata.contains("deleted"), "{metadata}");
     let [default, timed, synced] = loads.each_mut().map(|load| lost_records(load, &bootstrap));
     assert!(!default.is_empty(), "no unsynced record was lost, so the other topics prove nothing");

@@ -2,14 +2,15 @@
 
 use kedge_harness::{
     Kedge, SOON,
-    builder::{ClusterBuilder, Route},
+    builder::Route,
     cluster::{Cluster, controller_id},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
     topics::all_in_sync,
+    wait_for,
 };
-use kedge_real_parts::{Host, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+use kedge_real_parts::{Host, TestSite};
 
-use super::{Disks, SHAPE, boot_brokers_at, interrupt, migration_under_load, settings};
+use super::{Disks, SHAPE, boot_brokers_at, interrupt, migration_under_load};
 
 /// The controller still takes the dead broker for alive, and would leave it as the last member of every ISR.
 fn stop_the_others_after_a_power_loss(disks: &Disks, mut cluster: Cluster) {
@@ -27,24 +28,14 @@ fn stop_the_others_after_a_power_loss(disks: &Disks, mut cluster: Cluster) {
 fn controlled_shutdowns_follow_a_power_loss_on_kraft() {
     let site = TestSite::new("shutdowns_after_power_loss_kraft").unwrap();
     let disks = Disks::new(&site, &[1]);
-    let cluster = ClusterBuilder::new(&site, Route::KRaft, SHAPE)
-        .properties(&settings())
-        .each_node(|config| disks.attach(config))
-        .start();
-    stop_the_others_after_a_power_loss(&disks, cluster);
+    stop_the_others_after_a_power_loss(&disks, disks.builder(Route::KRaft, SHAPE).start());
 }
 
 #[test]
 fn controlled_shutdowns_follow_a_power_loss_on_zookeeper() {
     let site = TestSite::new("shutdowns_after_power_loss_zookeeper").unwrap();
     let disks = Disks::new(&site, &[1, 2, 3]);
-    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let cluster = ClusterBuilder::new(&site, Route::None, SHAPE)
-        .zookeeper(zookeeper)
-        .properties(&settings())
-        .each_broker(|config| disks.attach(config))
-        .start();
-    stop_the_others_after_a_power_loss(&disks, cluster);
+    stop_the_others_after_a_power_loss(&disks, disks.builder(Route::None, SHAPE).start());
 }
 
 #[test]
@@ -74,10 +65,7 @@ fn a_broker_that_missed_the_switch_restarts_without_zookeeper() {
     interrupt(&mut subject, "start", "fwd2-claimed");
     subject.cluster.brokers[0].kill();
     subject.cluster.controllers[0].restart();
-    eventually(SOON, "the other brokers on the log", || {
-        subject.status().is_ok_and(|it| it.brokers_on_the_log().0 == 2)
-    })
-    .unwrap();
+    wait_for("the other brokers on the log", || subject.status().is_ok_and(|it| it.brokers_on_the_log().0 == 2));
     subject.cluster.brokers[0].restart();
     subject.stop_zookeeper();
     subject.cluster.brokers[0].stop();

@@ -14,6 +14,7 @@ use kedge_harness::{
     many_topics::create_topics,
     node::Node,
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+    tools::run_tool,
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
 use serde_json::json;
@@ -29,8 +30,7 @@ fn default_sessions() -> Properties {
 
 fn load_on(site: &TestSite, bootstrap: &str, settings: &Value) -> Load {
     let replicas = bootstrap.split(',').count() as i16;
-    create_on_the_wire(bootstrap, TOPIC, (PARTITIONS, replicas), &[]).unwrap().unwrap();
-    wait_for_full_isr(bootstrap, TOPIC, SOON);
+    create_in_sync(bootstrap, TOPIC, (PARTITIONS, replicas), &[]);
     let mut load = Load::new(site, settings["bootstrap.servers"].as_str().unwrap_or(bootstrap), &[TOPIC.to_owned()])
         .with_settings(settings);
     load.add_producer(Library::Librdkafka, 100);
@@ -79,8 +79,8 @@ fn ends_on_apache_kafka(version: ClassPath, release: &str) {
     journey.watching(|journey| journey.handover.replace_passive_voters());
     assert_eq!(journey.handover.command("check", &[]).exit_code(), Some(4), "no Kedge controller is left");
     let home = install_features_tool(&journey.handover);
-    journey
-        .run("upgrade", &[("/opt/kafka-4", home), ("--release-version 4.4", format!("--release-version {release}"))]);
+    let names = [("/opt/kafka-4", home), ("--release-version 4.4", format!("--release-version {release}"))];
+    journey.page.run_phase_with("upgrade", &names);
     journey.assert_healthy();
 
     let id = journey.handover.followers_first("apache-kafka")[0];
@@ -288,7 +288,7 @@ fn kedge_takes_a_quorum_that_apache_kafka_formatted() {
         apache.push(config.start_without_waiting().unwrap());
     }
     apache.iter_mut().for_each(|node| node.wait_until_started().unwrap());
-    let brokers = started(brokers.into_iter().map(|config| Kedge::spawn(&site, config)).collect());
+    let brokers = Kedge::start_all(&site, brokers);
     let nodes = apache.into_iter().map(Node::Apache).chain(brokers.into_iter().map(Node::Kedge));
     let mut journey = of_nodes(&site, nodes.collect(), &json!({}));
 
@@ -305,9 +305,7 @@ fn kedge_takes_a_quorum_that_apache_kafka_formatted() {
 #[test]
 fn combined_nodes() {
     let site = TestSite::new("apache_4").unwrap();
-    let nodes = started(
-        combined_configs(&site, &Properties::new()).into_iter().map(|config| Kedge::spawn(&site, config)).collect(),
-    );
+    let nodes = Kedge::start_all(&site, combined_configs(&site, &Properties::new()));
     let mut journey = of_nodes(&site, nodes.into_iter().map(Node::Kedge).collect(), &json!({}));
     assert!(journey.codes().contains(&"KM814".to_owned()));
     journey.handover.write_files();
@@ -364,9 +362,7 @@ fn secured_nodes(site: &TestSite, credentials: &Credentials) -> Vec<Kedge> {
             .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
             .with("transaction.state.log.replication.factor", 2)
     });
-    started(
-        controllers.into_iter().chain(brokers).map(|config| Kedge::spawn(site, with_all(config, &common))).collect(),
-    )
+    Kedge::start_all(site, controllers.into_iter().chain(brokers).map(|config| with_all(config, &common)))
 }
 
 #[test]
@@ -383,10 +379,7 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
         "acls --add --allow-principal User:alice --producer --consumer --topic orders --topic payments --group * --transactional-id *",
         "topics --create --topic payments --replica-assignment 1:2",
     ] {
-        KedgeProcess::run(&site, line.split(' ').chain(["--bootstrap-server", &plain]), SOON)
-            .unwrap()
-            .success()
-            .unwrap();
+        run_tool(&site, &plain, line);
     }
     let alice = json!({
         "bootstrap.servers": secure,

@@ -4,13 +4,15 @@ use std::fs;
 
 use kedge_harness::{
     Kedge,
-    cluster::{node_id, short_sessions, with_all, with_two_log_dirs},
+    cluster::{node_id, short_sessions, with_all},
     migration::unarmed,
-    recovery::segment,
+    node::Program,
+    recovery::{segment, write_records},
     secured::{Credentials, Login, PLAIN, SCRAM},
+    tools::run_tool,
     topics::{create_on_brokers, describe, wait_for_partitions},
 };
-use kedge_real_parts::{JavaTool, KedgeProcess, eventually};
+use kedge_real_parts::JavaTool;
 use serde_json::Value;
 
 use super::*;
@@ -22,41 +24,35 @@ fn contains(text: &Value, words: &str) -> bool {
 impl Journey {
     /// Runs one of Kedge's tools against one broker, which forwards what it cannot do itself.
     fn tool(&self, id: i32, line: &str) -> String {
-        let bootstrap = self.subject.config(id).bootstrap();
-        let args = line.split(' ').chain(["--bootstrap-server", &bootstrap]);
-        KedgeProcess::run(self.subject.site(), args, SOON).unwrap().success().unwrap()
+        run_tool(self.subject.site(), &self.subject.config(id).bootstrap(), line)
     }
 
     /// Waits until the leader of the topic accepts a record of 2,000 bytes, or rejects it as too large.
     fn wait_for_large_record(&self, topic: &str, is_accepted: bool) {
         let line = format!("head -c 2000 /dev/zero | kcat -P -b {} -t {topic}", self.subject.bootstrap());
-        eventually(SOON, format!("a large record is accepted: {is_accepted}"), || {
+        wait_for(format!("a large record is accepted: {is_accepted}"), || {
             let output = self.subject.site().shell(&line, "").unwrap();
             let is_right =
                 if is_accepted { output.exit_code() == Some(0) } else { output.stderr.contains("too large") };
             if is_right { Ok(()) } else { Err(output.stderr) }
-        })
-        .unwrap();
+        });
     }
 
     /// Writes records to a topic, and waits until these brokers have the same bytes of each partition.
     fn assert_replicated(&self, topic: &str, partitions: i32, ids: &[i32]) {
         let bootstrap = self.subject.bootstrap();
-        let mut load = Load::separate(self.subject.site(), &bootstrap, topic);
-        load.add_producer(Library::Librdkafka, 200);
-        load.wait_for_more(100, SOON);
-        load.stop_producers(SOON);
+        let mut load = write_records(Load::separate(self.subject.site(), &bootstrap, topic));
         assert_eq!(load.judge_log(&bootstrap, SOON).faults, []);
         assert_equal_segments(&ids.iter().map(|id| self.subject.config(*id)).collect::<Vec<_>>(), topic, partitions);
     }
 
     fn wait_until_fenced(&self, id: i32) {
         let id = id.to_string();
-        self.subject.wait_for_status("a fenced broker", |status| status["brokers"][&id]["is_alive"] == false);
+        self.subject.operator.wait_for_status("a fenced broker", |status| status["brokers"][&id]["is_alive"] == false);
     }
 
     fn wait_until_all_follow(&self) {
-        self.subject.wait_for_status("every broker follows the quorum", |status| {
+        self.subject.operator.wait_for_status("every broker follows the quorum", |status| {
             let brokers = status["brokers"].as_object().unwrap();
             brokers.len() == self.subject.brokers.len() && status["state"] == "dual" && status["waiting"].is_null()
         });
@@ -81,8 +77,8 @@ impl Journey {
 
 #[test]
 fn the_page_does_what_it_says() {
-    let mut journey = Journey::new("apache_brokers", 3, &[Start::ZooKeeperMode; 2], &Properties::new());
-    journey.run("check");
+    let mut journey = Journey::new("apache_brokers", 3, 2, Start::ZooKeeperMode, &Properties::new());
+    journey.page.run_phase("check");
     let lines = journey.page.blocks.iter().find(|block| block.attribute("add").is_some()).unwrap();
     let lines = journey.page.real(&lines.text);
     for id in [1, 2] {
@@ -91,7 +87,7 @@ fn the_page_does_what_it_says() {
         journey.subject.configs[id as usize - 1] = config;
         journey.roll(id, Start::MigrationMode);
     }
-    journey.run("ready");
+    journey.page.run_phase("ready");
     journey.assert_conversion_asks_for_the_start();
     journey.subject.operator.command("hold", &["not yet"]).success().unwrap();
     journey.subject.operator.order("start");
@@ -100,15 +96,15 @@ fn the_page_does_what_it_says() {
     journey.wait_until_all_follow();
     journey.write_kraft_files();
     journey.roll(1, KAFKA_4);
-    journey.run("refused");
+    journey.page.run_phase("refused");
     journey.roll(1, Start::MigrationMode);
     journey.roll_back();
 
     // The controllers that the brokers elect from now on must be able to change every ISR.
     journey.roll(1, Start::MigrationMode);
     journey.roll(2, Start::MigrationMode);
-    journey.run("ready");
-    journey.run("start");
+    journey.page.run_phase("ready");
+    journey.page.run_phase("start");
     journey.finish_on_kafka_4();
     journey.end();
 }
@@ -116,7 +112,7 @@ fn the_page_does_what_it_says() {
 #[test]
 fn the_active_controller_dies_between_a_commit_and_its_push() {
     let sessions = short_sessions().with("zookeeper.session.timeout.ms", 30_000);
-    let mut journey = Journey::new("apache_failover", 3, &[Start::MigrationMode; 3], &sessions);
+    let mut journey = Journey::new("apache_failover", 3, 3, Start::MigrationMode, &sessions);
     journey.subject.execute("start");
 
     // The topic is committed, but neither stored in ZooKeeper nor pushed.
@@ -134,7 +130,7 @@ fn the_active_controller_dies_between_a_commit_and_its_push() {
     journey.load.wait_for_more(200, SOON);
     assert!(journey.subject.configs.iter().all(|config| segment(config, "small", 0).is_none()), "it is still withheld");
     journey.subject.zookeeper().server_process(0).unwrap().resume();
-    eventually(SOON, "the new controller's push", || describe(&address, "small")).unwrap();
+    wait_for("the new controller's push", || describe(&address, "small"));
     journey.wait_for_large_record("small", false);
     journey.tool(2, "configs --alter --topic small --delete-config max.message.bytes");
     journey.wait_for_large_record("small", true);
@@ -161,7 +157,7 @@ fn the_active_controller_dies_between_a_commit_and_its_push() {
 
 impl Journey {
     fn wait_until_all_follow_without_zookeeper(&self) {
-        self.subject.wait_for_status("pushes of the new controller", |status| {
+        self.subject.operator.wait_for_status("pushes of the new controller", |status| {
             let brokers = status["brokers"].as_object().unwrap();
             !brokers.is_empty() && brokers.values().all(|broker| broker["follows_pushes"] == true)
         });
@@ -170,7 +166,7 @@ impl Journey {
 
 #[test]
 fn a_topic_is_deleted_and_created_again_while_a_broker_is_away() {
-    let mut journey = Journey::new("apache_recreated", 1, &[Start::MigrationMode; 3], &short_sessions());
+    let mut journey = Journey::new("apache_recreated", 1, 3, Start::MigrationMode, &short_sessions());
     journey.subject.execute("start");
     let others = journey.subject.config(1).bootstrap();
     for (topic, is_paused) in [("paused", true), ("killed", false)] {
@@ -208,8 +204,7 @@ fn a_topic_is_deleted_and_created_again_while_a_broker_is_away() {
     let tool = JavaTool::new(journey.subject.site(), "org.apache.kafka.tools.reassign.ReassignPartitionsCommand");
     let args = ["--bootstrap-server", &others, "--execute", "--reassignment-json-file", &plan.display().to_string()];
     tool.args(args).run().unwrap().success().unwrap();
-    eventually(SOON, "the old replica is deleted", || segment(journey.subject.config(1), "moved", 0).is_none())
-        .unwrap();
+    wait_for("the old replica is deleted", || segment(journey.subject.config(1), "moved", 0).is_none());
     assert_equal_segments(&[journey.subject.config(2), journey.subject.config(3)], "moved", 1);
     journey.subject.operator.wait_until_equal();
     journey.end();
@@ -219,21 +214,20 @@ fn a_topic_is_deleted_and_created_again_while_a_broker_is_away() {
 #[test]
 fn a_restarted_broker_gets_no_role_of_its_predecessor_and_the_quorum_survives_operators() {
     let sessions = short_sessions().with("broker.session.timeout.ms", 45_000);
-    let mut journey = Journey::new("apache_restart", 1, &[Start::MigrationMode; 2], &sessions);
+    let mut journey = Journey::new("apache_restart", 1, 2, Start::MigrationMode, &sessions);
     journey.subject.execute("start");
     journey.subject.broker(2).process().kill_hard();
     let first = journey.subject.config(1).bootstrap();
     create_on_brokers(&first, "pending", &[2, 1], &[]);
     journey.subject.zookeeper().wait_until_gone(&format!("{CHROOT}/brokers/ids/2"), SOON).unwrap();
     journey.subject.restart(2, Start::MigrationMode);
-    journey
-        .subject
-        .wait_for_status("the reason", |status| contains(&status["waiting"], "new process is not registered"));
+    let is_unregistered = |status: &Value| contains(&status["waiting"], "new process is not registered");
+    journey.subject.operator.wait_for_status("the reason", is_unregistered);
     assert_eq!(segment(journey.subject.config(2), "pending", 0), None);
     let refusal = journey.subject.operator.try_order("rollback").unwrap_err().to_string();
     assert!(refusal.contains("KM601"), "{refusal}");
     // The controller reads /brokers/ids periodically. Until it has seen the new znode, it gives the missing znode as the reason.
-    journey.subject.wait_for_status("the new znode", |status| status["brokers"]["2"]["has_ephemeral"] == true);
+    journey.subject.operator.wait_for_status("the new znode", |status| status["brokers"]["2"]["has_ephemeral"] == true);
     let refusal = journey.subject.operator.try_order("rollback").unwrap_err().to_string();
     assert!(refusal.contains("KM601") && refusal.contains("it has restarted"), "{refusal}");
     journey.subject.wait_until_in_sync(2);
@@ -250,10 +244,9 @@ fn a_restarted_broker_gets_no_role_of_its_predecessor_and_the_quorum_survives_op
     journey.subject.zookeeper().shell(&["delete", &format!("{CHROOT}/controller")]).unwrap().success().unwrap();
     let state = format!("{CHROOT}/brokers/topics/led-by-2/partitions/0/state");
     let zookeeper = journey.subject.zookeeper();
-    eventually(SOON, "an election on ZooKeeper", || zookeeper.znode(&state).unwrap().unwrap().contains("\"leader\":1"))
-        .unwrap();
+    wait_for("an election on ZooKeeper", || zookeeper.znode(&state).unwrap().unwrap().contains("\"leader\":1"));
     journey.subject.operator.cluster.controllers[0].process.resume();
-    journey.subject.wait_for_status("a new claim", |status| status["zk_controller_epoch"].as_i64() > claimed);
+    journey.subject.operator.wait_for_status("a new claim", |status| status["zk_controller_epoch"].as_i64() > claimed);
     journey.subject.operator.wait_until_equal();
     assert_eq!(describe(&first, "led-by-2").unwrap()[0].leader, Some(2));
     let line = format!("seq 50 | kcat -P -X acks=all -X message.timeout.ms=20000 -b {first} -t led-by-2");
@@ -269,11 +262,9 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
     let authorizer = Properties::new()
         .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
         .with("super.users", "User:ANONYMOUS");
-    let starts = [Start::Kedge, Start::MigrationMode];
-    let subject = ApacheMove::prepare(&site, 1, &starts, &authorizer, |config| {
-        config.with("inter.broker.protocol.version", "3.4")
-    });
-    let mut journey = Journey::of(subject);
+    let builder = ApacheMove::builder(&site, 1, 2).properties(&authorizer).program([1], Program::Kedge);
+    let builder = builder.each_broker(|config| config.with("inter.broker.protocol.version", "3.4"));
+    let mut journey = Journey::of(ApacheMove::start(builder, Start::MigrationMode));
     journey.subject.operator.preflight_finds(&["KM421"]);
     journey.subject.execute("start");
     journey.assert_healthy();
@@ -307,8 +298,9 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
 #[test]
 fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_directories() {
     let site = TestSite::new("apache_3_7").unwrap();
-    let on_3_7 = |config| with_two_log_dirs(config).0.with_version(ClassPath::Kafka3_7_1);
-    let mut journey = Journey::of(ApacheMove::prepare(&site, 1, &[Start::ZooKeeperMode; 2], &short_sessions(), on_3_7));
+    let builder = ApacheMove::builder(&site, 1, 2).properties(&short_sessions()).log_dirs(2);
+    let builder = builder.program([1, 2], Program::Apache(ClassPath::Kafka3_7_1));
+    let mut journey = Journey::of(ApacheMove::start(builder, Start::ZooKeeperMode));
     // This must show before the brokers restart: in migration mode, they would stop when the quorum is formatted again.
     journey.subject.operator.preflight_finds(&["KM202", "KM303", "KM419"]);
 
@@ -320,7 +312,7 @@ fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_dire
     controller.config = with_all(right.clone(), &other_listener);
     journey.format_again(&["--release-version", "3.7"]);
     journey.roll(1, Start::MigrationMode);
-    journey.subject.wait_for_status("the refusal", |status| {
+    journey.subject.operator.wait_for_status("the refusal", |status| {
         contains(&status["brokers"]["1"]["registration_refusal"], "does not advertise OTHER")
     });
     journey.subject.operator.restart_controller(0, |_| right);
@@ -372,24 +364,24 @@ fn a_secured_cluster_keeps_its_users_and_acls() {
         .with("listener.name.secure.plain.sasl.jaas.config", &node)
         .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"));
     let ports = [site.next_port(), site.next_port()];
-    let mut subject = ApacheMove::prepare(&site, 1, &[Start::MigrationMode; 2], &secured, |config| {
+    let builder = ApacheMove::builder(&site, 1, 2).properties(&secured).each_broker(|config| {
         let secure = ports[node_id(&config) as usize - 1];
         let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{secure}", config.bootstrap());
         config.with("listeners", listeners)
     });
+    let mut subject = ApacheMove::start(builder, Start::MigrationMode);
     subject.operator.log_in_with(credentials.client_file(Login::Password("PLAIN", "node", "hare")).as_ref());
     let mut journey = Journey::of(subject);
     let wait_for_topics = |login, expected: &str| {
         for port in ports {
-            eventually(SOON, format!("{login:?} sees {expected:?}"), || {
+            wait_for(format!("{login:?} sees {expected:?}"), || {
                 let listed =
                     credentials.tool_with(&format!("127.0.0.1:{port}"), &credentials.client(login), "topics --list");
                 listed
                     .success()
                     .map_err(|error| error.to_string())
                     .and_then(|it| (it.trim() == expected).then_some(()).ok_or(it))
-            })
-            .unwrap();
+            });
         }
     };
     journey

@@ -1,6 +1,6 @@
 //! Controllers on the brokers: faults, security, scale, and the handover to Apache Kafka 4. `faults/kill_matrix.rs` has the crash points.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use kedge_harness::{
     Kedge, SOON,
@@ -12,13 +12,16 @@ use kedge_harness::{
     many_topics::create_topics,
     migration::MigrationCluster,
     node_calls,
+    recorder::now_ms,
     secured::{Credentials, Login, PLAIN, SCRAM},
+    tools::run_tool,
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
+    wait_for,
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
+use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite};
 use serde_json::json;
 
-use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, restart_with_file, start_load};
+use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, start_load};
 
 fn min_isr_2() -> Properties {
     Properties::new().with("min.insync.replicas", 2)
@@ -39,7 +42,7 @@ fn restart_all(brokers: &mut [Kedge], kills: bool) {
 fn the_whole_cluster_is_stopped_and_started_in_every_state() {
     let site = TestSite::new("combined").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
-    let mut conductor = Conductor::new(&site, MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2()));
+    let mut conductor = Conductor::new(MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2()));
     let mut load = start_load(&conductor.subject);
     let bootstrap = conductor.subject.cluster.bootstrap();
     let mut settle = |conductor: &Conductor, state: &str| {
@@ -63,7 +66,7 @@ fn the_whole_cluster_is_stopped_and_started_in_every_state() {
             ["--bootstrap-controller", &subject.controllers, "--execute", "--cluster", &subject.cluster_id];
         let args = ["migrate"].iter().chain(command).chain(&place_args);
         let mut order = KedgeProcess::start(&site, "order", args, site.directory()).unwrap();
-        eventually(SOON, place, || trap.was_passed(place)).unwrap();
+        wait_for(place, || trap.was_passed(place));
         order.kill_hard();
         restart_all(&mut conductor.subject.cluster.brokers, true);
         drop(trap);
@@ -96,11 +99,10 @@ fn the_whole_cluster_is_stopped_and_started_in_every_state() {
 /// Waits until the voter has copied the log.
 fn wait_until_it_votes(broker: &Kedge) {
     let dir = broker.config.log_dir();
-    eventually(SOON, "a voter that has caught up", || {
+    wait_for("a voter that has caught up", || {
         let log = [dir.join(VOTER_DIR).join(METADATA_LOG), dir.join(METADATA_LOG)].into_iter().find(|it| it.is_dir());
         log.is_some_and(|log| log.join("kedge-raft").exists() && !log.join("kedge-newcomer").exists())
-    })
-    .unwrap();
+    });
 }
 
 #[test]
@@ -229,7 +231,7 @@ fn a_voter_that_misses_a_rollback_before_the_copy_can_be_dismissed() {
     let mut subject = MigrationCluster::prepare_on_brokers(&site, THREE, &Properties::new());
     let trap = Trap::set(&site, "fwd2-staged", Deed::Pause);
     subject.order("start");
-    eventually(SOON, "the state joining", || trap.was_passed("fwd2-staged")).unwrap();
+    wait_for("the state joining", || trap.was_passed("fwd2-staged"));
     let active = subject.status().unwrap().node_id() as usize - 1;
     assert_refused(&subject.dismiss_voters(), &["KM707", "a migration has been started"]);
     subject.command("hold", &["for the test"]).success().unwrap();
@@ -249,18 +251,10 @@ const NODE: Login = Login::Password("PLAIN", "node", "planted-hare");
 const ALICE: Login = Login::Password("SCRAM-SHA-512", "alice", "planted-tiger");
 
 /// The first listener of each broker is for the test's own requests.
-fn secured(site: &TestSite, credentials: &Credentials, config: KafkaConfig) -> KafkaConfig {
-    let node = "user_node=\"planted-hare\" username=\"node\" password=\"planted-hare\"";
-    let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
-    with_all(config, &credentials.stores_of("node"))
-        .with("listeners", listeners)
-        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL")
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
-        .with("super.users", "User:node;User:ANONYMOUS")
-        .with("inter.broker.listener.name", "SECURE")
-        .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+fn secured(credentials: &Credentials, config: KafkaConfig) -> KafkaConfig {
+    credentials
+        .secure_broker(config)
         .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512")
-        .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
         .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
 }
 
@@ -271,7 +265,7 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
     let shape = Shape { n_brokers: 4, ..THREE };
     let mut subject = ClusterBuilder::new(&site, Route::Combined, shape)
         .properties(&min_isr_2())
-        .each_broker(|it| change(secured(&site, &credentials, it)))
+        .each_broker(|it| change(secured(&credentials, it)))
         .prepare();
     subject.log_in_with(credentials.client_file(admin).as_ref());
     let plain = subject.cluster.bootstrap();
@@ -280,8 +274,7 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
         "acls --add --allow-principal User:alice --producer --consumer --topic orders --group *",
         "topics --create --topic orders --partitions 8 --replication-factor 3",
     ] {
-        let args = line.split(' ').chain(["--bootstrap-server", &plain]);
-        KedgeProcess::run(&site, args, SOON).unwrap().success().unwrap();
+        run_tool(&site, &plain, line);
     }
     let secure: Vec<String> = subject.cluster.brokers.iter().map(|broker| broker.address_of("SECURE")).collect();
     let mut load = Load::new(&site, &secure.join(","), &["orders".to_owned()]).with_settings(&json!({
@@ -319,7 +312,7 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
         assert_refused(&printed, &["--write"]);
         let written = subject.command("config", &["--from", &from, "--write", &file.display().to_string()]);
         assert!(!format!("{}{}", printed.stdout, written.success().unwrap()).contains("planted"));
-        restart_with_file(&mut subject.cluster.brokers[index], &file);
+        subject.cluster.brokers[index].restart_with(|config| config.with_kraft_file(&file));
     }
     create_on_the_wire(&plain, "afterwards", (4, 3), &[]).unwrap().unwrap();
     load.wait_for_more(100, SOON);
@@ -354,7 +347,7 @@ fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
     let credentials = Credentials::new(&site);
     let subject = ClusterBuilder::new(&site, Route::Combined, THREE)
         .each_broker(|config| {
-            secured(&site, &credentials, config)
+            secured(&credentials, config)
                 .with("super.users", "User:ANONYMOUS")
                 .with("allow.everyone.if.no.acl.found", true)
         })
@@ -372,7 +365,7 @@ fn prepare_names_the_connections_between_voters_that_fail() {
     let subject = ClusterBuilder::new(&site, Route::Combined, THREE)
         .each_broker(|config| {
             let jaas = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"fox\";");
-            secured(&site, &credentials, config)
+            secured(&credentials, config)
                 .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL")
                 .with("controller.listener.names", "QUORUM")
                 .with("sasl.mechanism.controller.protocol", "PLAIN")
@@ -399,10 +392,9 @@ fn a_broker_that_is_added_in_dual_write_finds_the_voters() {
     subject.cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(2))));
     let mut load = start_load(&subject);
     // The active controller polls ZooKeeper, and refuses a rollback until it has seen the znode.
-    eventually(SOON, "the new broker's znode in the status", || {
+    wait_for("the new broker's znode in the status", || {
         subject.status().is_ok_and(|status| status.document()["brokers"]["3"]["has_ephemeral"] == true)
-    })
-    .unwrap();
+    });
     subject.back();
     subject.dismiss_voters().success().unwrap();
     for broker in &subject.cluster.brokers {
@@ -476,7 +468,7 @@ fn the_handover_ends_on_combined_apache_kafka_4_nodes() {
     handover.replace_with_kedge(3);
     settle();
 
-    let began_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
+    let began_ms = now_ms();
     let ids = handover.followers_first("kedge");
     handover.release_to_apache(ids[0]);
     settle();

@@ -10,8 +10,8 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kedge_harness::SOON;
-use kedge_real_parts::{TestSite, eventually};
+use kedge_harness::{SOON, wait_for};
+use kedge_real_parts::TestSite;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
 
@@ -98,11 +98,10 @@ impl Browser {
     }
 
     pub(super) fn wait_for_text(&mut self, selector: &str, wanted: &str) {
-        eventually(SOON, format!("{selector} shows {wanted:?}"), || match self.text(selector) {
+        wait_for(format!("{selector} shows {wanted:?}"), || match self.text(selector) {
             Some(text) if text.contains(wanted) => Ok(()),
             _ => Err(format!("{:?}", self.text("body"))),
-        })
-        .unwrap();
+        });
     }
 
     /// Every address that the page has asked for.

@@ -7,7 +7,7 @@ use kedge_harness::{
     cluster::{CHROOT, with_two_log_dirs},
     disk::disk_or_skip,
     offline::OfflineCluster,
-    topics::{create_on_the_wire, wait_for_full_isr},
+    topics::create_in_sync,
 };
 use kedge_real_parts::{ClassPath, Disk, KafkaConfig, KedgeProcess, TestSite};
 
@@ -45,8 +45,7 @@ fn cancel_and_start_on_zookeeper(version: ClassPath) {
     cluster.start_brokers();
     cluster.wait_until_in_sync();
     cluster.assert_nothing_is_lost();
-    create_on_the_wire(&cluster.bootstrap(), "new", (3, 3), &[]).unwrap().unwrap();
-    wait_for_full_isr(&cluster.bootstrap(), "new", SOON);
+    create_in_sync(&cluster.bootstrap(), "new", (3, 3), &[]);
     cluster.write();
     cluster.assert_nothing_is_lost();
 }
@@ -86,8 +85,7 @@ impl Interrupted {
         });
         cluster.fill();
         // Enough for the topic IDs to be synced all at once.
-        create_on_the_wire(&cluster.bootstrap(), "wide", (840, 1), &[]).unwrap().unwrap();
-        wait_for_full_isr(&cluster.bootstrap(), "wide", SOON);
+        create_in_sync(&cluster.bootstrap(), "wide", (840, 1), &[]);
         cluster.stop_brokers();
         // Kafka does not sync everything when it stops, and its files are not the subject here.
         rustix::fs::syncfs(fs::File::open(cluster.config(1).log_dir()).unwrap()).unwrap();

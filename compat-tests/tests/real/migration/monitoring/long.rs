@@ -1,7 +1,7 @@
 //! A real loss of records, the guard rails with a grace period, and the shipped queries in a real Prometheus.
 
-use kedge_harness::{http_get, topics::wait_for_partitions};
-use kedge_real_parts::{KedgeProcess, ManagedProcess, Parts};
+use kedge_harness::{http_get, tools::run_tool, topics::wait_for_partitions};
+use kedge_real_parts::{ManagedProcess, Parts};
 use serde_json::json;
 
 use super::*;
@@ -34,9 +34,7 @@ fn the_canary_counts_what_an_unclean_election_loses() {
     subject.cluster.brokers[0].kill();
     subject.cluster.brokers[1].restart();
     subject.wait_for_status("no leaders", |status| status["partitions"]["offline"] == 2);
-    let election =
-        format!("leader-election --bootstrap-server {second} --election-type unclean --all-topic-partitions");
-    KedgeProcess::run(&site, election.split(' '), SOON).unwrap().success().unwrap();
+    run_tool(&site, &second, "leader-election --election-type unclean --all-topic-partitions");
 
     subject.wait_for_status("losses", |status| status["canary"]["totals"]["lost"].as_u64() > Some(30));
     subject.command("monitor", &["--guard-rails", "on"]).success().unwrap();
@@ -86,14 +84,12 @@ fn prometheus_evaluates_every_shipped_query_and_alerts_on_a_hold() {
         body.and_then(|body| body["data"]["result"].as_array().cloned()).ok_or(response)
     };
     for query in queries("grafana-dashboard.json") {
-        eventually(SOON, &query, || series(&query)?.pop().ok_or_else(|| "no series".to_owned())).unwrap();
+        wait_for(&query, || series(&query)?.pop().ok_or_else(|| "no series".to_owned()));
     }
     for query in queries("prometheus-alerts.yaml") {
         assert_eq!(series(&query).unwrap(), Vec::<Value>::new(), "{query}");
     }
     subject.command("hold", &["test"]).success().unwrap();
-    let firing =
-        eventually(SOON, "an alert", || series(r#"ALERTS{alertstate="firing"}"#).ok().filter(|it| !it.is_empty()))
-            .unwrap();
+    let firing = wait_for("an alert", || series(r#"ALERTS{alertstate="firing"}"#).ok().filter(|it| !it.is_empty()));
     assert_eq!(firing.iter().map(|alert| &alert["metric"]["alertname"]).collect::<Vec<_>>(), ["KedgeMigrationOnHold"]);
 }

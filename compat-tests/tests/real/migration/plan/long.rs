@@ -1,6 +1,9 @@
 //! The other routes, a secured cluster, and `safe-to-restart` on Apache Kafka brokers.
 
-use kedge_harness::secured::{Credentials, Login, PLAIN};
+use kedge_harness::{
+    secured::{Credentials, Login},
+    wait_for,
+};
 
 use super::*;
 
@@ -66,20 +69,8 @@ fn two_brokers_and_a_dedicated_controller_are_converted_offline() {
 fn follow_secured(version: ClassPath, route: &str) {
     let site = TestSite::new("plan").unwrap();
     let credentials = Credentials::new(&site);
-    let mut stage = Stage::start(&site, version, 2, |config| {
-        let node = "user_node=\"planted-hare\" username=\"node\" password=\"planted-hare\"";
-        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
-        with_all(config, &credentials.stores_of("node"))
-            .with("listeners", listeners)
-            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL")
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
-            .with("super.users", "User:node;User:ANONYMOUS")
-            .with("password.encoder.secret", "planted-owl")
-            .with("inter.broker.listener.name", "SECURE")
-            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
-            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN")
-            .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
-    });
+    let secured = |config| credentials.secure_broker(config).with("password.encoder.secret", "planted-owl");
+    let mut stage = Stage::start(&site, version, 2, secured);
     let login = credentials.client_file(Login::Password("PLAIN", "node", "planted-hare"));
     let options = ["--route", route, "--command-config", &login];
     let without_from = ["--out", "refused", "--voters", "3001@127.0.0.1:1", "--broker-file", "server {id}.properties"];
@@ -142,7 +133,7 @@ fn a_restart_is_not_safe_beside_a_dead_broker_that_is_still_in_the_isr_or_with_h
     assert_eq!(kedge("topics --describe --under-replicated-partitions").success().unwrap(), "");
 
     kedge("acls --add --deny-principal User:ANONYMOUS --operation Describe --topic orders").success().unwrap();
-    kedge_real_parts::eventually(SOON, "the ACL", || kedge("topics --list").stdout.trim().is_empty()).unwrap();
+    wait_for("the ACL", || kedge("topics --list").stdout.trim().is_empty());
     let output = kedge("migrate safe-to-restart 1");
     assert!(output.exit_code() == Some(4) && output.stderr.contains("Describe on all topics"), "{output:?}");
 }

@@ -4,14 +4,14 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use kedge_harness::{
     load::Library,
-    secured::{Credentials, Login, PLANTED, SCRAM},
+    secured::{Credentials, DIGEST, Login, PLANTED, SCRAM},
+    wait_for,
 };
-use kedge_real_parts::{Properties, eventually};
+use kedge_real_parts::Properties;
 use serde_json::json;
 
 use super::*;
 
-const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 const MECHANISM: &str = "SCRAM-SHA-512";
 const ADMIN: Login<'_> = Login::Password(MECHANISM, "admin", "planted-admin");
 const APP: Login<'_> = Login::Password(MECHANISM, "app", "planted-app");
@@ -52,11 +52,10 @@ fn start(site: &TestSite, credentials: &Credentials, n_brokers: i32) -> Stage {
     ] {
         credentials.tool(&stage.bootstrap(), ADMIN, line);
     }
-    eventually(SOON, "the topic and its ACL", || {
+    wait_for("the topic and its ACL", || {
         let lists_it = |config: &KafkaConfig| credentials.tool(&config.bootstrap(), APP, "topics --list") == "orders\n";
         stage.configs.values().all(lists_it)
-    })
-    .unwrap();
+    });
     stage
 }
 

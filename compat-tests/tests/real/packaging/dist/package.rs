@@ -3,10 +3,12 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::Command,
 };
 
 use kedge_real_parts::{KedgeProcess, TestSite, skipped};
+
+use crate::packaging::stdout_of;
 
 /// Files that an operator looks for, as `dpkg-deb -c` shows them.
 const FILES: [&str; 11] = [
@@ -45,19 +47,10 @@ const STEPS: &str = r#"
     dpkg -P kedge | grep kept
     test ! -e /etc/kedge && ls /var/lib/kedge"#;
 
-fn run(command: &mut Command) -> Output {
-    command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"))
-}
-
-fn text(output: &Output) -> String {
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
 fn build(site: &TestSite) -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/deb.sh");
-    let built = run(Command::new(script).arg(site.directory()).env("KEDGE_BIN", KedgeProcess::binary().unwrap()));
-    PathBuf::from(text(&built).trim())
+    let built = stdout_of(Command::new(script).arg(site.directory()).env("KEDGE_BIN", KedgeProcess::binary().unwrap()));
+    PathBuf::from(built.trim())
 }
 
 #[test]
@@ -67,24 +60,24 @@ fn the_debian_package_installs_runs_and_leaves_what_is_not_its_own() {
     }
     let site = TestSite::new("package").unwrap();
     let package = build(&site);
-    let listed = text(&run(Command::new("dpkg-deb").arg("-c").arg(&package)));
+    let listed = stdout_of(Command::new("dpkg-deb").arg("-c").arg(&package));
     for file in FILES {
         let line = listed.lines().find(|line| line.split(" -> ").next().is_some_and(|line| line.ends_with(file)));
         assert!(line.is_some_and(|line| line.contains("root/root")), "{file}: {line:?}");
     }
 
     let root = site.unique_directory("root").unwrap();
-    text(&run(Command::new("dpkg-deb").arg("-x").arg(&package).arg(&root)));
+    stdout_of(Command::new("dpkg-deb").arg("-x").arg(&package).arg(&root));
     // By the link beside the scripts.
-    let id = text(&run(Command::new(root.join("usr/lib/kedge/bin/kafka-storage.sh")).arg("random-uuid")));
+    let id = stdout_of(Command::new(root.join("usr/lib/kedge/bin/kafka-storage.sh")).arg("random-uuid"));
     assert_eq!(id.trim().len(), 22);
     let mut check = Command::new(root.join("usr/bin/kedge"));
-    let checked = text(&run(check.args(["server", "--check-config"]).arg(root.join("etc/kedge/server.properties"))));
+    let checked = stdout_of(check.args(["server", "--check-config"]).arg(root.join("etc/kedge/server.properties")));
     assert!(checked.contains("\nlog.dirs=/var/lib/kedge\n"), "{checked}");
 
     let mut installed = Command::new("unshare");
     installed.args(["--mount", "sh", "-c", IN_A_COPY, "sh"]).arg(site.unique_directory("copy").unwrap());
-    let installed = run(installed.arg(&package).arg(STEPS));
+    let installed = installed.arg(&package).arg(STEPS).output().unwrap();
     let problem = String::from_utf8_lossy(&installed.stderr).into_owned();
     if installed.status.code() == Some(NO_COPY) || problem.contains("unshare failed") {
         return skipped("installing the Debian package in a copy of this system", problem.trim());
@@ -92,5 +85,6 @@ fn the_debian_package_installs_runs_and_leaves_what_is_not_its_own() {
     let version_line = kedge_harness::version_line(&site);
     let expected =
         format!("{version_line}kafka\n# mine\nkedge: the data in /var/lib/kedge is kept; remove it by hand\nrecord\n");
-    assert_eq!(text(&installed), expected, "{problem}");
+    assert!(installed.status.success(), "{installed:?}");
+    assert_eq!(String::from_utf8_lossy(&installed.stdout), expected, "{problem}");
 }

@@ -9,10 +9,11 @@ use std::{
     time::Duration,
 };
 
+use kedge_harness::wait_for;
 use kedge_real_parts::{Host, JavaTool, KedgeProcess, TestSite, eventually};
 
-/// How long a node may be fenced for lack of CPU.
-const SOON: Duration = Duration::from_secs(60);
+use crate::packaging::stdout_of;
+
 const STARTED: &str = "Kafka Server started";
 /// What A0 and A3 of the tutorials allow, and as much again for a busy machine.
 const START_DEADLINE: Duration = Duration::from_secs(20);
@@ -41,8 +42,7 @@ impl Tree {
     pub(crate) fn unpack(site: &TestSite, host: &Host, root: PathBuf) -> Tree {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/dist.sh");
         let binary = KedgeProcess::binary().unwrap();
-        let built = Command::new(script).arg(&root).env("KEDGE_BIN", binary).output().unwrap();
-        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+        stdout_of(Command::new(script).arg(&root).env("KEDGE_BIN", binary));
         Tree { host: host.clone(), root, ports: (site.next_port(), site.next_port()) }
     }
 
@@ -96,9 +96,10 @@ impl Tree {
     }
 
     /// A tool that administers the node: exit code and standard output.
-    pub(crate) fn tool(&self, script: &str, args: &[&str], input: &str) -> (i32, String) {
+    pub(crate) fn tool(&self, script: &str, line: &str) -> (i32, String) {
         let bootstrap = self.bootstrap();
-        let (code, out, _) = self.run(script, &[&["--bootstrap-server", &bootstrap], args].concat(), input);
+        let args: Vec<&str> = ["--bootstrap-server", &bootstrap].into_iter().chain(line.split(' ')).collect();
+        let (code, out, _) = self.run(script, &args, "");
         (code, out)
     }
 
@@ -195,5 +196,5 @@ pub(crate) fn outcome(tool: JavaTool) -> (i32, String) {
         Some((output.exit_code().unwrap_or(-1), output.stdout))
             .filter(|(_, text)| !text.contains("Failed to find brokers"))
     };
-    eventually(SOON, "an answer to Apache's tool", ask).unwrap()
+    wait_for("an answer to Apache's tool", ask)
 }

@@ -8,6 +8,8 @@ use std::{
 use kedge_real_parts::{KedgeProcess, TestSite};
 use serde_json::Value;
 
+use crate::packaging::stdout_of;
+
 /// What a runtime adds to every container, and mounts its own files on.
 const OF_THE_RUNTIME: [&str; 2] = ["etc/hosts", "etc/resolv.conf"];
 
@@ -18,14 +20,8 @@ pub(crate) struct Image {
     layers: Vec<PathBuf>,
 }
 
-fn output(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 fn sha256(shell: &str, file: &Path) -> String {
-    let sum = output(Command::new("sh").args(["-c", &format!("{shell} <\"$1\" | sha256sum"), "sh"]).arg(file));
+    let sum = stdout_of(Command::new("sh").args(["-c", &format!("{shell} <\"$1\" | sha256sum"), "sh"]).arg(file));
     format!("sha256:{}", sum.split(' ').next().unwrap())
 }
 
@@ -38,9 +34,9 @@ impl Image {
         // The set-up keeps Debian's packages there.
         let packages = kedge_real_parts::Parts::locate().unwrap().cache().join("image-packages");
         build.env("KEDGE_IMAGE_PACKAGES", packages);
-        let archive = output(&mut build);
+        let archive = stdout_of(&mut build);
         let layout = site.unique_directory("layout").unwrap();
-        output(Command::new("tar").arg("-xf").arg(archive.trim()).arg("-C").arg(&layout));
+        stdout_of(Command::new("tar").arg("-xf").arg(archive.trim()).arg("-C").arg(&layout));
 
         let json = |file: &Path| -> Value { serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap() };
         let blob = |descriptor: &Value| {
@@ -74,7 +70,7 @@ impl Image {
     pub(crate) fn unpack(&self, site: &TestSite) -> PathBuf {
         let root = site.unique_directory("rootfs").unwrap();
         for layer in &self.layers {
-            output(Command::new("tar").args(["--numeric-owner", "-xpzf"]).arg(layer).arg("-C").arg(&root));
+            stdout_of(Command::new("tar").args(["--numeric-owner", "-xpzf"]).arg(layer).arg("-C").arg(&root));
         }
         OF_THE_RUNTIME.iter().for_each(|file| std::fs::write(root.join(file), "").unwrap());
         root

@@ -1,7 +1,7 @@
 //! The tutorial's cluster migrates from ZooKeeper 3.4.12 to a quorum on the same hosts, while a Kafka 2.0.0 tool still writes znodes.
 
-use kedge_harness::SOON;
-use kedge_real_parts::{JavaTool, ManagedProcess, eventually};
+use kedge_harness::{SOON, wait_for};
+use kedge_real_parts::{JavaTool, ManagedProcess};
 
 use super::{
     printed_lines,
@@ -42,10 +42,10 @@ fn an_old_tool_is_named(quorum: &Quorum<'_>) {
     let tutorial = quorum.tutorial;
     let said = tutorial.topics("--create --replication-factor 1 --partitions 1 --topic too-late");
     assert!(said.contains("Created topic \"too-late\"."), "{said}");
-    // Made again through the brokers, the topic meets the tool's znode: the mirror need not wait for its next look at the whole tree.
+    // Creating the topic through the brokers conflicts with the tool's znode, so dual-write finds it before its next full comparison.
     let create = ["topics", "--bootstrap-server", &tutorial.bootstrap(), "--create", "--topic", "too-late"];
     assert_eq!(run(tutorial, &create).0, Some(0));
-    eventually(SOON, "the tool's write is named", || {
+    wait_for("the tool's write is named", || {
         let (_, status) = quorum.run("status", &[]);
         let words: Vec<&str> = status.split_whitespace().collect();
         let at = words.windows(4).position(|it| it[1..] == ["/brokers/topics/too-late", "created,", "mzxid"]);
@@ -54,8 +54,7 @@ fn an_old_tool_is_named(quorum: &Quorum<'_>) {
             time.split(':').count() == 3 && mzxid.starts_with("0x")
         });
         if is_named && words.contains(&"KM508") { Ok(()) } else { Err(status) }
-    })
-    .unwrap();
+    });
 }
 
 /// Runs `kedge ARGS` on the master to its end: exit code and both outputs.
@@ -105,10 +104,9 @@ impl Quorum<'_> {
 
     /// Repeated until it is taken: an election takes seconds, and so does what a check waits for.
     fn order(&self, verb: &str, args: &[&str], state: &str) {
-        eventually(SOON, format!("{verb} carried out"), || match self.run(verb, args) {
+        wait_for(format!("{verb} carried out"), || match self.run(verb, args) {
             (Some(0), said) if said.contains(state) => Ok(()),
             (_, said) => Err(said),
-        })
-        .unwrap();
+        });
     }
 }

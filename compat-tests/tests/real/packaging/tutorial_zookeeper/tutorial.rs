@@ -6,12 +6,10 @@ use std::{
     process::Command,
 };
 
-use kedge_harness::SOON;
-use kedge_real_parts::{
-    ClassPath, Host, HostNetwork, JavaTool, KedgeProcess, ManagedProcess, TestSite, eventually, skipped,
-};
+use kedge_harness::{SOON, wait_for};
+use kedge_real_parts::{ClassPath, Host, HostNetwork, JavaTool, KedgeProcess, ManagedProcess, TestSite, skipped};
 
-use crate::packaging::dist::tree::Tree;
+use crate::packaging::{Product, dist::tree::Tree};
 
 const FILES: [&str; 3] = [
     include_str!("../../../../tutorials/tut1-master.properties"),
@@ -29,14 +27,6 @@ const ADDRESSES: [Ipv4Addr; 3] =
 /// Ports that the tutorial's files name.
 const BROKER_PORTS: [u16; 3] = [9091, 9092, 9093];
 const ZOOKEEPER_PORT: u16 = 2181;
-
-/// Whose brokers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Product {
-    Kedge,
-    /// Apache Kafka 2.0.0.
-    Apache,
-}
 
 /// Three hosts with a ZooKeeper server each, and the brokers that were started.
 pub(super) struct Tutorial {
@@ -158,12 +148,11 @@ impl Tutorial {
         let host = self.network.host(index);
         let address = (host.address(), self.broker_ports[index]);
         let connect = || TcpStream::connect(address).map(drop).map_err(|error| error.to_string());
-        eventually(SOON, format!("broker {} listening", index + 1), || {
+        wait_for(format!("broker {} listening", index + 1), || {
             let broker = self.brokers[index].as_mut().expect("started");
             assert!(broker.tree.is_some() || broker.process.is_running(), "broker {} has ended", index + 1);
             host.run(connect).unwrap()
-        })
-        .unwrap();
+        });
     }
 
     /// `start.sh` of the tutorial, word for word but for the place of Kafka.

@@ -4,8 +4,9 @@ use std::fmt::Debug;
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use kedge_harness::{
-    SOON,
+    SOON, requests,
     secured::{Credentials, Login},
+    wait_for,
 };
 use kedge_net::{
     client::NodeConnection,
@@ -13,7 +14,6 @@ use kedge_net::{
     context::Operation::{self, Create, Describe, Write},
 };
 use kedge_protocol::{ErrorCode, Request, messages::*, wire::Records};
-use kedge_real_parts::eventually;
 use kedge_security::sasl::ScramHash;
 use tokio::runtime::{Builder, Runtime};
 
@@ -224,12 +224,7 @@ impl<'a> Brokers<'a> {
     }
 
     fn topic_error(&self, at: Broker, login: Login<'_>, topic: &str, is_wanted: bool) -> Result<ErrorCode, String> {
-        let named = metadata_request::MetadataRequestTopic { name: Some(topic.to_owned()), ..Default::default() };
-        let request = MetadataRequest {
-            topics: Some(vec![named].into()),
-            allow_auto_topic_creation: is_wanted,
-            ..Default::default()
-        };
+        let request = MetadataRequest { allow_auto_topic_creation: is_wanted, ..requests::metadata(topic) };
         let topic = self.ask(at, login, &request)?.topics.into_iter().next().ok_or("an answer without the topic")?;
         Ok(ErrorCode(topic.error_code))
     }
@@ -265,11 +260,10 @@ impl<'a> Brokers<'a> {
 #[track_caller]
 fn on_both<T: PartialEq + Debug>(what: &str, expected: T, answer: impl Fn(Broker) -> Result<T, String>) {
     for (at, name) in NAMES.iter().enumerate() {
-        eventually(SOON, format!("{what} at {name}"), || match answer(at)? {
+        wait_for(format!("{what} at {name}"), || match answer(at)? {
             answer if answer == expected => Ok(()),
             answer => Err(format!("{answer:?}, not {expected:?}")),
-        })
-        .unwrap();
+        });
     }
 }
 

@@ -407,22 +407,7 @@ pub(crate) mod tests {
     use super::*;
 
     pub(crate) fn facts(phase: MigrationPhase) -> MigrationFacts {
-        MigrationFacts {
-            generation: 1,
-            phase,
-            migration_zk_version: None,
-            successor: None,
-            holding: None,
-            blocked: None,
-            without_brokers: vec![],
-            foreign_writes: Default::default(),
-            has_copied: false,
-            highest_zk_controller_epoch: None,
-            undo: None,
-            stored_topics_digest: None,
-            monitoring: Default::default(),
-            history: None,
-        }
+        MigrationFacts::new(1, phase)
     }
 
     pub(crate) fn topic_id(number: u8) -> TopicId {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::{
-    BrokerId, Delta, ErrorCode, Image, TopicId, Uuid,
+    BrokerId, ErrorCode, Image, TopicId, Uuid,
     image::{
         BrokerRegistration,
         topics::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED},
@@ -65,11 +65,7 @@ pub(crate) fn is_deletion_queued(image: &Image, topic_id: &TopicId) -> bool {
 /// # Panics
 /// If a record does not replay: a decision that contradicts its own image is a bug of the controller.
 pub(crate) fn after(image: &Image, units: &[DecisionUnit]) -> Image {
-    let mut delta = Delta::new(image);
-    for record in units.iter().flat_map(|unit| &unit.records) {
-        delta.replay(record).expect("the controller's own records replay");
-    }
-    delta.apply().0
+    image.with_records(units.iter().flat_map(|unit| &unit.records)).expect("the controller's own records replay")
 }
 
 #[cfg(test)]
@@ -79,16 +75,10 @@ mod tests {
     #[test]
     fn a_lost_replica_is_online_again_on_apache_kafka_in_migration_mode() {
         let with_levels = |levels| BrokerRegistration {
-            broker_id: 1,
-            broker_epoch: 1,
-            incarnation_id: Uuid::ZERO,
-            listeners: Vec::new(),
             features: [("metadata.version".to_owned(), levels)].into(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
             is_migrating_zk_broker: true,
             directories: vec![Uuid::from_u128(500)],
+            ..BrokerRegistration::new(1, 1)
         };
         let (apache_kafka, kedge) = (with_levels((21, 21)), with_levels((8, 21)));
         assert!(is_directory_online(&apache_kafka, &DIRECTORY_LOST));

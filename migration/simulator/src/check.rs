@@ -1,7 +1,7 @@
 //! What may never be.
 
 use kedge_metadata_state::{
-    BrokerId, Delta, Image, TopicIdPartition,
+    BrokerId, Image, TopicIdPartition,
     image::{ConfigsImage, PartitionImage},
     undo,
 };
@@ -59,9 +59,7 @@ pub fn lost(before: &Image, now: &Image) -> Option<String> {
 
 /// The configs without the one that an undo sets by itself.
 fn client_configs(image: &Image) -> ConfigsImage {
-    let mut delta = Delta::new(image);
-    delta.replay(&undo::zookeeper_connect_record(None)).expect("a config can always be deleted");
-    delta.apply().0.configs
+    image.with_records([undo::zookeeper_connect_record(None)]).expect("a config can always be deleted").configs
 }
 
 /// With lag 0 both stores say the same.

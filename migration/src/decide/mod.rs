@@ -36,9 +36,8 @@ use std::{collections::VecDeque, sync::Arc};
 
 use kedge_metadata_state::{
     Image, MonotonicTime, Record, SidecarRecord,
-    history::Monitoring,
     image::ZkMigrationState,
-    sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase},
+    sidecar::{ForeignWrite, MigrationFacts, MigrationPhase},
 };
 use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 
@@ -484,22 +483,7 @@ impl Driver {
     /// The facts, as the quorum agreed on them.
     fn facts(&self) -> MigrationFacts {
         let facts = self.mirror.latest().and_then(|image| image.sidecar.migration.clone());
-        facts.unwrap_or(MigrationFacts {
-            generation: 0,
-            phase: MigrationPhase::Prepared,
-            migration_zk_version: None,
-            successor: None,
-            holding: None,
-            blocked: None,
-            without_brokers: Vec::new(),
-            foreign_writes: ForeignWrites::default(),
-            has_copied: false,
-            highest_zk_controller_epoch: None,
-            undo: None,
-            stored_topics_digest: None,
-            monitoring: Monitoring::default(),
-            history: None,
-        })
+        facts.unwrap_or_else(|| MigrationFacts::new(0, MigrationPhase::Prepared))
     }
 
     /// Goes to a state that commits facts, and with them ZkMigrationState if it changes.

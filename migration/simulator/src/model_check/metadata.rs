@@ -6,7 +6,7 @@ use kedge_controller::{
     liveness::Liveness,
 };
 use kedge_metadata_state::{
-    Authority, BrokerId, Delta, Dialect, Image, MetadataVersion, MonotonicTime, Record, TopicIdPartition, Uuid,
+    Authority, BrokerId, Dialect, Image, MetadataVersion, MonotonicTime, Record, TopicIdPartition, Uuid,
     image::{ConfigResourceType, PartitionImage, ZkMigrationState},
     metadata_version::METADATA_VERSION_FEATURE,
     records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
@@ -52,9 +52,7 @@ pub(super) fn partition(image: &Image) -> Option<&PartitionImage> {
 }
 
 pub(super) fn replay(image: &Image, records: &[Record]) -> Image {
-    let mut delta = Delta::new(image);
-    delta.replay_all(records).expect("the records fit the image");
-    delta.apply().0
+    image.with_records(records).expect("the records fit the image")
 }
 
 /// What ZooKeeper holds at first: broker 1 leads, and all brokers are in sync.

@@ -358,18 +358,8 @@ impl World {
     }
 
     pub(super) fn create_znode(&mut self, broker_id: BrokerId, incarnation_id: Uuid) {
-        let broker = BrokerRegistration {
-            broker_id,
-            broker_epoch: -1,
-            incarnation_id,
-            listeners: vec![listener(broker_id)],
-            features: BTreeMap::new(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
-        };
+        let listeners = vec![listener(broker_id)];
+        let broker = BrokerRegistration { incarnation_id, listeners, ..BrokerRegistration::new(broker_id, -1) };
         let data = znodes::encode_broker(&Registration { broker, jmx_port: -1, previous_broker_epoch: None }, self.now);
         let create = Op::create_ephemeral(znodes::broker_path(broker_id), data);
         self.zookeeper.outside_write(&[create]).expect("it was not there");

@@ -79,8 +79,7 @@ async fn an_undo_reports_only_those_differences_as_external_that_the_log_does_no
     world.until("final").await;
     assert_done(world.command(undo()).await);
     world.until_equal_in("dual").await;
-    let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
-    assert_eq!(found, ["/config/topics/topic-1 changed"]);
+    assert_eq!(external_writes(&world), ["/config/topics/topic-1 changed"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -347,7 +346,7 @@ async fn what_an_old_tool_writes_is_found_named_and_put_right() {
         Op::create(znodes::PREFERRED_ELECTION, r#"{"version":1,"partitions":[]}"#),
     ]);
     tokio::time::sleep(Duration::from_secs(60)).await;
-    let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
+    let found = external_writes(&world);
     insta::assert_snapshot!(found.join("\n"), @"
     /admin/delete_topics/topic-3 created
     /admin/preferred_replica_election created
@@ -392,13 +391,13 @@ async fn a_conflict_names_what_others_wrote_at_once() {
     world.write_like_an_old_tool(&[Op::create("/brokers/topics/topic-2", r#"{"version":1,"partitions":{"0":[1]}}"#)]);
     world.make_topic(2);
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
-    assert_eq!(found, ["/brokers/topics/topic-2 created"]);
+    assert_eq!(external_writes(&world), ["/brokers/topics/topic-2 created"]);
     world.until_equal_in("dual").await;
 }
 
-fn without_zxid(line: &str) -> String {
-    line.split(',').next().unwrap_or_default().to_owned()
+/// The external writes that nobody has acknowledged, without their zxids.
+fn external_writes(world: &World) -> Vec<String> {
+    world.unacknowledged().iter().map(|line| line.split(',').next().unwrap_or_default().to_owned()).collect()
 }
 
 #[tokio::test(start_paused = true)]

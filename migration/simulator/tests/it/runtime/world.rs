@@ -521,16 +521,8 @@ fn registrations(level: MetadataVersion) -> Vec<Record> {
     let endpoint = |host: String, port| Endpoint { listener_name: "L".to_owned(), host, port, security_protocol: 0 };
     let brokers = BROKERS.map(|broker_id| {
         let registration = BrokerRegistration {
-            broker_id,
-            broker_epoch: i64::from(broker_id) + 10,
-            incarnation_id: Uuid::ZERO,
             listeners: vec![endpoint(format!("b{broker_id}"), 9092)],
-            features: BTreeMap::new(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
+            ..BrokerRegistration::new(broker_id, i64::from(broker_id) + 10)
         };
         MetadataRecord::RegisterBroker(registration.to_record())
     });

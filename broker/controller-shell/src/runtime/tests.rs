@@ -249,6 +249,18 @@ impl World {
         answered.await.expect("heartbeats are always answered")
     }
 
+    /// Registers and unfences a broker. Returns its epoch.
+    async fn start_broker(&self, broker_id: i32, incarnation: u8) -> i64 {
+        let epoch = self.register(broker_id, incarnation).await.expect("decided").expect("registered");
+        assert!(!self.heartbeat(broker_id, epoch).await.expect("known").is_fenced);
+        epoch
+    }
+
+    /// What the log holds.
+    fn image(&self) -> Image {
+        self.log.state.lock().image.clone()
+    }
+
     async fn create_topic(&self) -> Result<(), ControllerError> {
         let request = topics::CreateTopicsRequest {
             topics: vec![topics::CreatableTopic { name: "new".to_owned(), ..Default::default() }],
@@ -267,12 +279,11 @@ async fn before_the_copy_membership_is_decided_and_the_old_content_left_alone() 
     assert_eq!(world.create_topic().await, Err(ControllerError::NotController));
     // A new incarnation would leave the ISRs of the old content, and a fenced broker its leaderships.
     world.later(20_000);
-    let epoch = world.register(1, 2).await.expect("decided").expect("registered");
-    assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
+    let epoch = world.start_broker(1, 2).await;
     world.later(20_000);
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert!(world.heartbeat(1, epoch + 1_000).await.is_err());
-    let partition = world.log.state.lock().image.topics.by_id.values().next().unwrap().partitions[&0].clone();
+    let partition = world.image().topics.by_id.values().next().unwrap().partitions[&0].clone();
     assert_eq!((partition.leader, partition.leader_epoch, partition.partition_epoch), (1, 5, 9));
     insta::assert_snapshot!(world.log.entries().join("\n"));
 }
@@ -280,8 +291,7 @@ async fn before_the_copy_membership_is_decided_and_the_old_content_left_alone() 
 #[tokio::test(start_paused = true)]
 async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     let world = world(ZkMigrationState::Migration).await;
-    let epoch = world.register(1, 1).await.expect("decided").expect("registered");
-    assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
+    let epoch = world.start_broker(1, 1).await;
     let entries = world.log.entries().len();
     let end_offset = world.log.state.lock().end_offset;
     assert!(!world.handle.freeze(99).await, "another term");
@@ -300,7 +310,7 @@ async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     assert_eq!(world.log.entries().len(), entries, "a full session from the thaw on");
     world.later(10_000);
     tokio::time::sleep(Duration::from_secs(2)).await;
-    assert!(world.log.state.lock().image.cluster.brokers[&1].fenced, "{:?}", world.log.entries());
+    assert!(world.image().cluster.brokers[&1].fenced, "{:?}", world.log.entries());
 }
 
 #[tokio::test(start_paused = true)]
@@ -316,7 +326,7 @@ async fn a_broker_that_was_fenced_before_the_copy_does_not_lead_after_it() {
         world.handle.commit_batches(1, vec![vec![MetadataRecord::ZkMigrationState(state).into()]]).await;
         assert!(world.handle.thaw(1).await);
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(world.log.state.lock().image.topics.partitions().next().unwrap().2.leader, leader);
+        assert_eq!(world.image().topics.partitions().next().unwrap().2.leader, leader);
     }
 }
 
@@ -360,14 +370,9 @@ async fn a_commit_that_hangs_for_longer_than_a_session_fences_nobody() {
     let world = world(ZkMigrationState::Migration).await;
     let mut epochs = Vec::new();
     for broker_id in 1..=3 {
-        let epoch = world.register(broker_id, 1).await.expect("decided").expect("registered");
-        assert!(!world.heartbeat(broker_id, epoch).await.expect("known").is_fenced);
-        epochs.push(epoch);
+        epochs.push(world.start_broker(broker_id, 1).await);
     }
-    let fenced = || {
-        let state = world.log.state.lock();
-        (1..=3).map(|broker_id| state.image.cluster.brokers[&broker_id].fenced).collect::<Vec<_>>()
-    };
+    let fenced = || [1, 2, 3].map(|broker_id| world.image().cluster.brokers[&broker_id].fenced);
     world.log.state.lock().stall = Some(Duration::from_secs(20));
     // Broker 1's heartbeat is answered with the commit that hangs, broker 2's comes while it hangs, broker 3's after it.
     let (_, first, second, ()) = tokio::join!(
@@ -403,12 +408,11 @@ async fn a_commit_that_hangs_for_longer_than_a_session_fences_nobody() {
 async fn brokers_that_died_together_are_fenced_together() {
     let world = world(ZkMigrationState::Migration).await;
     for broker_id in 1..=40 {
-        let epoch = world.register(broker_id, 1).await.expect("decided").expect("registered");
-        assert!(!world.heartbeat(broker_id, epoch).await.expect("known").is_fenced);
+        world.start_broker(broker_id, 1).await;
     }
     world.later(20_000);
     tokio::time::sleep(Duration::from_millis(600)).await;
-    let image = world.log.state.lock().image.clone();
+    let image = world.image();
     assert_eq!(image.cluster.brokers.values().filter(|broker| !broker.fenced).count(), 0);
 }
 
@@ -416,14 +420,18 @@ fn alive(broker_id: i32) -> MetadataRecord {
     MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id, fenced: false, ..Default::default() })
 }
 
+/// A cluster that does not migrate, with these brokers alive and this topic.
+async fn world_with(dialect: Dialect, broker_ids: &[i32], topic: Vec<MetadataRecord>) -> World {
+    world_of(dialect, ZkMigrationState::None, broker_ids.iter().copied().map(alive).chain(topic).collect()).await
+}
+
 /// A pass of the balance ends at 1,000 partitions, and the next one came with the next interval: 5 minutes later.
 #[tokio::test(start_paused = true)]
 async fn leaderships_return_in_one_go_however_many_they_are() {
-    let mut records = vec![alive(1), alive(2)];
-    records.extend(old_topic(2_500, &[1, 2], &[1, 2], 2));
-    let world = world_of(Dialect::kraft(MetadataVersion::LATEST), ZkMigrationState::None, records).await;
+    let world =
+        world_with(Dialect::kraft(MetadataVersion::LATEST), &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 2)).await;
     tokio::time::sleep(Duration::from_secs(6)).await;
-    let image = world.log.state.lock().image.clone();
+    let image = world.image();
     let astray = image.topics.get("old").unwrap().partitions.values().filter(|partition| partition.leader != 1);
     assert_eq!(astray.count(), 0);
 }
@@ -431,9 +439,7 @@ async fn leaderships_return_in_one_go_however_many_they_are() {
 /// Ten thousand elections take seconds in ZooKeeper; clients of the first partitions waited for the last.
 #[tokio::test(start_paused = true)]
 async fn the_first_leaders_are_announced_before_the_last_are_written() {
-    let mut records = vec![alive(1), alive(2)];
-    records.extend(old_topic(2_500, &[1, 2], &[1, 2], 1));
-    let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
+    let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 1)).await;
     let down = world.handle.decide_membership(|context, _| {
         let broker_epoch = context.image.cluster.brokers[&1].broker_epoch;
         brokers::broker_down(context, 1, broker_epoch)
@@ -442,7 +448,7 @@ async fn the_first_leaders_are_announced_before_the_last_are_written() {
     down.await.expect("decided");
     let announced = world.heard.0.lock()[n_heard..].join("\n");
     assert_eq!(announced.lines().filter(|line| line.starts_with("committed")).count(), 3, "{announced}");
-    let image = world.log.state.lock().image.clone();
+    let image = world.image();
     for partition in image.topics.get("old").unwrap().partitions.values() {
         assert_eq!((partition.leader, partition.leader_epoch, partition.partition_epoch), (2, 6, 10));
     }
@@ -455,13 +461,8 @@ async fn the_first_leaders_are_announced_before_the_last_are_written() {
 async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
     let quorum = Dialect::kraft(MetadataVersion::LATEST);
     for (dialect, seconds) in [(quorum, 301), (Dialect::ZOOKEEPER, 0)] {
-        let mut records = vec![alive(1)];
-        records.extend(old_topic(1, &[2, 1], &[2], -1));
-        let world = world_of(dialect, ZkMigrationState::None, records).await;
-        let leader = || {
-            let image = world.log.state.lock().image.clone();
-            image.topics.get("old").unwrap().partitions[&0].leader
-        };
+        let world = world_with(dialect, &[1], old_topic(1, &[2, 1], &[2], -1)).await;
+        let leader = || world.image().topics.get("old").unwrap().partitions[&0].leader;
         let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
         let change = ConfigChange {
             name: "unclean.leader.election.enable".to_owned(),
@@ -487,22 +488,7 @@ fn batch(records: impl IntoIterator<Item = MetadataRecord>) -> Vec<Record> {
 
 fn copy() -> Vec<Vec<Record>> {
     let topic_id = TopicId::from_bytes([8; 16]);
-    let facts = MigrationFacts {
-        generation: 1,
-        phase: MigrationPhase::Dual,
-        migration_zk_version: None,
-        successor: None,
-        holding: None,
-        blocked: None,
-        without_brokers: Vec::new(),
-        foreign_writes: Default::default(),
-        has_copied: true,
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
-    };
+    let facts = MigrationFacts { has_copied: true, ..MigrationFacts::new(1, MigrationPhase::Dual) };
     let mut last = batch([ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 }.into()]);
     last.push(SidecarRecord::Migration(facts).into());
     last.extend(batch([EndTransactionRecord {}.into()]));
@@ -554,7 +540,7 @@ async fn a_move_of_partitions_does_not_hang_at_its_end() {
         records.extend(old_topic(1, &[3, 2, 1], &[1, 2, 3], 1));
         records.push(moving(1));
         let world = world_of(dialect, ZkMigrationState::None, records).await;
-        let replicas = || world.log.state.lock().image.topics.get("old").unwrap().partitions[&0].replicas.clone();
+        let replicas = || world.image().topics.get("old").unwrap().partitions[&0].replicas.clone();
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(replicas(), [3, 2], "{dialect:?}");
 
@@ -577,14 +563,12 @@ async fn the_driver_cannot_lower_the_next_producer_id() {
         let records = batch([ids.into(), alive(1)]);
         assert_eq!(world.handle.commit_batches(1, vec![records]).await, CommitReply::Committed);
     }
-    assert_eq!(world.log.state.lock().image.next_producer_id, 2000);
+    assert_eq!(world.image().next_producer_id, 2000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_external_write_is_not_applied_after_the_commit_that_follows_its_conflict() {
-    let mut records = vec![alive(1), alive(2)];
-    records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
-    let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
+    let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(1, &[1, 2], &[1, 2], 1)).await;
     let partition = old_topic(1, &[1, 2], &[2, 1], 1).pop();
     world.log.state.lock().external = Some(batch(partition));
     let id = kedge_metadata_state::TopicIdPartition { topic_id: TopicId::from_bytes([7; 16]), partition_id: 0 };
@@ -598,14 +582,12 @@ async fn an_external_write_is_not_applied_after_the_commit_that_follows_its_conf
 
 #[tokio::test(start_paused = true)]
 async fn a_partition_whose_election_conflicts_does_not_keep_its_dead_leader() {
-    let mut records = vec![alive(1), alive(2)];
-    records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
-    let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
+    let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(1, &[1, 2], &[1, 2], 1)).await;
     world.log.state.lock().external = Some(batch(old_topic(1, &[1, 2], &[2, 1], 1).pop()));
-    let broker_epoch = world.log.state.lock().image.cluster.brokers[&1].broker_epoch;
+    let broker_epoch = world.image().cluster.brokers[&1].broker_epoch;
     let down = world.handle.decide_membership(move |context, _| brokers::broker_down(context, 1, broker_epoch));
     down.await.expect("decided");
-    assert_eq!(world.log.state.lock().image.topics.get("old").unwrap().partitions[&0].leader, 2);
+    assert_eq!(world.image().topics.get("old").unwrap().partitions[&0].leader, 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -614,9 +596,8 @@ async fn a_step_of_the_wall_clock_neither_ends_a_session_nor_prolongs_it() {
     let lines = LinesForTest::default();
     let _captured = lines.capture();
     let world = world(ZkMigrationState::Migration).await;
-    let epoch = world.register(1, 1).await.expect("decided").expect("registered");
-    assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
-    let is_fenced = || world.log.state.lock().image.cluster.brokers[&1].fenced;
+    world.start_broker(1, 1).await;
+    let is_fenced = || world.image().cluster.brokers[&1].fenced;
 
     world.clock.step_wall_clock(HOUR_MS);
     tokio::time::sleep(Duration::from_secs(2)).await;

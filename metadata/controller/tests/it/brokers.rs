@@ -4,6 +4,7 @@ use kedge_controller::brokers::{
     HeartbeatReply, HeartbeatRequest, fence_one_stale_broker, heartbeat, late_heartbeat, register_broker,
     unregister_broker,
 };
+use kedge_controller::liveness::Liveness;
 use kedge_metadata_state::{
     ErrorCode, MonotonicTime, Uuid,
     image::ZkMigrationState,
@@ -52,13 +53,12 @@ fn a_new_incarnation_leaves_every_isr_before_it_is_registered() {
 fn the_same_incarnation_amends_its_registration() {
     let mut cluster = Cluster::kraft();
     let mut request = cluster.register_request(1, 1);
-    cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
-    let ready = cluster.heartbeat_request(1);
-    cluster.quietly(|context, liveness| heartbeat(context, liveness, &ready));
+    cluster.register(&request);
+    cluster.heartbeat(1);
     let broker_epoch = cluster.broker_epoch(1);
     cluster.create("t", &[&[1]]);
     request.rack = Some("r".to_owned());
-    let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+    let decision = cluster.register(&request);
     assert_eq!(decision.response, Ok(broker_epoch));
     assert_eq!(decision.records().count(), 1);
     let registration = &cluster.image.cluster.brokers[&1];
@@ -92,11 +92,10 @@ fn registrations_that_are_refused() {
     for (name, change, expected) in cases {
         let mut cluster = Cluster::kraft_with([2]);
         let mut request = cluster.register_request(1, 1);
-        cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
-        let ready = cluster.heartbeat_request(1);
-        cluster.quietly(|context, liveness| heartbeat(context, liveness, &ready));
+        cluster.register(&request);
+        cluster.heartbeat(1);
         change(&mut request);
-        let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+        let decision = cluster.register(&request);
         assert_eq!(decision.response.expect_err(name).error_code, *expected, "{name}");
         assert!(decision.units.is_empty(), "{name}");
     }
@@ -107,10 +106,10 @@ fn a_finalized_feature_that_the_broker_does_not_list_refuses_it() {
     let mut cluster = Cluster::kraft();
     cluster.image.features.finalized_levels.insert("group.version".to_owned(), 1);
     let mut request = cluster.register_request(1, 1);
-    let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+    let decision = cluster.register(&request);
     assert_eq!(decision.response.unwrap_err().error_code, ErrorCode::UNSUPPORTED_VERSION);
     request.features.insert("group.version".to_owned(), (0, 1));
-    let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+    let decision = cluster.register(&request);
     assert!(decision.response.is_ok());
 }
 
@@ -127,7 +126,7 @@ fn migration_state_decides_who_may_register() {
             cluster.image.features.zk_migration_state = state;
             let mut request = cluster.register_request(1, 1);
             request.is_migrating_zk_broker = is_migrating_zk_broker;
-            let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+            let decision = cluster.register(&request);
             assert_eq!(decision.response.is_ok(), expected, "{state:?} {is_migrating_zk_broker}");
         }
     }
@@ -150,7 +149,7 @@ fn an_apache_broker_in_migration_mode_may_have_an_older_protocol_version() {
         request.listeners[0].listener_name = listener_name.to_owned();
         request.features = [("metadata.version".to_owned(), (protocol_level, protocol_level))].into();
         request.features.extend(is_kafka_3_9.then(|| ("kraft.version".to_owned(), (0, 1))));
-        let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+        let decision = cluster.register(&request);
         assert_eq!(decision.response.map(drop).map_err(|error| error.error_code), expected, "{name}");
     }
 }
@@ -161,16 +160,15 @@ fn with_apache_broker_in_migration_mode() -> Cluster {
     let mut request = cluster.register_request(1, 1);
     request.is_migrating_zk_broker = true;
     request.features = [("metadata.version".to_owned(), (21, 21)), ("kraft.version".to_owned(), (0, 1))].into();
-    cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response.unwrap();
+    cluster.register(&request).response.unwrap();
     cluster
 }
 
 #[test]
 fn after_an_undo_an_apache_broker_stays_fenced_until_it_is_in_the_right_zookeeper_and_that_is_complete() {
     let mut cluster = with_apache_broker_in_migration_mode();
-    let mut delta = kedge_metadata_state::Delta::new(&cluster.image);
-    delta.replay(&kedge_metadata_state::undo::zookeeper_connect_record(Some("new:2181".to_owned()))).unwrap();
-    cluster.image = delta.apply().0;
+    let connect = kedge_metadata_state::undo::zookeeper_connect_record(Some("new:2181".to_owned()));
+    cluster.image = cluster.image.with_records([connect]).unwrap();
     for (in_zookeeper, is_in_progress, is_fenced) in [(2, false, true), (1, true, true), (1, false, false)] {
         let undo = UndoFacts { zookeeper_connect: "new:2181".to_owned(), replaced: [].into(), is_in_progress };
         cluster.image.sidecar.migration =
@@ -197,9 +195,8 @@ fn the_switch_of_a_broker_amends_and_elects_nobody() {
     cluster.image.features.zk_migration_state = ZkMigrationState::PreMigration;
     let mut request = cluster.register_request(1, 1);
     request.is_migrating_zk_broker = true;
-    cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response.expect("joins");
-    let ready = cluster.heartbeat_request(1);
-    cluster.quietly(|context, liveness| heartbeat(context, liveness, &ready));
+    cluster.register(&request).response.expect("joins");
+    cluster.heartbeat(1);
     cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
     cluster.create("t", &[&[1]]);
     request.is_migrating_zk_broker = false;
@@ -216,8 +213,7 @@ fn silent_brokers_are_fenced_one_at_a_time_longest_silence_first() {
     cluster.create("pair", &[&[2, 1]]);
     cluster.create("single", &[&[2]]);
     cluster.now_ms = 1_000;
-    let third = cluster.heartbeat_request(3);
-    cluster.quietly(|context, liveness| heartbeat(context, liveness, &third));
+    cluster.heartbeat(3);
     cluster.now_ms = SESSION_MS;
     cluster.run("scan at the very end of the session", fence_one_stale_broker);
     cluster.now_ms = SESSION_MS + 1;
@@ -236,8 +232,7 @@ fn controlled_shutdown_waits_until_the_others_know() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     cluster.create("t", &[&[1, 2], &[2, 1]]);
     for broker_id in [1, 2] {
-        let request = cluster.heartbeat_request(broker_id);
-        cluster.quietly(|context, liveness| heartbeat(context, liveness, &request));
+        cluster.heartbeat(broker_id);
     }
     let known_to_2 = cluster.next_offset - 1;
     let mut leaving = cluster.heartbeat_request(1);
@@ -304,12 +299,8 @@ fn after_a_failover_every_broker_has_a_fresh_session() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     cluster.now_ms = 1_000_000;
     let last_offset = cluster.next_offset - 1;
-    cluster.liveness = kedge_controller::liveness::Liveness::activate(
-        &cluster.image,
-        SESSION_MS,
-        MonotonicTime::from_ms(cluster.now_ms),
-        last_offset,
-    );
+    cluster.liveness =
+        Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(cluster.now_ms), last_offset);
     cluster.now_ms += SESSION_MS;
     assert_eq!(cluster.quietly(fence_one_stale_broker).response, None);
     cluster.now_ms += 1;
@@ -321,8 +312,7 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
     for clean_id in [1, 2, 3] {
         let mut cluster = Cluster::kraft_with([1, 2, 3]);
         cluster.create("orders", &[&[1, 2, 3]]);
-        cluster.liveness =
-            kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99);
+        cluster.liveness = Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99);
         // The last attempt comes after all sessions have expired, and before anybody is fenced.
         for (now_ms, broker_id) in [(0, 1), (0, 2), (0, 3), (SESSION_MS + 1, clean_id)] {
             cluster.now_ms = now_ms;
@@ -330,7 +320,7 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
             if broker_id == clean_id {
                 request.previous_broker_epoch = cluster.broker_epoch(broker_id);
             }
-            let refused = cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response;
+            let refused = cluster.register(&request).response;
             assert_eq!(refused.unwrap_err().error_code, ErrorCode::DUPLICATE_BROKER_REGISTRATION);
         }
         while cluster.quietly(fence_one_stale_broker).response.is_some() {}
@@ -346,15 +336,14 @@ fn a_broker_that_died_with_its_controller_need_not_wait_for_its_former_session()
     let living = cluster.image.cluster.brokers[&1].incarnation_id;
     for (own, registered) in [(uuid(1, 77), Ok(())), (living, Err(ErrorCode::DUPLICATE_BROKER_REGISTRATION))] {
         cluster.settings.own_incarnation_id = Some(own);
-        cluster.liveness =
-            kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99)
-                .without_former_self(&cluster.image, &cluster.settings);
+        cluster.liveness = Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99)
+            .without_former_self(&cluster.image, &cluster.settings);
         let others = cluster.register_request(2, 77);
-        let refused = cluster.quietly(|context, liveness| register_broker(context, liveness, &others)).response;
+        let refused = cluster.register(&others).response;
         assert_eq!(refused.unwrap_err().error_code, ErrorCode::DUPLICATE_BROKER_REGISTRATION);
         let anew = cluster.register_request(1, 77);
         let image = cluster.image.clone();
-        let answer = cluster.quietly(|context, liveness| register_broker(context, liveness, &anew)).response;
+        let answer = cluster.register(&anew).response;
         assert_eq!(answer.map(drop).map_err(|error| error.error_code), registered);
         cluster.image = image;
     }
@@ -365,9 +354,8 @@ fn failed_directories_cost_their_replicas_only() {
     let mut cluster = Cluster::kraft_with([2]);
     let mut request = cluster.register_request(1, 1);
     request.directories = vec![uuid(1, 10), uuid(1, 11)];
-    cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
-    let ready = cluster.heartbeat_request(1);
-    cluster.quietly(|context, liveness| heartbeat(context, liveness, &ready));
+    cluster.register(&request);
+    cluster.heartbeat(1);
     cluster.create("t", &[&[1, 2], &[1, 2], &[2, 1]]);
     cluster.set_partition("t", 0, |it| it.directories[0] = uuid(1, 10));
     cluster.set_partition("t", 1, |it| it.directories[0] = uuid(1, 11));

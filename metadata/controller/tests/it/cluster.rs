@@ -3,15 +3,16 @@
 use std::{collections::BTreeMap, fmt::Debug, fmt::Write as _};
 
 use kedge_controller::{
-    Context, Decision, Random, Settings,
-    brokers::{self, HeartbeatRequest, RegisterBrokerRequest},
+    ApiResult, Context, Decision, Random, Settings,
+    brokers::{self, HeartbeatReply, HeartbeatRequest, RegisterBrokerRequest},
+    configs::{ConfigChange, ConfigOperation, ResourceChanges},
     liveness::Liveness,
     topics::{CreatableTopic, CreateTopicsRequest},
 };
 use kedge_metadata_state::{
     BrokerId, Delta, Dialect, Image, MetadataVersion, MonotonicTime, PartitionId, Record, TopicId, TopicIdPartition,
     Uuid,
-    image::{BrokerRegistration, Endpoint, PartitionImage},
+    image::{BrokerRegistration, ConfigResource, ConfigResourceType, Endpoint, PartitionImage},
     records::MetadataRecord,
     sidecar::{MigrationFacts, MigrationPhase},
 };
@@ -151,13 +152,18 @@ impl Cluster {
         let incarnation = (self.next_offset % 251) as u8;
         let mut request = self.register_request(broker_id, incarnation);
         request.rack = rack.map(str::to_owned);
-        self.quietly(|context, liveness| brokers::register_broker(context, liveness, &request))
-            .response
-            .expect("the broker registers");
-        let heartbeat = self.heartbeat_request(broker_id);
-        self.quietly(|context, liveness| brokers::heartbeat(context, liveness, &heartbeat))
-            .response
-            .expect("the broker is known");
+        self.register(&request).response.expect("the broker registers");
+        self.heartbeat(broker_id).response.expect("the broker is known");
+    }
+
+    pub(crate) fn register(&mut self, request: &RegisterBrokerRequest) -> Decision<ApiResult<i64>> {
+        self.quietly(|context, liveness| brokers::register_broker(context, liveness, request))
+    }
+
+    /// Sends the heartbeat of `heartbeat_request`.
+    pub(crate) fn heartbeat(&mut self, broker_id: BrokerId) -> Decision<ApiResult<HeartbeatReply>> {
+        let request = self.heartbeat_request(broker_id);
+        self.quietly(|context, liveness| brokers::heartbeat(context, liveness, &request))
     }
 
     /// A heartbeat of a broker that wants to serve and has applied everything.
@@ -177,18 +183,8 @@ impl Cluster {
     }
 
     pub(crate) fn ephemeral(broker_id: BrokerId, czxid: i64) -> BrokerRegistration {
-        BrokerRegistration {
-            broker_id,
-            broker_epoch: czxid,
-            incarnation_id: Uuid::ZERO,
-            listeners: vec![endpoint(broker_id)],
-            features: BTreeMap::new(),
-            rack: None,
-            fenced: true,
-            in_controlled_shutdown: false,
-            is_migrating_zk_broker: false,
-            directories: Vec::new(),
-        }
+        let listeners = vec![endpoint(broker_id)];
+        BrokerRegistration { listeners, fenced: true, ..BrokerRegistration::new(broker_id, czxid) }
     }
 
     pub(crate) fn ephemeral_up(&mut self, broker_id: BrokerId, czxid: i64) {
@@ -230,6 +226,14 @@ pub(crate) fn assigned(name: &str, replicas: &[&[BrokerId]]) -> CreatableTopic {
 /// A topic to create with placed replicas.
 pub(crate) fn placed(name: &str, num_partitions: i32, replication_factor: i16) -> CreatableTopic {
     CreatableTopic { name: name.to_owned(), num_partitions, replication_factor, ..CreatableTopic::default() }
+}
+
+/// Allows or forbids unclean elections in a topic.
+pub(crate) fn unclean_elections(topic_name: &str, is_allowed: bool) -> [ResourceChanges; 1] {
+    let name = "unclean.leader.election.enable".to_owned();
+    let change = ConfigChange { name, operation: ConfigOperation::Set, value: Some(is_allowed.to_string()) };
+    let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: topic_name.to_owned() };
+    [ResourceChanges { resource, changes: vec![change] }]
 }
 
 pub(crate) fn endpoint(broker_id: BrokerId) -> Endpoint {
@@ -309,20 +313,5 @@ pub(crate) fn below(random: &mut Random, bound: usize) -> usize {
 }
 
 pub(crate) fn migration_facts(phase: MigrationPhase) -> MigrationFacts {
-    MigrationFacts {
-        generation: 1,
-        phase,
-        migration_zk_version: None,
-        successor: None,
-        holding: None,
-        blocked: None,
-        without_brokers: Vec::new(),
-        foreign_writes: Default::default(),
-        has_copied: true,
-        highest_zk_controller_epoch: None,
-        undo: None,
-        stored_topics_digest: None,
-        monitoring: Default::default(),
-        history: None,
-    }
+    MigrationFacts { has_copied: true, ..MigrationFacts::new(1, phase) }
 }

@@ -3,26 +3,24 @@
 use kedge_controller::{
     Decision, Election,
     brokers::{fence_one_stale_broker, heartbeat},
-    configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
+    configs::{AlterConfigsResult, incremental_alter_configs},
     election::{ElectLeadersRequest, elect_leaders, elect_unclean_leaders},
     limits,
     rebalance::rebalance_leaders,
 };
 use kedge_metadata_state::{
-    Delta,
-    image::{ConfigResource, ConfigResourceType},
+    Record,
     records::{MetadataRecord, PartitionRecord},
 };
 
-use crate::cluster::{Cluster, SESSION_MS};
+use crate::cluster::{Cluster, SESSION_MS, unclean_elections};
 
 /// Lets this broker's session end while the others stay.
 fn lose(cluster: &mut Cluster, broker_id: i32) {
     cluster.now_ms += SESSION_MS;
     let others: Vec<_> = cluster.image.cluster.brokers.values().map(|it| (it.broker_id, it.fenced)).collect();
     for (other, _) in others.into_iter().filter(|(other, fenced)| *other != broker_id && !fenced) {
-        let request = cluster.heartbeat_request(other);
-        cluster.quietly(|context, liveness| heartbeat(context, liveness, &request));
+        cluster.heartbeat(other);
     }
     cluster.now_ms += 1;
     let decision = cluster.run(&format!("{broker_id} is lost"), fence_one_stale_broker);
@@ -34,18 +32,8 @@ fn return_of(cluster: &mut Cluster, broker_id: i32) {
     cluster.run(&format!("{broker_id} is back"), |context, liveness| heartbeat(context, liveness, &request));
 }
 
-fn set_unclean(
-    cluster: &mut Cluster,
-    topic_name: &str,
-) -> Decision<Vec<kedge_controller::configs::AlterConfigsResult>> {
-    let change = ConfigChange {
-        name: "unclean.leader.election.enable".to_owned(),
-        operation: ConfigOperation::Set,
-        value: Some("true".to_owned()),
-    };
-    let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: topic_name.to_owned() };
-    let changes = [ResourceChanges { resource, changes: vec![change] }];
-    cluster.quietly(|context, _| incremental_alter_configs(context, &changes, false))
+fn set_unclean(cluster: &mut Cluster, topic_name: &str) -> Decision<Vec<AlterConfigsResult>> {
+    cluster.quietly(|context, _| incremental_alter_configs(context, &unclean_elections(topic_name, true), false))
 }
 
 #[test]
@@ -190,7 +178,5 @@ fn a_partition_whose_epoch_cannot_rise_does_not_hold_up_a_controlled_shutdown() 
 
 fn set_epochs(cluster: &mut Cluster, topic_id: kedge_metadata_state::TopicId, leader_epoch: i32, partition_epoch: i32) {
     let record = PartitionRecord { leader_epoch, partition_epoch, ..cluster.partition("t", 0).to_record(topic_id, 0) };
-    let mut delta = Delta::new(&cluster.image);
-    delta.replay(&MetadataRecord::Partition(record).into()).unwrap();
-    cluster.image = delta.apply().0;
+    cluster.image = cluster.image.with_records([Record::Metadata(MetadataRecord::Partition(record))]).unwrap();
 }

@@ -2,7 +2,6 @@
 
 use kedge_controller::{
     activation::{LogState, activate},
-    brokers::heartbeat,
     controllers::register_controller,
     directories::{AssignReplicasRequest, assign_replicas_to_dirs},
     features::{FeatureUpdate, UpgradeType, set_zk_migration_state, update_features},
@@ -201,8 +200,7 @@ fn metadata_version_moves_when_every_node_supports_it() {
 #[test]
 fn an_ordinary_heartbeat_has_no_records() {
     let mut cluster = Cluster::kraft_with([1]);
-    let request = cluster.heartbeat_request(1);
-    assert!(cluster.quietly(|context, liveness| heartbeat(context, liveness, &request)).is_empty());
+    assert!(cluster.heartbeat(1).is_empty());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use kedge_controller::{
     Context, Decision, Election, Random,
     activation::{LogState, activate},
     brokers::{broker_down, broker_up, controlled_shutdown, fence_one_stale_broker, heartbeat, register_broker},
-    configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
+    configs::incremental_alter_configs,
     deletion::{TopicDeletions, TopicSelector, delete_topics},
     election::{ElectLeadersRequest, elect_leaders, elect_unclean_leaders},
     isr::{AlterPartitionChange, AlterPartitionRequest, AlterPartitionTopic, TopicReference, alter_partition},
@@ -19,11 +19,11 @@ use kedge_controller::{
 };
 use kedge_metadata_state::{
     Delta, Image, Record, TopicIdPartition,
-    image::{ConfigResource, ConfigResourceType, LeaderRecoveryState, PartitionImage},
+    image::{LeaderRecoveryState, PartitionImage},
     records::MetadataRecord,
 };
 
-use crate::cluster::{Cluster, SESSION_MS, below, partitions, placed};
+use crate::cluster::{Cluster, SESSION_MS, below, partitions, placed, unclean_elections};
 
 const BROKERS: i32 = 5;
 const STEPS: usize = 120;
@@ -155,14 +155,7 @@ impl Watched {
 
     fn some_config(&mut self) {
         let resource_name = format!("topic{}", below(&mut self.random, 6));
-        let value = ["true", "false"][below(&mut self.random, 2)];
-        let change = ConfigChange {
-            name: "unclean.leader.election.enable".to_owned(),
-            operation: ConfigOperation::Set,
-            value: Some(value.to_owned()),
-        };
-        let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name };
-        let resources = [ResourceChanges { resource, changes: vec![change] }];
+        let resources = unclean_elections(&resource_name, below(&mut self.random, 2) == 0);
         self.check(|context, _| incremental_alter_configs(context, &resources, false));
         let broker_epoch = self.cluster.broker_epoch(0);
         self.check(|context, _| allocate_producer_ids(context, 0, broker_epoch));
@@ -267,7 +260,7 @@ fn every_prefix_of_a_decision_is_sound() {
             cluster.quietly(|context, _| broker_up(context, &Cluster::ephemeral(1, 9_000)))
         } else {
             let request = cluster.register_request(1, 200);
-            cluster.quietly(|context, live| register_broker(context, live, &request)).map(|_| ())
+            cluster.register(&request).map(|_| ())
         };
         assert!(decision.units.len() > 10);
         let mut delta = Delta::new(&base);

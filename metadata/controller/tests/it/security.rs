@@ -314,13 +314,14 @@ impl TokenKey for Plain {
 const HOUR: i64 = 3_600_000;
 const ANN: &str = "User:ann";
 
+/// A token for `ANN`.
+fn token_request(requester: &str, renewers: &[&str], max_lifetime_ms: i64) -> CreateTokenRequest {
+    let renewers = renewers.iter().map(|renewer| (*renewer).to_owned()).collect();
+    CreateTokenRequest { owner: ANN.to_owned(), requester: requester.to_owned(), renewers, max_lifetime_ms }
+}
+
 fn token(cluster: &mut Cluster, max_lifetime_ms: i64) -> DelegationTokenRecord {
-    let request = CreateTokenRequest {
-        owner: ANN.to_owned(),
-        requester: ANN.to_owned(),
-        renewers: vec!["User:bob".to_owned()],
-        max_lifetime_ms,
-    };
+    let request = token_request(ANN, &["User:bob"], max_lifetime_ms);
     cluster.settings.token_key = Some(Arc::new(Plain));
     cluster.quietly(|context, _| create_token(context, &request)).response.unwrap().0
 }
@@ -375,12 +376,7 @@ fn tokens_are_shown_to_those_who_may_use_them() {
     assert!(!seen(None, "User:eve", false) && seen(None, "User:eve", true));
     assert!(!seen(Some("User:eve"), ANN, true), "not asked for");
     assert!(!id.is_empty());
-    let foreign = CreateTokenRequest {
-        owner: ANN.to_owned(),
-        requester: ANN.to_owned(),
-        renewers: vec!["Robot:r2".to_owned()],
-        max_lifetime_ms: 0,
-    };
+    let foreign = token_request(ANN, &["Robot:r2"], 0);
     let refused = cluster.quietly(|context, _| create_token(context, &foreign));
     assert_eq!(refused.response, Err(ErrorCode::INVALID_PRINCIPAL_TYPE));
 }
@@ -390,12 +386,7 @@ fn the_requester_of_a_token_may_describe_it_but_not_renew_it() {
     const ADMIN: &str = "User:admin";
     let mut cluster = Cluster::kraft();
     cluster.settings.token_key = Some(Arc::new(Plain));
-    let request = CreateTokenRequest {
-        owner: ANN.to_owned(),
-        requester: ADMIN.to_owned(),
-        renewers: Vec::new(),
-        max_lifetime_ms: 0,
-    };
+    let request = token_request(ADMIN, &[], 0);
     let (token, hmac) = cluster.quietly(|context, _| create_token(context, &request)).response.unwrap();
     for owners in [None, Some(BTreeSet::from([ADMIN.to_owned()]))] {
         assert_eq!(describe_tokens(&cluster.image, owners.as_ref(), ADMIN, |_| false), [&token]);

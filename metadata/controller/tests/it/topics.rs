@@ -72,10 +72,7 @@ fn records_are_in_kafka_s_order() {
 fn only_live_replicas_are_in_the_first_isr() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     let request = cluster.register_request(3, 1);
-    cluster
-        .quietly(|context, liveness| kedge_controller::brokers::register_broker(context, liveness, &request))
-        .response
-        .expect("registers, fenced");
+    cluster.register(&request).response.expect("registers, fenced");
     cluster.create("t", &[&[3, 2, 1]]);
     let partition = cluster.partition("t", 0);
     assert_eq!((partition.leader, partition.isr.as_slice()), (2, [2, 1].as_slice()));

@@ -34,16 +34,10 @@ fn broker(broker_id: BrokerId, broker_epoch: i64) -> Record {
         security_protocol: 0,
     };
     let registration = BrokerRegistration {
-        broker_id,
-        broker_epoch,
-        incarnation_id: Uuid::ZERO,
         listeners: vec![endpoint("CLIENTS", 9092), endpoint("INTERNAL", 9093)],
-        features: Default::default(),
         rack: (broker_id == 1).then(|| "west".to_owned()),
-        fenced: false,
-        in_controlled_shutdown: false,
         is_migrating_zk_broker: true,
-        directories: Vec::new(),
+        ..BrokerRegistration::new(broker_id, broker_epoch)
     };
     MetadataRecord::RegisterBroker(registration.to_record()).into()
 }
@@ -77,9 +71,7 @@ fn change(leader: Option<i32>, isr: &[i32]) -> PartitionChangeRecord {
 }
 
 fn image(records: &[Record]) -> Image {
-    let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-    delta.replay_all(records).expect("the records fit");
-    delta.apply().0
+    Image::empty(Dialect::ZOOKEEPER).with_records(records).expect("the records fit")
 }
 
 /// Brokers 1 and 2, and `orders` with one partition on both, led by 1.
@@ -92,10 +84,14 @@ fn planned(before: &Image, records: &[Record]) -> String {
 }
 
 fn planned_for(origin: Origin, before: &Image, records: &[Record]) -> String {
+    render(&pushes_for(origin, before, records))
+}
+
+fn pushes_for(origin: Origin, before: &Image, records: &[Record]) -> Pushes {
     let mut delta = Delta::new(before);
     delta.replay_all(records).expect("the records fit");
     let (after, touched) = delta.apply();
-    render(&super::change(&pusher(), before, &after, &touched, origin))
+    super::change(&pusher(), before, &after, &touched, origin)
 }
 
 fn render(pushes: &Pushes) -> String {
@@ -252,9 +248,7 @@ fn topic_deletion() {
     insta::assert_snapshot!(planned(&before, std::slice::from_ref(&queued)));
 
     // All acknowledged: it was told before.
-    let mut delta = Delta::new(&before);
-    delta.replay(&queued).unwrap();
-    let (before, _) = delta.apply();
+    let before = before.with_records([queued]).unwrap();
     let gone = [
         MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS }).into(),
         Record::Sidecar(SidecarRecord::TopicDeletionFinished { topic_id: ORDERS }),
@@ -298,7 +292,6 @@ fn external_writes_to_a_topic_znode_delete_no_log() {
 
 #[test]
 fn activation_while_a_deletion_is_queued() {
-    let mut delta = Delta::new(&two_brokers());
     let doomed = Uuid::from_bytes([9; 16]);
     let records = [
         MetadataRecord::Topic(TopicRecord { name: "doomed".to_owned(), topic_id: doomed }).into(),
@@ -313,8 +306,7 @@ fn activation_while_a_deletion_is_queued() {
         .into(),
         Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: doomed }),
     ];
-    delta.replay_all(&records).unwrap();
-    insta::assert_snapshot!(render(&resync(delta.apply().0)));
+    insta::assert_snapshot!(render(&resync(two_brokers().with_records(records).unwrap())));
 }
 
 fn resync(image: Image) -> Pushes {
@@ -335,10 +327,8 @@ fn only_the_request_with_all_partitions_is_marked_as_full() {
 #[test]
 fn what_all_brokers_are_told_is_held_once() {
     let before = two_brokers();
-    let mut delta = Delta::new(&before);
-    delta.replay_all(&[partition(1, &[1, 2], &[1, 2])]).unwrap();
-    let (after, touched) = delta.apply();
-    for pushes in [super::change(&pusher(), &before, &after, &touched, Origin::Controller), resync(after)] {
+    let added = [partition(1, &[1, 2], &[1, 2])];
+    for pushes in [pushes_for(Origin::Controller, &before, &added), resync(before.with_records(&added).unwrap())] {
         let told = pushes.values().flatten().filter_map(|request| match request {
             PushRequest::UpdateMetadata(request) => request.topic_states.iter().next(),
             _ => None,
@@ -375,10 +365,7 @@ fn brokers_that_follow_the_log_are_not_pushed_to() {
     let Record::Metadata(MetadataRecord::RegisterBroker(mut log_broker)) = broker(2, 102) else { unreachable!() };
     log_broker.is_migrating_zk_broker = false;
     let before = image(&[broker(1, 101), MetadataRecord::RegisterBroker(log_broker).into()]);
-    let mut delta = Delta::new(&before);
-    delta.replay_all(&[topic(), partition(0, &[1, 2], &[1, 2])]).unwrap();
-    let (after, touched) = delta.apply();
-    let pushes = super::change(&pusher(), &before, &after, &touched, Origin::Controller);
+    let pushes = pushes_for(Origin::Controller, &before, &[topic(), partition(0, &[1, 2], &[1, 2])]);
     assert_eq!(pushes.keys().copied().collect::<Vec<_>>(), [1]);
 }
 

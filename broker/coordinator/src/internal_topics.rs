@@ -103,18 +103,7 @@ mod tests {
         config.offsets_topic_replication_factor = 3;
         let mut image = Image::empty(Dialect::ZOOKEEPER);
         for (broker_id, fenced) in [(1, false), (2, true)] {
-            let broker = BrokerRegistration {
-                broker_id,
-                broker_epoch: 1,
-                incarnation_id: kedge_protocol::Uuid::ZERO,
-                listeners: Vec::new(),
-                features: std::collections::BTreeMap::new(),
-                rack: None,
-                fenced,
-                in_controlled_shutdown: false,
-                is_migrating_zk_broker: false,
-                directories: Vec::new(),
-            };
+            let broker = BrokerRegistration { fenced, ..BrokerRegistration::new(broker_id, 1) };
             image.cluster.brokers.insert(broker_id, broker.into());
         }
         let told = shortage(&config, &image, GROUP_METADATA_TOPIC).unwrap();

@@ -54,16 +54,28 @@ fn run_as(
     now_ms: i64,
 ) -> Result<(i32, Vec<i32>), ErrorCode> {
     let Begun { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms))?;
-    let results: Vec<(Wanted, Outcome)> = wanted
-        .into_iter()
-        .map(|wanted| {
-            let outcome = outcome(wanted.key.partition_id);
-            (wanted, outcome)
-        })
-        .collect();
+    let results = with_outcomes(wanted, outcome);
     let (session_id, told) = sessions.finish(mode, &waiter, is_privileged, false, &results, at(now_ms))?;
     let told = results.iter().zip(told).filter(|(_, told)| *told).map(|((wanted, _), _)| wanted.key.partition_id);
     Ok((session_id, told.collect()))
+}
+
+/// Runs one request of a follower. Returns its session, its waiter, and the partitions that it looked at.
+fn look(
+    sessions: &mut FetchSessions,
+    request: &FetchRequest,
+    outcome: impl Fn(i32) -> Outcome,
+    now_ms: i64,
+) -> (i32, Arc<Waiter>, Vec<i32>) {
+    let Begun { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms)).unwrap();
+    let results = with_outcomes(wanted, outcome);
+    let (session_id, _) = sessions.finish(mode, &waiter, true, false, &results, at(now_ms)).unwrap();
+    (session_id, waiter, results.iter().map(|(wanted, _)| wanted.key.partition_id).collect())
+}
+
+fn with_outcomes(wanted: Vec<Wanted>, outcome: impl Fn(i32) -> Outcome) -> Vec<(Wanted, Outcome)> {
+    let outcomes: Vec<Outcome> = wanted.iter().map(|wanted| outcome(wanted.key.partition_id)).collect();
+    wanted.into_iter().zip(outcomes).collect()
 }
 
 #[test]
@@ -119,10 +131,7 @@ fn the_partitions_of_a_topic_share_its_name() {
 fn a_request_looks_at_what_has_changed() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let all: Vec<i32> = (0..100).collect();
-    let opening = sessions.begin(&request(0, 0, &all), 12, at(0)).unwrap();
-    let results: Vec<(Wanted, Outcome)> = opening.wanted.into_iter().map(|wanted| (wanted, outcome(5))).collect();
-    let waiter = opening.waiter;
-    let (id, _) = sessions.finish(opening.mode, &waiter, true, false, &results, at(0)).unwrap();
+    let (id, waiter, _) = look(&mut sessions, &request(0, 0, &all), |_| outcome(5), 0);
     let partitions: Vec<Waiters> = all.iter().map(|_| Waiters::default()).collect();
     for (number, waiters) in partitions.iter().enumerate() {
         waiters.register_session(&waiter, number, true);
@@ -130,17 +139,7 @@ fn a_request_looks_at_what_has_changed() {
     let mut epoch = 0;
     let mut looks = |sessions: &mut FetchSessions, named: &[i32], outcome: &dyn Fn(i32) -> Outcome, now_ms: i64| {
         epoch += 1;
-        let begun = sessions.begin(&request(id, epoch, named), 12, at(now_ms)).unwrap();
-        let results: Vec<(Wanted, Outcome)> = begun
-            .wanted
-            .into_iter()
-            .map(|wanted| {
-                let outcome = outcome(wanted.key.partition_id);
-                (wanted, outcome)
-            })
-            .collect();
-        sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
-        results.iter().map(|(wanted, _)| wanted.key.partition_id).collect::<Vec<i32>>()
+        look(sessions, &request(id, epoch, named), outcome, now_ms).2
     };
     let settled = |_| outcome(5);
     assert_eq!(looks(&mut sessions, &[], &settled, 1), [0; 0]);
@@ -166,14 +165,10 @@ fn a_request_looks_at_what_has_changed() {
 #[test]
 fn no_request_of_a_large_session_looks_at_all_of_it() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
-    let mut look = |request: FetchRequest, now_ms| {
-        let begun = sessions.begin(&request, 12, at(now_ms)).unwrap();
-        let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(|wanted| (wanted, outcome(5))).collect();
-        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
-        (id, results.len())
-    };
-    let (id, _) = look(request(0, 0, &Vec::from_iter(0..5_000)), 0);
-    let looks: Vec<usize> = (1..=10).map(|epoch| look(request(id, epoch, &[]), i64::from(epoch) * 100).1).collect();
+    let mut look = |request: FetchRequest, now_ms| look(&mut sessions, &request, |_| outcome(5), now_ms);
+    let (id, ..) = look(request(0, 0, &Vec::from_iter(0..5_000)), 0);
+    let looks: Vec<usize> =
+        (1..=10).map(|epoch| look(request(id, epoch, &[]), i64::from(epoch) * 100).2.len()).collect();
     assert_eq!(looks, [500; 10]);
 }
 
@@ -181,16 +176,8 @@ fn no_request_of_a_large_session_looks_at_all_of_it() {
 fn idle_partitions_of_a_follower_are_marked_by_every_request_and_read_seldom() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let marks: Vec<IdleMark> = (0..20_000).map(|_| IdleMark::default()).collect();
-    let mut look = |request: FetchRequest, now_ms| {
-        let begun = sessions.begin(&request, 12, at(now_ms)).unwrap();
-        let idle = |wanted: Wanted| {
-            let idle_mark = Some(marks[wanted.key.partition_id as usize].clone());
-            (wanted, Outcome { idle_mark, ..outcome(5) })
-        };
-        let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(idle).collect();
-        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
-        (id, begun.waiter, results.into_iter().map(|(wanted, _)| wanted.key.partition_id).collect::<Vec<_>>())
-    };
+    let idle = |partition: i32| Outcome { idle_mark: Some(marks[partition as usize].clone()), ..outcome(5) };
+    let mut look = |request: FetchRequest, now_ms| look(&mut sessions, &request, idle, now_ms);
     let (id, waiter, _) = look(request(0, 0, &Vec::from_iter(0..20_000)), 0);
     let mut read = BTreeSet::new();
     for epoch in 1..=40 {

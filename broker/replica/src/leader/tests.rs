@@ -25,6 +25,10 @@ fn leader(isr: &[BrokerId]) -> LeaderState {
     LeaderState::new(1, &image(isr, 10), 100, START_MS)
 }
 
+fn fetched(fetch_offset: i64, leader_log_end_offset: i64, broker_epoch: i64, now_ms: MonotonicTime) -> FollowerFetch {
+    FollowerFetch { log_start_offset: 0, fetch_offset, leader_log_end_offset, broker_epoch, now_ms }
+}
+
 fn fetch(
     leader: &mut LeaderState,
     broker_id: BrokerId,
@@ -32,8 +36,7 @@ fn fetch(
     leader_log_end_offset: i64,
     now_ms: MonotonicTime,
 ) {
-    let fetch = FollowerFetch { log_start_offset: 0, fetch_offset, leader_log_end_offset, broker_epoch: 7, now_ms };
-    assert!(leader.record_fetch(broker_id, &fetch));
+    assert!(leader.record_fetch(broker_id, &fetched(fetch_offset, leader_log_end_offset, 7, now_ms)));
 }
 
 fn everyone(_: BrokerId, _: i64) -> bool {
@@ -68,16 +71,7 @@ fn the_high_watermark_waits_for_every_member() {
     assert_eq!(high_watermark(&leader, 120, START_MS), Some(105));
     fetch(&mut leader, 3, 120, 120, START_MS);
     assert_eq!(high_watermark(&leader, 120, START_MS), Some(110));
-    assert!(!leader.record_fetch(
-        9,
-        &FollowerFetch {
-            log_start_offset: 0,
-            fetch_offset: 0,
-            leader_log_end_offset: 1,
-            broker_epoch: 0,
-            now_ms: START_MS
-        }
-    ));
+    assert!(!leader.record_fetch(9, &fetched(0, 1, 0, START_MS)));
 }
 
 #[test]
@@ -154,13 +148,7 @@ fn a_replica_that_lost_its_log_does_not_join_on_the_strength_of_its_former_self(
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 3, 120, 120, START_MS);
     assert!(leader.propose_expansion(3, 110, &everyone));
-    let without_its_log = FollowerFetch {
-        log_start_offset: 0,
-        fetch_offset: 0,
-        leader_log_end_offset: 120,
-        broker_epoch: 8,
-        now_ms: START_MS,
-    };
+    let without_its_log = fetched(0, 120, 8, START_MS);
     assert!(leader.record_fetch(3, &without_its_log));
     assert_eq!(leader.proposal().unwrap().isr, [(1, -1), (2, -1), (3, 7)]);
 }
@@ -247,13 +235,7 @@ fn who_was_refused_is_not_proposed_at_every_fetch() {
         }
     }
     assert_eq!(proposed_at, [0, 500, 1_500, 3_500, 7_500]);
-    let restarted = FollowerFetch {
-        log_start_offset: 0,
-        fetch_offset: 120,
-        leader_log_end_offset: 120,
-        broker_epoch: 8,
-        now_ms: START_MS + 15_000,
-    };
+    let restarted = fetched(120, 120, 8, START_MS + 15_000);
     leader.record_fetch(3, &restarted);
     assert!(leader.propose_expansion(3, 100, &everyone), "a new registration does not wait");
 }

@@ -13,8 +13,7 @@ async fn restarted() -> TestBroker {
     broker.learn([led()]);
     broker.manager.append(id(0), batch(&["old"]), -1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
     broker.manager.shutdown().await;
-    let config = ReplicaConfig::for_test(1);
-    let broker = TestBroker::start_in(broker.dir, &[""], config, Dialect::ZOOKEEPER, Arc::new(OsFileSystem));
+    let broker = TestBroker::start_on_disk(broker.dir, &[""], Dialect::ZOOKEEPER);
     broker.clock.advance(30 * 24 * 3_600_000);
     broker
 }

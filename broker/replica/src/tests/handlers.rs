@@ -32,19 +32,20 @@ struct Fixture {
 /// Broker 1 leads partition 0 in epoch 5 with three records; broker 2 leads partition 1.
 async fn fixture() -> Fixture {
     let broker = TestBroker::start(1).with_cluster([0, 9_092, 0]);
-    let image = broker.learn([
-        MetadataRecord::Partition(state(id(0), 1, 5, &[1], 10)).into(),
-        MetadataRecord::Partition(state(id(1), 2, 7, &[2], 10)).into(),
-    ]);
+    let image = broker.learn([partition_record(id(0), 1, 5, &[1], 10), partition_record(id(1), 2, 7, &[2], 10)]);
     for value in ["a", "b", "c"] {
         let appended = broker.manager.append(id(0), batch(&[value]), -1, AppendOrigin::Client, Duration::ZERO).await;
         assert!(appended.is_ok());
     }
-    let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
-    Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) }
+    Fixture::new(broker, image)
 }
 
 impl Fixture {
+    fn new(broker: TestBroker, image: Image) -> Fixture {
+        let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
+        Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) }
+    }
+
     async fn fetch(
         &self,
         api_version: i16,
@@ -53,16 +54,9 @@ impl Fixture {
     ) -> FetchResponse {
         let mut request = FetchRequest { max_bytes: 1 << 20, topics: vec![topic], ..Default::default() };
         change(&mut request);
-        let answer = fetch::fetch(
-            &self.broker.manager,
-            &self.images,
-            RequestContext {
-                received_at: self.broker.manager.context.now_ms(),
-                ..RequestContext::for_test(ApiKey::FETCH, api_version)
-            },
-            request,
-        )
-        .await;
+        let received_at = self.broker.manager.context.now_ms();
+        let context = RequestContext { received_at, ..RequestContext::for_test(ApiKey::FETCH, api_version) };
+        let answer = fetch::fetch(&self.broker.manager, &self.images, context, request).await;
         let Answer::Response { body, files, .. } = answer else { panic!("no response") };
         let slots = topics(&body).into_iter().flat_map(|topic| topic.partitions);
         let slots = slots.filter(|partition| matches!(partition.records, Some(Records::External { .. }))).count();
@@ -120,10 +114,7 @@ async fn fetch_limits_and_isolation() {
     assert_eq!(topics(&whole)[0].partitions[0].high_watermark, 3);
     let tiny = fixture.fetch(12, named(TOPIC_NAME, &[0]), |request| request.max_bytes = 1).await;
     assert_eq!(size(&tiny), one_batch, "at least one whole batch");
-    let twice = FetchTopic {
-        partitions: [named(TOPIC_NAME, &[0]).partitions, named(TOPIC_NAME, &[0]).partitions].concat(),
-        ..named(TOPIC_NAME, &[])
-    };
+    let twice = named(TOPIC_NAME, &[0, 0]);
     let second = fixture.fetch(12, twice, |request| request.max_bytes = 1).await;
     assert_eq!(
         topics(&second)[0].partitions[1].records,
@@ -241,10 +232,9 @@ impl Following {
 
     async fn of(broker: TestBroker, partitions: i32) -> Following {
         let broker = broker.with_cluster([0; 3]);
-        let led = |partition_id| MetadataRecord::Partition(state(id(partition_id), 1, 5, &[1, 2], 10)).into();
+        let led = |partition_id| partition_record(id(partition_id), 1, 5, &[1, 2], 10);
         let image = broker.learn((0..partitions).map(led));
-        let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
-        let fixture = Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) };
+        let fixture = Fixture::new(broker, image);
         let mut following = Following { fixture, session_id: 0, session_epoch: 0 };
         let opened = following.fetch(by_id(TOPIC, &(0..partitions).collect::<Vec<i32>>()), 0).await;
         assert_eq!((opened.error_code, Following::told(&opened).len()), (0, partitions as usize));
@@ -323,26 +313,26 @@ async fn a_followers_session_costs_what_has_changed() {
     let mut have = by_id(TOPIC, &[42]);
     have.partitions[0].fetch_offset = 1;
     following.fetch(have, 0).await;
-    assert_eq!(following.fixture.broker.manager.find(id(42)).unwrap().log().high_watermark(), 1);
+    assert_eq!(following.broker().manager.find(id(42)).unwrap().log().high_watermark(), 1);
     following.fetch(nothing(), 0).await;
     assert!(following.looks() <= 2);
     assert_eq!(Following::told(&following.fetch(nothing(), 0).await), []);
     assert_eq!(following.looks(), 0);
     // Another broker's registration: who may join an ISR is looked at anew.
-    following.fixture.broker.learn([registered(3, 23, 0, false)]);
+    following.broker().learn([registered(3, 23, 0, false)]);
     following.fetch(nothing(), 0).await;
     assert_eq!(following.looks(), 100);
     // A switch of the metadata source that changes no partition: the same, once, and nobody is woken by it.
-    let partition = following.fixture.broker.manager.find(id(7)).unwrap();
+    let partition = following.broker().manager.find(id(7)).unwrap();
     let waiter = Arc::default();
     partition.log_end_moved.register(&waiter, 0);
-    following.fixture.broker.switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
+    following.broker().switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
     assert_eq!(waiter.take_moved(), [0usize; 0]);
     following.fetch(nothing(), 0).await;
     assert_eq!(following.looks(), 100);
     // A role that is lost is told, though nobody asked.
-    let lost = MetadataRecord::Partition(state(id(9), 3, 6, &[1, 3], 11)).into();
-    following.fixture.broker.learn([lost]);
+    let lost = partition_record(id(9), 3, 6, &[1, 3], 11);
+    following.broker().learn([lost]);
     let response = following.fetch(nothing(), 0).await;
     assert_eq!((Following::told(&response), codes(&response)), (vec![(9, false)], vec![6]));
 }
@@ -350,12 +340,12 @@ async fn a_followers_session_costs_what_has_changed() {
 #[tokio::test]
 async fn where_every_replica_is_in_sync_a_change_of_brokers_costs_a_session_nothing() {
     let mut following = Following::begin().await;
-    let in_sync = |partition_id| MetadataRecord::Partition(state(id(partition_id), 1, 5, &[1, 2, 3], 11)).into();
-    following.fixture.broker.learn((0..100).map(in_sync));
+    let in_sync = |partition_id| partition_record(id(partition_id), 1, 5, &[1, 2, 3], 11);
+    following.broker().learn((0..100).map(in_sync));
     following.fetch(by_id(TOPIC, &[]), 0).await;
     following.looks();
-    following.fixture.broker.learn([registered(4, 24, 0, false)]);
-    following.fixture.broker.switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
+    following.broker().learn([registered(4, 24, 0, false)]);
+    following.broker().switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
     following.fetch(by_id(TOPIC, &[]), 0).await;
     assert_eq!(following.looks(), 0);
 }
@@ -365,25 +355,25 @@ async fn an_idle_follower_counts_as_caught_up_until_its_last_fetch() {
     let config = ReplicaConfig { replica_lag_time_max: Duration::from_millis(300), ..ReplicaConfig::for_test(1) };
     let mut following = Following::of(TestBroker::start_with(config), 100).await;
     for _ in 0..2 {
-        following.fixture.broker.clock.advance(30);
+        following.broker().clock.advance(30);
         following.fetch(by_id(TOPIC, &[]), 0).await;
     }
     // The slow sweep takes 2 s, so the partition was last read when the session began.
     assert_eq!(following.looks(), 100);
     following.append(99).await;
-    let partition = following.fixture.broker.manager.find(id(99)).unwrap();
+    let partition = following.broker().manager.find(id(99)).unwrap();
     for (elapsed_ms, is_dropped) in [(300, false), (1, true)] {
-        following.fixture.broker.clock.advance(elapsed_ms);
+        following.broker().clock.advance(elapsed_ms);
         partition.shrink_isr_if_lagging();
         assert_eq!(partition.proposal().is_some(), is_dropped);
     }
 
     // A mark from before a controlled shutdown does not make the high watermark wait for that follower.
     following.fetch(by_id(TOPIC, &[]), 0).await;
-    following.fixture.broker.clock.advance(30);
+    following.broker().clock.advance(30);
     following.fetch(by_id(TOPIC, &[]), 0).await;
-    following.fixture.broker.learn([MetadataRecord::Partition(state(id(7), 1, 6, &[1], 11)).into()]);
-    let partition = following.fixture.broker.manager.find(id(7)).unwrap();
+    following.broker().learn([partition_record(id(7), 1, 6, &[1], 11)]);
+    let partition = following.broker().manager.find(id(7)).unwrap();
     for _ in 0..2 {
         following.append(7).await;
         partition.shrink_isr_if_lagging();
@@ -406,7 +396,7 @@ async fn a_follower_hears_of_the_high_watermark_at_the_end_of_its_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_waiting_session_is_woken_by_what_it_did_not_name() {
     let mut following = Following::begin().await;
-    let manager = following.fixture.broker.manager.clone();
+    let manager = following.broker().manager.clone();
     let append = async {
         tokio::time::sleep(Duration::from_millis(100)).await;
         manager.append(id(31), batch(&["v"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
@@ -471,11 +461,11 @@ async fn list_offsets_by_timestamp() {
     assert_eq!(ask(9, 2, -1, -1), (3, -1, -1, -1));
 
     // A new epoch with a second replica in the ISR that has not fetched: the high watermark has not reached its start.
-    fixture.broker.learn([MetadataRecord::Partition(state(id(0), 1, 6, &[1, 2], 11)).into()]);
+    fixture.broker.learn([partition_record(id(0), 1, 6, &[1, 2], 11)]);
     assert_eq!(ask(9, 0, -1, -1), (0, 3, -1, 6), "everything was committed already");
     let manager = &fixture.broker.manager;
     manager.append(id(0), batch(&["d"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
-    fixture.broker.learn([MetadataRecord::Partition(state(id(0), 1, 7, &[1, 2], 12)).into()]);
+    fixture.broker.learn([partition_record(id(0), 1, 7, &[1, 2], 12)]);
     assert_eq!(ask(9, 0, -1, -1), (78, -1, -1, -1));
     assert_eq!(ask(4, 0, -1, -1), (5, -1, -1, -1));
     assert_eq!(ask(9, 0, -1, 2), (0, 4, -1, 7), "a follower asks for the log end");
@@ -486,7 +476,7 @@ async fn where_a_leader_epoch_ended() {
     let fixture = fixture().await;
     let broker = &fixture.broker;
     // Epoch 5 has three records; epoch 7 begins behind them.
-    broker.learn([MetadataRecord::Partition(state(id(0), 1, 7, &[1], 11)).into()]);
+    broker.learn([partition_record(id(0), 1, 7, &[1], 11)]);
     broker.manager.append(id(0), batch(&["d"]), -1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
     let ask = |api_version: i16, partition, current_leader_epoch, leader_epoch| {
         let partition = OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch };
@@ -523,11 +513,10 @@ async fn a_consumer_is_sent_to_the_replica_in_its_rack_that_has_what_it_wants() 
         };
         Record::from(MetadataRecord::RegisterBroker(record))
     };
-    let led = MetadataRecord::Partition(state(id(0), 1, 5, &[1, 2], 10)).into();
+    let led = partition_record(id(0), 1, 5, &[1, 2], 10);
     let image = broker.learn([1, 2, 3].map(|id| in_rack(id, "PLAINTEXT")).into_iter().chain([topic(TOPIC), led]));
     broker.manager.append(id(0), batch(&["a"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
-    let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
-    let fixture = Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) };
+    let fixture = Fixture::new(broker, image);
     let sent_to = async |rack: &str| {
         let answer = fixture.fetch(12, named(TOPIC_NAME, &[0]), |request| request.rack_id = rack.to_owned()).await;
         topics(&answer)[0].partitions[0].preferred_read_replica

@@ -6,7 +6,7 @@ use super::*;
 use crate::AppendOrigin;
 
 fn led_by(leader: BrokerId, leader_epoch: i32, isr: &[BrokerId], partition_epoch: i32) -> Record {
-    MetadataRecord::Partition(state(id(0), leader, leader_epoch, isr, partition_epoch)).into()
+    partition_record(id(0), leader, leader_epoch, isr, partition_epoch)
 }
 
 /// A leader with a full ISR and one unsynced record.

@@ -153,6 +153,17 @@ pub(super) fn state(
     }
 }
 
+/// The record of a [`state`].
+fn partition_record(
+    id: TopicIdPartition,
+    leader: BrokerId,
+    leader_epoch: i32,
+    isr: &[BrokerId],
+    partition_epoch: i32,
+) -> Record {
+    MetadataRecord::Partition(state(id, leader, leader_epoch, isr, partition_epoch)).into()
+}
+
 pub(super) fn with_replicas(replicas: &[BrokerId], state: PartitionRecord) -> Record {
     MetadataRecord::Partition(PartitionRecord { replicas: replicas.to_vec(), ..state }).into()
 }
@@ -173,6 +184,11 @@ impl TestBroker {
 
     pub(super) fn start_with(config: ReplicaConfig) -> TestBroker {
         TestBroker::start_in(tempfile::tempdir().unwrap(), &[""], config, kraft(), Arc::new(OsFileSystem))
+    }
+
+    /// Broker 1 with the default config, on the real file system.
+    fn start_on_disk(dir: TempDir, names: &[&str], dialect: Dialect) -> TestBroker {
+        TestBroker::start_in(dir, names, ReplicaConfig::for_test(1), dialect, Arc::new(OsFileSystem))
     }
 
     /// With these log directories below `dir`.
@@ -245,6 +261,11 @@ impl TestBroker {
         let proposal = partition.proposal().map(|proposal| (partition, proposal));
         super::isr::send(&self.manager.context, proposal.as_slice()).await.len()
     }
+}
+
+/// Broker 1 of the cluster, with the log directories `a` and `b`.
+fn with_directories() -> TestBroker {
+    TestBroker::start_on_disk(tempfile::tempdir().unwrap(), &["a", "b"], kraft()).with_cluster([0; 3])
 }
 
 /// A batch of `values`.

@@ -1,6 +1,6 @@
 //! Replicas that are added, throttled, or on their way to another log directory.
 
-use kedge_log::{OsFileSystem, TopicPartition};
+use kedge_log::TopicPartition;
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -85,12 +85,6 @@ async fn a_throttled_copy_takes_as_long_as_its_rate_says() {
     }
 }
 
-fn with_directories() -> TestBroker {
-    let dir = tempfile::tempdir().unwrap();
-    let config = ReplicaConfig::for_test(1);
-    TestBroker::start_in(dir, &["a", "b"], config, kraft(), Arc::new(OsFileSystem)).with_cluster([0; 3])
-}
-
 #[tokio::test]
 async fn a_replica_moves_to_another_log_directory_while_it_is_written_to() {
     let broker = with_directories();
@@ -151,14 +145,7 @@ async fn where_a_replica_may_go_and_where_one_will_be_that_is_not_here_yet() {
 #[tokio::test]
 async fn a_replica_without_a_topic_id_moves_to_another_log_directory() {
     for is_migrated in [false, true] {
-        let dir = tempfile::tempdir().unwrap();
-        let broker = TestBroker::start_in(
-            dir,
-            &["a", "b"],
-            ReplicaConfig::for_test(1),
-            Dialect::ZOOKEEPER,
-            Arc::new(OsFileSystem),
-        );
+        let broker = TestBroker::start_on_disk(tempfile::tempdir().unwrap(), &["a", "b"], Dialect::ZOOKEEPER);
         let manager = &broker.manager;
         let topic_id = kedge_metadata_state::oldest_peer_version::provisional(TOPIC);
         let id = TopicIdPartition { topic_id, partition_id: 0 };

@@ -12,7 +12,7 @@ use crate::{
 const SECOND: Duration = Duration::from_secs(1);
 
 fn leads(isr: &[BrokerId], partition_epoch: i32) -> Record {
-    MetadataRecord::Partition(state(id(0), 1, 5, isr, partition_epoch)).into()
+    partition_record(id(0), 1, 5, isr, partition_epoch)
 }
 
 fn leader(isr: &[BrokerId]) -> TestBroker {
@@ -23,6 +23,15 @@ fn leader(isr: &[BrokerId]) -> TestBroker {
 
 async fn append(broker: &TestBroker, values: &[&str], acks: i16) -> Result<Appended, ErrorCode> {
     broker.manager.append(id(0), batch(values), acks, AppendOrigin::Client, SECOND).await
+}
+
+fn fetch_params(reader: Reader, max_wait: Duration) -> FetchParams {
+    FetchParams { reader, source: crate::Source::Leader, max_wait, min_bytes: 1, max_bytes: 1 << 20 }
+}
+
+fn fetch_at(fetch_offset: i64, current_leader_epoch: i32) -> PartitionFetch {
+    let max_bytes = 1 << 20;
+    PartitionFetch { fetch_offset, log_start_offset: 0, current_leader_epoch, last_fetched_epoch: -1, max_bytes }
 }
 
 /// A request of one partition, without a session.
@@ -48,21 +57,8 @@ async fn error_of_follower_fetch(
     fetch_offset: i64,
 ) -> Option<ErrorCode> {
     let reader = Reader::Follower { broker_id, broker_epoch };
-    let params = FetchParams {
-        reader,
-        source: crate::Source::Leader,
-        max_wait: Duration::ZERO,
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-    };
-    let fetch = PartitionFetch {
-        fetch_offset,
-        log_start_offset: 0,
-        current_leader_epoch: 5,
-        last_fetched_epoch: -1,
-        max_bytes: 1 << 20,
-    };
-    fetch_once(broker, &params, FetchTarget { number: 0, id: Ok(id(0)), fetch }).await.err()
+    let target = FetchTarget { number: 0, id: Ok(id(0)), fetch: fetch_at(fetch_offset, 5) };
+    fetch_once(broker, &fetch_params(reader, Duration::ZERO), target).await.err()
 }
 
 fn count(counter: &std::sync::atomic::AtomicU64) -> u64 {
@@ -116,7 +112,7 @@ async fn a_partition_without_a_leader_is_told_in_apaches_words() {
     let broker = leader(&[1]);
     let lines = LinesForTest::default();
     let _captured = lines.capture();
-    broker.learn([MetadataRecord::Partition(state(id(0), -1, 6, &[2], 11)).into()]);
+    broker.learn([partition_record(id(0), -1, 6, &[2], 11)]);
     let text = lines.text();
     assert!(text.contains("cannot become follower since the new leader -1 is unavailable"), "{text}");
     assert!(!text.contains("follows"), "{text}");
@@ -128,7 +124,7 @@ async fn nobody_leads_a_partition_whose_epoch_cannot_rise() {
         let broker = leader(&[1]);
         let lines = LinesForTest::default();
         let _captured = lines.capture();
-        broker.learn([MetadataRecord::Partition(state(id(0), 1, leader_epoch, &[1], partition_epoch)).into()]);
+        broker.learn([partition_record(id(0), 1, leader_epoch, &[1], partition_epoch)]);
         assert_eq!(append(&broker, &["a"], 1).await.err(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
         assert!(lines.text().contains("the partition is offline, because its epochs cannot rise"), "{}", lines.text());
     }
@@ -139,9 +135,9 @@ async fn losing_the_leadership_fails_who_waits() {
     let broker = leader(&[1, 2]);
     let waits = append(&broker, &["a"], -1);
     let loses = async {
-        broker.learn([MetadataRecord::Partition(state(id(0), 2, 6, &[2], 11)).into()]);
+        broker.learn([partition_record(id(0), 2, 6, &[2], 11)]);
         // Leading again later does not make the old append good: it may have been cut meanwhile.
-        broker.learn([MetadataRecord::Partition(state(id(0), 1, 7, &[1], 12)).into()]);
+        broker.learn([partition_record(id(0), 1, 7, &[1], 12)]);
     };
     let (appended, ()) = tokio::join!(waits, loses);
     assert_eq!(appended, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
@@ -156,10 +152,10 @@ async fn what_was_committed_before_a_leader_change_is_acknowledged() {
         || partition.append_as_leader(&batch(&["a"]), None, -1, kedge_log::AppendOrigin::Client, true).unwrap();
     let appends = [append(), append()];
     follower_fetches(&broker, 2, 12, 1).await;
-    broker.learn([MetadataRecord::Partition(state(id(0), 2, 6, &[1, 2], 11)).into()]);
+    broker.learn([partition_record(id(0), 2, 6, &[1, 2], 11)]);
     // As a follower, it may have got other records at these offsets.
     partition.log().set_high_watermark(2);
-    broker.learn([MetadataRecord::Partition(state(id(0), 3, 7, &[1, 3], 12)).into()]);
+    broker.learn([partition_record(id(0), 3, 7, &[1, 3], 12)]);
     let answers = appends.map(|append| partition.check_replicated(&append));
     assert_eq!(answers, [Some(ErrorCode::NONE), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)]);
 }
@@ -167,13 +163,7 @@ async fn what_was_committed_before_a_leader_change_is_acknowledged() {
 #[tokio::test(start_paused = true)]
 async fn min_insync_replicas_before_and_after_the_append() {
     let broker = leader(&[1]);
-    let config = ConfigRecord {
-        resource_type: 2,
-        resource_name: TOPIC_NAME.to_owned(),
-        name: "min.insync.replicas".to_owned(),
-        value: Some("2".to_owned()),
-    };
-    broker.learn([MetadataRecord::Config(config).into()]);
+    broker.learn([config(2, TOPIC_NAME, "min.insync.replicas", "2")]);
     assert_eq!(append(&broker, &["a"], -1).await, Err(ErrorCode::NOT_ENOUGH_REPLICAS));
     assert!(append(&broker, &["a"], 1).await.is_ok(), "acks=1 does not ask for it");
     assert_eq!(broker.high_watermark(), 0, "but consumers see nothing (KIP-966)");
@@ -248,7 +238,7 @@ async fn an_equal_leader_epoch_changes_nothing_but_the_isr() {
     append(&broker, &["a"], 1).await.unwrap();
     follower_fetches(&broker, 2, -1, 1).await;
     follower_fetches(&broker, 3, -1, 1).await;
-    broker.learn([MetadataRecord::Partition(state(id(1), 2, 5, &[1, 2, 3], 10)).into()]);
+    broker.learn([partition_record(id(1), 2, 5, &[1, 2, 3], 10)]);
     assert_eq!(broker.manager.fetchers.followed_count(), (1, 0));
     let before = (count(&metrics(&broker).became_leader), count(&metrics(&broker).became_follower));
     assert_eq!(before, (1, 1));
@@ -285,13 +275,7 @@ async fn epochs_of_readers_are_checked() {
     append(&broker, &["a"], 1).await.unwrap();
     let read = |current_leader_epoch, last_fetched_epoch, fetch_offset| {
         let partition = broker.manager.find(id(0)).unwrap();
-        let fetch = PartitionFetch {
-            fetch_offset,
-            log_start_offset: 0,
-            current_leader_epoch,
-            last_fetched_epoch,
-            max_bytes: 1 << 20,
-        };
+        let fetch = PartitionFetch { last_fetched_epoch, ..fetch_at(fetch_offset, current_leader_epoch) };
         partition
             .read((Reader::Consumer { read_committed: false }, &crate::Source::Leader), &fetch, 1 << 20, true, false)
             .map(|read| (read.size_bytes() > 0, read.diverging.map(|end| (end.leader_epoch, end.end_offset))))
@@ -302,7 +286,7 @@ async fn epochs_of_readers_are_checked() {
     assert_eq!(read(6, -1, 0), Err(ErrorCode::UNKNOWN_LEADER_EPOCH));
     assert_eq!(read(-1, -1, 2), Err(ErrorCode::OFFSET_OUT_OF_RANGE));
     assert_eq!(read(5, 5, 9), Ok((false, Some((5, 1)))), "the reader's epoch ended here at 1");
-    broker.learn([MetadataRecord::Partition(state(id(0), 2, 6, &[1, 2], 11)).into()]);
+    broker.learn([partition_record(id(0), 2, 6, &[1, 2], 11)]);
     assert_eq!(read(-1, -1, 0), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     assert_eq!(read(5, -1, 0), Err(ErrorCode::FENCED_LEADER_EPOCH));
 }
@@ -310,24 +294,8 @@ async fn epochs_of_readers_are_checked() {
 #[tokio::test(start_paused = true)]
 async fn a_fetch_waits_for_the_data_its_reader_may_see() {
     let broker = leader(&[1, 2]);
-    let target = |fetch_offset| FetchTarget {
-        number: 0,
-        id: Ok(id(0)),
-        fetch: PartitionFetch {
-            fetch_offset,
-            log_start_offset: 0,
-            current_leader_epoch: -1,
-            last_fetched_epoch: -1,
-            max_bytes: 1 << 20,
-        },
-    };
-    let params = |reader| FetchParams {
-        reader,
-        source: crate::Source::Leader,
-        max_wait: Duration::from_secs(60),
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-    };
+    let target = |fetch_offset| FetchTarget { number: 0, id: Ok(id(0)), fetch: fetch_at(fetch_offset, -1) };
+    let params = |reader| fetch_params(reader, Duration::from_secs(60));
     let consumer = async {
         let params = params(Reader::Consumer { read_committed: true });
         let read = fetch_once(&broker, &params, target(0)).await;
@@ -369,15 +337,16 @@ async fn idempotent_producers_get_the_original_offset() {
     assert_eq!((broker.log_end_offset(), count(&metrics(&broker).duplicate_batches)), (2, 1));
 }
 
+/// A log with a topic id that no metadata has.
+fn create_foreign_log(broker: &TestBroker, name: &kedge_log::TopicPartition) -> Arc<kedge_log::PartitionLog> {
+    broker.manager.logs().create_partition(name, Some(Uuid::from_bytes([9; 16])), None, Default::default()).unwrap()
+}
+
 #[tokio::test]
 async fn logs_come_and_go_with_metadata() {
     let broker = TestBroker::start(1);
     let foreign = kedge_log::TopicPartition::new("gone", 0);
-    broker
-        .manager
-        .logs()
-        .create_partition(&foreign, Some(Uuid::from_bytes([9; 16])), None, Default::default())
-        .unwrap();
+    create_foreign_log(&broker, &foreign);
     let broker = broker.with_cluster([0; 3]);
     assert!(broker.manager.logs().get(&foreign).is_none(), "a stray at the first image");
     let names = || -> Vec<String> {
@@ -398,7 +367,7 @@ async fn logs_come_and_go_with_metadata() {
     broker.learn([
         MetadataRecord::RemoveTopic(removed).into(),
         topic(anew.topic_id),
-        MetadataRecord::Partition(state(anew, 1, 0, &[1], 0)).into(),
+        partition_record(anew, 1, 0, &[1], 0),
     ]);
     assert_eq!(broker.manager.find(id(0)).err(), Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     assert_eq!(broker.manager.find(anew).unwrap().led_epoch(), Some(0));
@@ -411,14 +380,8 @@ async fn logs_come_and_go_with_metadata() {
 
 /// A broker whose first image has no topics, with one record in a log of another topic id.
 fn with_log_of_another_topic(dialect: Dialect) -> (TestBroker, Arc<kedge_log::PartitionLog>) {
-    let dir = tempfile::tempdir().unwrap();
-    let broker = TestBroker::start_in(dir, &[""], ReplicaConfig::for_test(1), dialect, Arc::new(OsFileSystem));
-    let name = kedge_log::TopicPartition::new(TOPIC_NAME, 0);
-    let log = broker
-        .manager
-        .logs()
-        .create_partition(&name, Some(Uuid::from_bytes([9; 16])), None, Default::default())
-        .unwrap();
+    let broker = TestBroker::start_on_disk(tempfile::tempdir().unwrap(), &[""], dialect);
+    let log = create_foreign_log(&broker, &kedge_log::TopicPartition::new(TOPIC_NAME, 0));
     log.append_as_follower(&batch(&["old"])).unwrap();
     broker.learn([registered(1, 11, 0, false)]);
     (broker, log)
@@ -487,7 +450,7 @@ async fn defaults_set_at_run_time_reach_logs_that_are_open_and_those_to_come() {
         set(of_broker, "2", "log.segment.bytes", Some("4000")),
     ]);
     assert_eq!(config(0), (1_000, 3_000));
-    broker.learn([MetadataRecord::Partition(state(id(1), 1, 5, &[1], 10)).into()]);
+    broker.learn([partition_record(id(1), 1, 5, &[1], 10)]);
     assert_eq!(config(1), (1_000, 3_000), "a log made afterwards");
     broker.learn([set(of_topic, TOPIC_NAME, "retention.ms", Some("50"))]);
     assert_eq!(config(0), (50, 3_000));
@@ -503,7 +466,7 @@ async fn truncations_below_the_high_watermark_are_counted_separately() {
     append(&broker, &["committed"], -1).await.unwrap();
     broker.learn([leads(&[1, 2], 11)]);
     append(&broker, &["uncommitted"], 1).await.unwrap();
-    broker.learn([MetadataRecord::Partition(state(id(0), 2, 6, &[2], 12)).into()]);
+    broker.learn([partition_record(id(0), 2, 6, &[2], 12)]);
     let metrics = metrics(&broker);
     for (end_offset, expected) in [(1, (1, 0)), (0, (2, 1))] {
         broker.manager.find(id(0)).unwrap().truncate_to_leader_end(6, end_offset).unwrap();

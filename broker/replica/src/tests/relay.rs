@@ -54,9 +54,7 @@ async fn a_client_that_knows_the_old_leader_is_served() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         pair.learn(1, &led_by(2, 2, &[1, 2], 2));
     };
-    let mut idempotent = BatchBuilder::new(0).producer(4, 0, 0);
-    idempotent.append(0, None, Some(b"there"), &[]);
-    assert_eq!(tokio::join!(produce(&pair, idempotent.build()), heard).0, Ok(1));
+    assert_eq!(tokio::join!(produce(&pair, first_batch_of(4, &["there"])), heard).0, Ok(1));
     assert_eq!(produce(&pair, first_batch_of(3, &["there", "too"])).await, Ok(2));
 
     // A gap is the client's own business with the new leader, and nothing may overtake it.

@@ -267,9 +267,7 @@ async fn begins_at_the_leaders_log_start(values: &[&str]) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn records_are_deleted_when_every_living_replica_has_done_so() {
     let pair = pair().await;
-    for index in [0, 1] {
-        pair.learn(index, &led_by(1, 1, &[1, 2], 1));
-    }
+    pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     for value in ["a", "b", "c"] {
         pair.append(0, value, -1).await.unwrap();
     }

@@ -3,27 +3,14 @@
 use std::{
     io,
     path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-        mpsc,
-    },
-    time::Duration,
+    sync::{atomic::AtomicBool, mpsc},
 };
 
-use kedge_log::{
-    OsFileSystem,
-    faulty_files::{Faults, FaultyFileSystem, Operation},
-};
-use kedge_metadata_state::{
-    Dialect, Record,
-    records::{MetadataRecord, RemoveTopicRecord},
-};
-use kedge_protocol::ErrorCode;
-use parking_lot::Mutex;
+use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
+use kedge_metadata_state::records::RemoveTopicRecord;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{ReplicaConfig, TOPIC, TestBroker, batch, id, kraft, state, with_replicas};
+use super::*;
 use crate::AppendOrigin;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -46,6 +33,14 @@ fn led(partition_id: i32, leader_epoch: i32, partition_epoch: i32) -> Record {
     with_replicas(&[1], state(id(partition_id), 1, leader_epoch, &[1], partition_epoch))
 }
 
+/// A broker that finds `orders-0` with a `partition.metadata` of zeros.
+fn with_damaged_log(dialect: Dialect) -> TestBroker {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("orders-0")).unwrap();
+    std::fs::write(dir.path().join("orders-0/partition.metadata"), [0; 43]).unwrap();
+    TestBroker::start_on_disk(dir, &[""], dialect)
+}
+
 /// Whose disk is full deletes a topic and waits for the space.
 #[tokio::test(start_paused = true)]
 async fn a_deleted_partition_is_gone_once_its_delay_is_over() {
@@ -64,9 +59,7 @@ async fn a_deleted_partition_is_gone_once_its_delay_is_over() {
 
 #[tokio::test]
 async fn a_failed_disk_costs_its_replicas_and_the_last_one_the_broker() {
-    let dir = tempfile::tempdir().unwrap();
-    let broker = TestBroker::start_in(dir, &["a", "b"], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem))
-        .with_cluster([0; 3]);
+    let broker = with_directories();
     broker.manager.start_background();
     broker.learn((0..4).map(|partition_id| led(partition_id, 0, 0)));
     for partition_id in 0..4 {
@@ -98,9 +91,7 @@ async fn a_failed_disk_costs_its_replicas_and_the_last_one_the_broker() {
 
 #[tokio::test]
 async fn a_replica_that_a_failed_deletion_takes_offline_gets_no_role_from_the_same_metadata() {
-    let dir = tempfile::tempdir().unwrap();
-    let broker = TestBroker::start_in(dir, &["a", "b"], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem))
-        .with_cluster([0; 3]);
+    let broker = with_directories();
     broker.learn([led(0, 0, 0), led(1, 0, 0), led(2, 0, 0)]);
     broker.lose_disk("a");
     let moved_away = with_replicas(&[2], state(id(0), 2, 1, &[2], 1));
@@ -111,14 +102,12 @@ async fn a_replica_that_a_failed_deletion_takes_offline_gets_no_role_from_the_sa
 
 #[tokio::test]
 async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_told() {
-    let dir = tempfile::tempdir().unwrap();
-    let broker = TestBroker::start_in(dir, &["a", "b"], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem))
-        .with_cluster([0; 3]);
+    let broker = with_directories();
     let first = broker.manager.logs().online_directories()[0];
     // A directory in its place makes writing the topic id fail.
     std::fs::create_dir_all(broker.dir.path().join("a/orders-0/partition.metadata.tmp")).unwrap();
     let mut unassigned = state(id(0), 1, 0, &[1, 2], 0);
-    unassigned.directories = vec![kedge_protocol::Uuid::ONE; 2];
+    unassigned.directories = vec![Uuid::ONE; 2];
     broker.learn([with_replicas(&[1, 2], unassigned)]);
     assert_eq!(broker.append_to(0).await, Err(ErrorCode::KAFKA_STORAGE_ERROR));
     assert_eq!(broker.manager.offline_directories(), [first]);
@@ -130,11 +119,8 @@ async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_
 #[tokio::test]
 async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
     for dialect in [kraft(), Dialect::ZOOKEEPER] {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("orders-0")).unwrap();
-        std::fs::write(dir.path().join("orders-0/partition.metadata"), [0; 43]).unwrap();
-        let broker = TestBroker::start_in(dir, &[""], ReplicaConfig::for_test(1), dialect, Arc::new(OsFileSystem));
-        let brokers = [super::registered(1, 11, 0, false), super::topic(TOPIC), led(0, 0, 0), led(1, 0, 0)];
+        let broker = with_damaged_log(dialect);
+        let brokers = [registered(1, 11, 0, false), topic(TOPIC), led(0, 0, 0), led(1, 0, 0)];
         broker.learn(brokers);
         assert_eq!(
             (broker.append_to(0).await, broker.append_to(1).await),
@@ -145,7 +131,7 @@ async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
         if dialect == Dialect::ZOOKEEPER {
             assert_eq!(broker.manager.delete_unused_log(&kedge_log::TopicPartition::new("orders", 0)), Ok(()));
         }
-        broker.learn([super::topic(TOPIC), led(0, 0, 0)]);
+        broker.learn([topic(TOPIC), led(0, 0, 0)]);
         assert_eq!(broker.append_to(0).await, Ok(0));
         let names = std::fs::read_dir(broker.dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
         assert_eq!(names.filter(|name| name.to_string_lossy().ends_with("-stray")).count(), 1);
@@ -154,11 +140,8 @@ async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
 
 #[tokio::test]
 async fn the_quorum_is_told_once_of_a_damaged_or_tiered_replica() {
-    let lost = kedge_protocol::Uuid::from_u128(2);
-    let dir = tempfile::tempdir().unwrap();
-    std::fs::create_dir(dir.path().join("orders-0")).unwrap();
-    std::fs::write(dir.path().join("orders-0/partition.metadata"), [0; 43]).unwrap();
-    let broker = TestBroker::start_in(dir, &[""], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem));
+    let lost = Uuid::from_u128(2);
+    let broker = with_damaged_log(kraft());
     let online = broker.manager.logs().online_directories()[0];
     let placed = |partition_id, directory| {
         let mut record = state(id(partition_id), 1, 0, &[1], 0);
@@ -171,11 +154,11 @@ async fn the_quorum_is_told_once_of_a_damaged_or_tiered_replica() {
         let assigned = std::mem::take(&mut *broker.link.assigned.lock());
         assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>()
     };
-    broker.learn([super::registered(1, 11, 0, false), super::topic(TOPIC), placed(0, online), placed(1, online)]);
+    broker.learn([registered(1, 11, 0, false), topic(TOPIC), placed(0, online), placed(1, online)]);
     assert_eq!(reported().await, [(0, lost)]);
     broker.learn([placed(0, lost)]);
     assert_eq!(reported().await, []);
-    broker.learn([super::config(2, super::TOPIC_NAME, "remote.storage.enable", "true")]);
+    broker.learn([config(2, TOPIC_NAME, "remote.storage.enable", "true")]);
     assert_eq!(reported().await, [(1, lost)]);
 }
 
@@ -184,13 +167,7 @@ async fn the_quorum_is_told_once_of_a_damaged_or_tiered_replica() {
 async fn what_a_start_does_not_find_is_not_taken_for_new() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("dead"), "").unwrap();
-    let broker = TestBroker::start_in(
-        dir,
-        &["dead", "well"],
-        ReplicaConfig::for_test(1),
-        Dialect::ZOOKEEPER,
-        Arc::new(OsFileSystem),
-    );
+    let broker = TestBroker::start_on_disk(dir, &["dead", "well"], Dialect::ZOOKEEPER);
     let broker = broker.with_cluster([0; 3]);
     broker.learn([led(0, 0, 0)]);
     assert_eq!(broker.append_to(0).await, Err(ErrorCode::KAFKA_STORAGE_ERROR));

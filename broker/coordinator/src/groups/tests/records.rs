@@ -92,17 +92,10 @@ fn batch(base_offset: i64, records: &[KeyedRecord]) -> Bytes {
 fn what_is_written_is_loaded() {
     let mut loader = Loader::default();
     let committed = offset(42, 77);
-    let first = batch(
-        0,
-        &[
-            records::offset_record("g", &place(), &committed, Release::CURRENT),
-            records::offset_record("h", &place(), &committed, Release::CURRENT),
-        ],
-    );
-    let later = batch(
-        2,
-        &[records::group_record(&group(), &assignments(), Release::CURRENT), records::offset_tombstone("h", &place())],
-    );
+    let first =
+        batch(0, &["g", "h"].map(|group_id| records::offset_record(group_id, &place(), &committed, Release::CURRENT)));
+    let stable = records::group_record(&group(), &assignments(), Release::CURRENT);
+    let later = batch(2, &[stable, records::offset_tombstone("h", &place())]);
     let both = Bytes::from([first, later].concat());
     assert!(loader.load(&both).is_empty());
     assert_eq!(loader.next_offset(), 4);

@@ -66,9 +66,7 @@ impl MemoryLog {
             is_to_lead: AtomicBool::new(false),
         })
     }
-}
 
-impl MemoryLog {
     async fn append_one(&self, batch: Bytes) -> Result<i64, ErrorCode> {
         self.gate.acquire().await.expect("never closed").forget();
         let mut batch = batch.to_vec();
@@ -147,6 +145,27 @@ async fn loaded(groups: &GroupCoordinator) {
     }
 }
 
+/// A coordinator that has loaded an empty log.
+async fn elected(leader_epoch: i32) -> (Arc<GroupCoordinator>, Arc<MemoryLog>) {
+    let log = MemoryLog::new();
+    let groups = coordinator(&log);
+    groups.elected(0, leader_epoch);
+    loaded(&groups).await;
+    (groups, log)
+}
+
+/// Resigns, is elected again, and loads the log.
+async fn reload(groups: &Arc<GroupCoordinator>, leader_epoch: i32) {
+    groups.resigned(0);
+    groups.elected(0, leader_epoch);
+    loaded(groups).await;
+}
+
+/// A change that deletes the topic `t` of this id.
+fn deletion_of_t(topic_id: u128) -> Touched {
+    Touched { topics_deleted: image(&[("t", Uuid::from_u128(topic_id))]).topics.by_id, ..Default::default() }
+}
+
 fn commit(committed_offset: i64) -> CommitRequest {
     CommitRequest {
         group_id: "g".to_owned(),
@@ -216,10 +235,7 @@ async fn offsets_survive_a_hand_over() {
 /// Every restart of another replica raises the leader epoch.
 #[tokio::test(start_paused = true)]
 async fn a_new_epoch_of_the_same_leader_is_not_felt() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 5);
-    loaded(&groups).await;
+    let (groups, _) = elected(5).await;
     assert_eq!(groups.commit(commit(11)).await, [ErrorCode::NONE]);
     let joining = tokio::spawn({
         let groups = groups.clone();
@@ -278,10 +294,7 @@ async fn an_election_waits_for_the_topic_to_be_known() {
 
 #[tokio::test(start_paused = true)]
 async fn parked_requests_hear_of_the_hand_over() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, _) = elected(0).await;
     let joining = tokio::spawn({
         let groups = groups.clone();
         async move { groups.join(join("", "a")).await }
@@ -293,10 +306,7 @@ async fn parked_requests_hear_of_the_hand_over() {
 
 #[tokio::test(start_paused = true)]
 async fn a_group_forms_and_a_silent_member_is_dropped() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, _) = elected(0).await;
     let (a, b) = tokio::join!(groups.join(join("", "a")), groups.join(join("", "b")));
     assert_eq!((a.error, a.generation_id, a.leader.as_str(), a.members.len()), (ErrorCode::NONE, 1, "a", 2));
     assert_eq!((b.error, b.generation_id, b.leader.as_str(), b.members.len()), (ErrorCode::NONE, 1, "a", 0));
@@ -310,9 +320,7 @@ async fn a_group_forms_and_a_silent_member_is_dropped() {
     assert_eq!((a.generation_id, a.members.len()), (2, 1));
     assert_eq!(groups.sync(sync("a", 2, &[("a", "p0 p1")])).await.error, ErrorCode::NONE);
     // The next coordinator knows the member and its generation.
-    groups.resigned(0);
-    groups.elected(0, 1);
-    loaded(&groups).await;
+    reload(&groups, 1).await;
     assert_eq!(groups.heartbeat("g", 2, "a", None), ErrorCode::NONE);
     assert_eq!(groups.heartbeat("g", 1, "b", None), ErrorCode::UNKNOWN_MEMBER_ID);
     assert_eq!(groups.sync(sync("a", 2, &[])).await.assignment, Bytes::from_static(b"p0 p1"));
@@ -331,10 +339,7 @@ async fn a_commit_that_fails_is_not_visible() {
         (ErrorCode::INVALID_FETCH_SIZE, ErrorCode::INVALID_COMMIT_OFFSET_SIZE),
         (ErrorCode::REQUEST_TIMED_OUT, ErrorCode::REQUEST_TIMED_OUT),
     ];
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, log) = elected(0).await;
     for (failure, told) in cases {
         log.failures.lock().push_back(failure);
         assert_eq!(groups.commit(commit(1)).await, [told], "{failure}");
@@ -344,10 +349,7 @@ async fn a_commit_that_fails_is_not_visible() {
 
 #[tokio::test(start_paused = true)]
 async fn commits_gather_into_batches_and_a_batch_too_large_is_split() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, log) = elected(0).await;
     log.gate.forget_permits(Semaphore::MAX_PERMITS);
     let spawn_commit = |committed_offset| {
         let groups = groups.clone();
@@ -376,10 +378,7 @@ async fn commits_gather_into_batches_and_a_batch_too_large_is_split() {
 
 #[tokio::test(start_paused = true)]
 async fn an_append_under_way_ends_before_the_next_load() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, log) = elected(0).await;
     log.gate.forget_permits(Semaphore::MAX_PERMITS);
     let late = tokio::spawn({
         let groups = groups.clone();
@@ -398,20 +397,12 @@ async fn an_append_under_way_ends_before_the_next_load() {
 
 #[tokio::test(start_paused = true)]
 async fn offsets_of_a_deleted_topic_are_gone_after_a_reload_too() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, _) = elected(0).await;
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
-    let before = image(&[("t", Uuid::from_u128(9))]);
-    let mut touched = Touched::default();
-    touched.topics_deleted.insert(Uuid::from_u128(9), before.topics.get("t").unwrap().clone());
-    groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &touched);
+    groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &deletion_of_t(9));
     assert_eq!(committed(&groups), Ok(None));
     tokio::time::sleep(Duration::from_millis(1)).await;
-    groups.resigned(0);
-    groups.elected(0, 1);
-    loaded(&groups).await;
+    reload(&groups, 1).await;
     assert_eq!(committed(&groups), Ok(None));
 }
 
@@ -421,13 +412,10 @@ async fn a_topic_recreated_within_one_kraft_delta_loses_its_offsets() {
     for (dialect, image_replaced, expected) in
         [(kraft, false, None), (kraft, true, Some(1)), (Dialect::ZOOKEEPER, false, Some(1))]
     {
-        let groups = coordinator(&MemoryLog::new());
-        groups.elected(0, 0);
-        loaded(&groups).await;
+        let (groups, _) = elected(0).await;
         assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
-        let topics_deleted = image(&[("t", Uuid::from_u128(9))]).topics.by_id;
         let after = Image { dialect, ..image(&[(GROUP_METADATA_TOPIC, TOPIC), ("t", Uuid::from_u128(10))]) };
-        let touched = Touched { topics_deleted, image_replaced, ..Default::default() };
+        let touched = Touched { image_replaced, ..deletion_of_t(9) };
         groups.on_recreated_topics(&after, &touched);
         groups.on_metadata(&after, &touched);
         assert_eq!(committed(&groups), Ok(expected));
@@ -436,15 +424,12 @@ async fn a_topic_recreated_within_one_kraft_delta_loses_its_offsets() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lagging_broker_keeps_the_offsets_that_its_predecessor_accepted_for_a_recreated_topic() {
-    let log = MemoryLog::new();
-    let predecessor = coordinator(&log);
-    predecessor.elected(0, 0);
-    loaded(&predecessor).await;
+    let (predecessor, log) = elected(0).await;
     assert_eq!(predecessor.commit(commit(1)).await, [ErrorCode::NONE]);
     predecessor.resigned(0);
 
     let lagging = coordinator(&log);
-    let touched = Touched { topics_deleted: image(&[("t", Uuid::from_u128(8))]).topics.by_id, ..Default::default() };
+    let touched = deletion_of_t(8);
     let topics = image(&[(GROUP_METADATA_TOPIC, TOPIC), ("t", Uuid::from_u128(9))]);
     let after = Image { dialect: Dialect::kraft(MetadataVersion::LATEST), ..topics };
     lagging.on_recreated_topics(&after, &touched);
@@ -456,27 +441,18 @@ async fn a_lagging_broker_keeps_the_offsets_that_its_predecessor_accepted_for_a_
 
 #[tokio::test(start_paused = true)]
 async fn a_topic_deleted_while_loading_takes_its_offsets_with_it() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, _) = elected(0).await;
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
     groups.resigned(0);
     groups.elected(0, 1);
-    let before = image(&[("t", Uuid::from_u128(9))]);
-    let mut touched = Touched::default();
-    touched.topics_deleted.insert(Uuid::from_u128(9), before.topics.get("t").unwrap().clone());
-    groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &touched);
+    groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &deletion_of_t(9));
     loaded(&groups).await;
     assert_eq!(committed(&groups), Ok(None));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_partition_with_a_corrupt_batch_is_not_served() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, log) = elected(0).await;
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
     // The second flip repairs the batch.
     for (leader_epoch, expected) in [(1, Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)), (2, Ok(Some(1)))] {
@@ -490,19 +466,14 @@ async fn a_partition_with_a_corrupt_batch_is_not_served() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deleted_group_is_gone_after_a_reload_too() {
-    let log = MemoryLog::new();
-    let groups = coordinator(&log);
-    groups.elected(0, 0);
-    loaded(&groups).await;
+    let (groups, log) = elected(0).await;
     assert_eq!(groups.delete("g").await, ErrorCode::GROUP_ID_NOT_FOUND);
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
     log.failures.lock().push_back(ErrorCode::NOT_ENOUGH_REPLICAS);
     assert_eq!(groups.delete("g").await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
     assert_eq!(committed(&groups), Ok(Some(1)), "what could not be deleted is still there");
     assert_eq!(groups.delete("g").await, ErrorCode::NONE);
-    groups.resigned(0);
-    groups.elected(0, 1);
-    loaded(&groups).await;
+    reload(&groups, 1).await;
     assert_eq!(groups.list().groups, []);
 }
 
@@ -537,23 +508,15 @@ fn consumer_join(group_id: &str) -> ConsumerGroupHeartbeatRequest {
 
 async fn beat(groups: &GroupCoordinator, request: ConsumerGroupHeartbeatRequest) -> Result<BeatReply, Refusal> {
     let topics = &image(&[]).topics;
-    groups
-        .beat(Beat {
-            request,
-            client_id: String::new(),
-            client_host: String::new(),
-            topics,
-            matched: Default::default(),
-        })
-        .await
+    let beat =
+        Beat { request, client_id: String::new(), client_host: String::new(), topics, matched: Default::default() };
+    groups.beat(beat).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn group_configs_apply_to_heartbeats_and_to_loaded_members() {
     for is_reloaded in [false, true] {
-        let groups = coordinator(&MemoryLog::new());
-        groups.elected(0, 1);
-        loaded(&groups).await;
+        let (groups, _) = elected(1).await;
         let mut delta = Delta::new(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]));
         for (name, value) in [("consumer.session.timeout.ms", "60000"), ("consumer.heartbeat.interval.ms", " 7000")] {
             let record = ConfigRecord {
@@ -585,9 +548,7 @@ async fn group_configs_apply_to_heartbeats_and_to_loaded_members() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shard_serves_other_groups_while_a_pattern_is_matched() {
-    let groups = coordinator(&MemoryLog::new());
-    groups.elected(0, 1);
-    loaded(&groups).await;
+    let (groups, _) = elected(1).await;
     let join = |pattern: &str| ConsumerGroupHeartbeatRequest {
         subscribed_topic_regex: Some(pattern.to_owned()),
         ..consumer_join("g")
@@ -614,9 +575,7 @@ async fn a_shard_serves_other_groups_while_a_pattern_is_matched() {
     assert_eq!(assigned(next(1), &["a1", "a2"]).await, Ok(2));
 
     // The shard is loaded again between the matching and the heartbeat: the member keeps its partitions.
-    groups.resigned(0);
-    groups.elected(0, 2);
-    loaded(&groups).await;
+    reload(&groups, 2).await;
     assert_eq!(beat(&groups, next(2)).await, Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.into()));
     assert_eq!(assigned(next(2), &["a1", "a2"]).await, Ok(2));
 }

@@ -7,7 +7,7 @@ use kedge_protocol::ErrorCode;
 
 use super::{
     super::core::{CommitRequest, Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
-    offset, settings, shown,
+    CommittedOffset, offset, settings, shown,
 };
 use crate::machine::{Machine, Marker, WaiterId, Write};
 
@@ -109,15 +109,23 @@ impl Scene {
 
     fn commit(&mut self, member_id: &str, generation_id: i32, partition: i32, committed_offset: i64) {
         self.line(&format!("{member_id:?} commits {committed_offset} in generation {generation_id}"));
+        let offsets = vec![(("t".to_owned(), partition), offset(committed_offset, self.now_ms))];
+        self.send_commit(CommitRequest { generation_id, member_id: member_id.to_owned(), ..simple_commit(offsets) });
+    }
+
+    fn send_commit(&mut self, request: CommitRequest) {
         let waiter = self.waiter("commit");
-        let request = CommitRequest {
-            group_id: "g".to_owned(),
-            generation_id,
-            member_id: member_id.to_owned(),
-            offsets: vec![(("t".to_owned(), partition), offset(committed_offset, self.now_ms))],
-            ..Default::default()
-        };
         self.core.commit(self.now_ms, request, waiter);
+        self.settle();
+    }
+
+    fn expire(&mut self, now_ms: i64) {
+        self.core.expire(now_ms);
+        self.settle();
+    }
+
+    fn delete_topic(&mut self, topic: &str) {
+        self.core.delete_topics(self.now_ms, &BTreeSet::from([topic.to_owned()]));
         self.settle();
     }
 
@@ -166,12 +174,8 @@ impl Scene {
         scene.stored();
         scene.commit("a", 1, 0, 1);
         scene.stored();
-        let waiter = scene.waiter("commit");
         let offsets = vec![(("other".to_owned(), 0), offset(2, 0))];
-        let (group_id, member_id) = ("g".to_owned(), "a".to_owned());
-        let request = CommitRequest { group_id, generation_id: 1, member_id, offsets, ..Default::default() };
-        scene.core.commit(0, request, waiter);
-        scene.settle();
+        scene.send_commit(CommitRequest { generation_id: 1, member_id: "a".to_owned(), ..simple_commit(offsets) });
         scene.stored();
         scene
     }
@@ -199,6 +203,11 @@ fn join_request(who: &str, member_id: &str) -> JoinRequest {
         protocols: vec![("range".to_owned(), Bytes::from_static(b"subscription"))],
         ..Default::default()
     }
+}
+
+/// A commit from outside the group.
+fn simple_commit(offsets: Vec<((String, i32), CommittedOffset)>) -> CommitRequest {
+    CommitRequest { group_id: "g".to_owned(), generation_id: -1, offsets, ..Default::default() }
 }
 
 fn names(codes: &[ErrorCode]) -> String {
@@ -387,10 +396,8 @@ fn simple_consumers_commit_expire_and_are_deleted() {
     scene.commit("", -1, 0, 30);
     scene.stored();
     let day_ms = 24 * 3_600_000;
-    scene.core.expire(7 * day_ms - 1);
-    scene.settle();
-    scene.core.expire(7 * day_ms);
-    scene.settle();
+    scene.expire(7 * day_ms - 1);
+    scene.expire(7 * day_ms);
     insta::assert_snapshot!(scene.text);
 }
 
@@ -398,15 +405,11 @@ fn simple_consumers_commit_expire_and_are_deleted() {
 #[test]
 fn an_offset_with_the_lowest_commit_timestamp_expires() {
     let mut scene = Scene::new(settings());
-    let waiter = scene.waiter("commit");
     let offsets = vec![(("t".to_owned(), 0), offset(1, i64::MIN))];
-    let request = CommitRequest { group_id: "g".to_owned(), generation_id: -1, offsets, ..Default::default() };
-    scene.core.commit(0, request, waiter);
-    scene.settle();
+    scene.send_commit(simple_commit(offsets));
     scene.stored();
     assert_eq!(scene.core.offsets("g").map(BTreeMap::len), Some(1));
-    scene.core.expire(1_000);
-    scene.settle();
+    scene.expire(1_000);
     assert_eq!(scene.core.offsets("g").map_or(0, BTreeMap::len), 0);
 }
 
@@ -415,10 +418,8 @@ fn offsets_of_a_deleted_topic_go() {
     let mut scene = Scene::stable_pair(settings());
     scene.commit("a", 1, 0, 7);
     scene.stored();
-    scene.core.delete_topics(scene.now_ms, &BTreeSet::from(["other".to_owned()]));
-    scene.settle();
-    scene.core.delete_topics(scene.now_ms, &BTreeSet::from(["t".to_owned()]));
-    scene.settle();
+    scene.delete_topic("other");
+    scene.delete_topic("t");
     assert_eq!(scene.core.offsets("g").map(BTreeMap::len), Some(0));
     insta::assert_snapshot!(scene.text);
 }
@@ -427,8 +428,7 @@ fn offsets_of_a_deleted_topic_go() {
 fn a_commit_under_way_does_not_survive_its_topic() {
     let mut scene = Scene::new(settings());
     scene.commit("", -1, 0, 7);
-    scene.core.delete_topics(scene.now_ms, &BTreeSet::from(["t".to_owned()]));
-    scene.settle();
+    scene.delete_topic("t");
     scene.commit("", -1, 0, 1);
     scene.stored();
     assert_eq!(scene.core.offsets("g").map(BTreeMap::len), Some(0));
@@ -441,13 +441,10 @@ fn a_commit_under_way_does_not_survive_its_topic() {
 #[test]
 fn too_much_metadata_is_refused_for_its_partition_alone() {
     let mut scene = Scene::new(settings());
-    let waiter = scene.waiter("commit");
     let mut wordy = offset(1, 0);
     wordy.metadata = "seventeen letters".to_owned();
     let offsets = vec![(("t".to_owned(), 0), wordy), (("t".to_owned(), 1), offset(2, 0))];
-    let request = CommitRequest { group_id: "g".to_owned(), generation_id: -1, offsets, ..Default::default() };
-    scene.core.commit(0, request, waiter);
-    scene.settle();
+    scene.send_commit(simple_commit(offsets));
     scene.stored();
     insta::assert_snapshot!(scene.text);
 }
@@ -457,8 +454,7 @@ fn too_much_metadata_is_refused_for_its_partition_alone() {
 fn offsets_of_a_stable_group_expire_only_for_unsubscribed_topics() {
     let mut scene = Scene::subscribed();
     scene.line("-- eight days later");
-    scene.core.expire(8 * 24 * 3_600_000);
-    scene.settle();
+    scene.expire(8 * 24 * 3_600_000);
     insta::assert_snapshot!(scene.text);
 }
 
@@ -535,11 +531,7 @@ fn offsets_of_a_transaction_count_with_its_marker_unless_later_ones_are_there() 
     let place = ("t".to_owned(), 0);
     let commit = |scene: &mut Scene, transaction, committed_offset| {
         let offsets = vec![(place.clone(), offset(committed_offset, 0))];
-        let request =
-            CommitRequest { group_id: "g".to_owned(), generation_id: -1, transaction, offsets, ..Default::default() };
-        let waiter = scene.waiter("commit");
-        scene.core.commit(0, request, waiter);
-        scene.settle();
+        scene.send_commit(CommitRequest { transaction, ..simple_commit(offsets) });
         scene.stored();
     };
     let mark = |scene: &mut Scene, is_commit, result| {

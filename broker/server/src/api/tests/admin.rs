@@ -4,10 +4,6 @@ use kedge_protocol::messages::{elect_leaders_request::TopicPartitions, *};
 
 use super::*;
 
-fn kraft() -> Dialect {
-    Dialect::kraft(MetadataVersion::LATEST)
-}
-
 /// Apache's ZooKeeper-mode brokers have neither. There, a broker's registration is its znode: taken out of the controller's image
 /// alone, a live broker led on in an epoch that nobody told it of any more.
 #[tokio::test]
@@ -23,10 +19,10 @@ async fn unregister_broker_and_describe_quorum_are_there_under_a_quorum_alone() 
     assert_eq!(node.ask(0, &UnregisterBrokerRequest { broker_id: 2 }).await, None, "the connection is closed");
     assert_eq!(node.ask(2, &describe).await, None);
     assert!(!node.controller_apis.serves_any_version(ApiKey::UNREGISTER_BROKER));
-    assert!(node.services.image.load().image.cluster.brokers.contains_key(&2));
+    assert!(node.image().cluster.brokers.contains_key(&2));
 
     // The source changes under a running broker: connections and tables stay.
-    let after = TestNode::start(kraft()).await;
+    let after = TestNode::kraft().await;
     node.services.image.store(after.services.image.load());
     node.services.link.store(after.services.link.load());
     let listed = listed(&node.apis).await;
@@ -40,31 +36,19 @@ async fn unregister_broker_and_describe_quorum_are_there_under_a_quorum_alone() 
     }
     node = after;
     assert_eq!(node.ask(0, &UnregisterBrokerRequest { broker_id: 3 }).await.expect("served").error_code, 0);
-    assert!(!node.services.image.load().image.cluster.brokers.contains_key(&3));
+    assert!(!node.image().cluster.brokers.contains_key(&3));
     let again = node.ask(0, &UnregisterBrokerRequest { broker_id: 3 }).await.expect("served");
     assert_eq!(ErrorCode(again.error_code), ErrorCode::BROKER_ID_NOT_REGISTERED);
 }
 
 #[tokio::test]
 async fn a_group_config_is_set_and_described_with_its_source() {
-    let node = TestNode::start(kraft()).await;
-    let config = alter_configs_request::AlterableConfig {
-        name: "consumer.session.timeout.ms".to_owned(),
-        value: Some("50000".to_owned()),
-    };
-    let resource = alter_configs_request::AlterConfigsResource {
-        resource_type: 32,
-        resource_name: "g".to_owned(),
-        configs: vec![config],
-    };
-    let altered = node.ask(2, &AlterConfigsRequest { resources: vec![resource], validate_only: false }).await.unwrap();
+    let node = TestNode::kraft().await;
+    let altered =
+        node.ask(2, &requests::replace_configs(32, "g", "consumer.session.timeout.ms", "50000")).await.unwrap();
     assert_eq!(altered.responses[0].error_code, 0);
 
-    let resource = describe_configs_request::DescribeConfigsResource {
-        resource_type: 32,
-        resource_name: "g".to_owned(),
-        configuration_keys: None,
-    };
+    let resource = requests::all_configs(32, "g");
     let describe = DescribeConfigsRequest { resources: vec![resource].into(), ..Default::default() };
     let described = node.ask(4, &describe).await.unwrap();
     let configs =
@@ -79,7 +63,7 @@ async fn a_group_config_is_set_and_described_with_its_source() {
 
 #[tokio::test]
 async fn elect_leaders_answers_per_partition_and_names_nothing_that_needs_none() {
-    let node = TestNode::start(kraft()).await;
+    let node = TestNode::kraft().await;
     let elect = |election_type, partitions: Option<&[i32]>| {
         let topic_partitions = partitions
             .map(|partitions| vec![TopicPartitions { topic: "orders".to_owned(), partitions: partitions.to_vec() }]);
@@ -100,7 +84,7 @@ async fn elect_leaders_answers_per_partition_and_names_nothing_that_needs_none()
     assert_eq!(codes(preferred), expected);
     // None: every partition that needs it. Only orders-2 has no leader.
     assert_eq!(codes(node.ask(2, &elect(1, None)).await.expect("served")), [(2, ErrorCode::NONE)]);
-    let image = node.services.image.load().image;
+    let image = node.image();
     let leaders: Vec<_> = image.topics.get("orders").unwrap().partitions.values().map(|it| it.leader).collect();
     assert_eq!(leaders, [1; 3]);
     let unknown = node.ask(2, &elect(7, None)).await.expect("served");
@@ -109,13 +93,8 @@ async fn elect_leaders_answers_per_partition_and_names_nothing_that_needs_none()
 
 #[tokio::test]
 async fn a_response_with_many_short_results_is_forwarded() {
-    let node = TestNode::start(kraft()).await;
-    let topics = (0..1_500).map(|number| create_topics_request::CreatableTopic {
-        name: format!("t{number}"),
-        num_partitions: 1,
-        replication_factor: 1,
-        ..Default::default()
-    });
+    let node = TestNode::kraft().await;
+    let topics = (0..1_500).map(|number| requests::topic(&format!("t{number}"), 1));
     let request = CreateTopicsRequest { topics: topics.collect(), validate_only: true, ..Default::default() };
     let response = node.ask(4, &request).await.expect("served");
     assert_eq!(response.topics.iter().filter(|topic| topic.error_code == 0).count(), 1_500);
@@ -123,7 +102,7 @@ async fn a_response_with_many_short_results_is_forwarded() {
 
 #[tokio::test]
 async fn a_topic_given_by_both_name_and_id_is_not_deleted() {
-    let node = TestNode::start(kraft()).await;
+    let node = TestNode::kraft().await;
     let topic = delete_topics_request::DeleteTopicState {
         name: Some("orders".to_owned()),
         topic_id: Uuid::from_bytes([9; 16]),
@@ -131,12 +110,12 @@ async fn a_topic_given_by_both_name_and_id_is_not_deleted() {
     let response =
         node.ask(6, &DeleteTopicsRequest { topics: vec![topic], ..Default::default() }).await.expect("served");
     assert_eq!(ErrorCode(response.responses[0].error_code), ErrorCode::INVALID_REQUEST);
-    assert!(node.services.image.load().image.topics.get("orders").is_some());
+    assert!(node.image().topics.get("orders").is_some());
 }
 
 #[tokio::test]
 async fn update_features_version_0_downgrades_if_allowed() {
-    let node = TestNode::start(kraft()).await;
+    let node = TestNode::kraft().await;
     for (allow_downgrade, expected) in [(false, ErrorCode::INVALID_UPDATE_VERSION), (true, ErrorCode::NONE)] {
         let feature = GROUP_VERSION_FEATURE.to_owned();
         let update = update_features_request::FeatureUpdateKey { feature, allow_downgrade, ..Default::default() };
@@ -147,18 +126,14 @@ async fn update_features_version_0_downgrades_if_allowed() {
 
 #[tokio::test]
 async fn a_controller_describes_configs_like_a_broker() {
-    let node = TestNode::start(kraft()).await;
-    let image = node.services.image.load().image;
+    let node = TestNode::kraft().await;
+    let image = node.image();
     let mut apis = ApiTable::new();
     crate::api::describe_configs::serve_on_controller(&mut apis, node.services.config.clone(), "cluster", move || {
         image.clone()
     });
     for (resource_type, name) in [(2, "orders"), (4, "1")] {
-        let resource = describe_configs_request::DescribeConfigsResource {
-            resource_type,
-            resource_name: name.to_owned(),
-            configuration_keys: None,
-        };
+        let resource = requests::all_configs(resource_type, name);
         let request = DescribeConfigsRequest { resources: vec![resource].into(), ..Default::default() };
         let response =
             ask(&apis, RequestContext::for_test(ApiKey::DESCRIBE_CONFIGS, 4), &request).await.expect("served");
@@ -169,39 +144,24 @@ async fn a_controller_describes_configs_like_a_broker() {
 
 #[tokio::test]
 async fn a_broker_checks_thread_counts_before_it_forwards() {
-    let name = || "num.io.threads".to_owned();
+    let name = "num.io.threads";
     for resource_name in ["1", ""] {
-        let node = TestNode::start(kraft()).await;
+        let node = TestNode::kraft().await;
         for (value, expected) in [("100", ErrorCode::INVALID_REQUEST), ("16", ErrorCode::NONE)] {
-            let configs = vec![alter_configs_request::AlterableConfig { name: name(), value: Some(value.to_owned()) }];
-            let resource = alter_configs_request::AlterConfigsResource {
-                resource_type: 4,
-                resource_name: resource_name.to_owned(),
-                configs,
-            };
-            let request = AlterConfigsRequest { resources: vec![resource], validate_only: true };
+            let request =
+                AlterConfigsRequest { validate_only: true, ..requests::replace_configs(4, resource_name, name, value) };
             assert_eq!(ErrorCode(node.ask(2, &request).await.expect("served").responses[0].error_code), expected);
 
-            let config = incremental_alter_configs_request::AlterableConfig {
-                name: name(),
-                config_operation: 0,
-                value: Some(value.to_owned()),
-            };
-            let resource = incremental_alter_configs_request::AlterConfigsResource {
-                resource_type: 4,
-                resource_name: resource_name.to_owned(),
-                configs: vec![config],
-            };
-            let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+            let request = requests::set_config(4, resource_name, name, value);
             assert_eq!(ErrorCode(node.ask(1, &request).await.expect("served").responses[0].error_code), expected);
-            assert_eq!(node.services.image.load().image.configs.by_resource.is_empty(), expected != ErrorCode::NONE);
+            assert_eq!(node.image().configs.by_resource.is_empty(), expected != ErrorCode::NONE);
         }
     }
 }
 
 #[tokio::test]
 async fn admin_requests_with_many_short_names_are_served_up_to_one_mebibyte() {
-    let node = TestNode::start(kraft()).await;
+    let node = TestNode::kraft().await;
     let resource = |number: i32| incremental_alter_configs_request::AlterConfigsResource {
         resource_type: 2,
         resource_name: number.to_string(),

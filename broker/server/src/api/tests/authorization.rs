@@ -12,7 +12,7 @@ use kedge_net::{
 use kedge_protocol::{ApiKey, Message, messages::*, wire::Records};
 use parking_lot::Mutex;
 
-use super::*;
+use super::{requests::all_configs, *};
 use crate::{
     api::zookeeper_mode::serve_zookeeper_apis,
     metadata_source::rpc::{HostedReplicas, RpcSource},
@@ -117,6 +117,10 @@ fn records() -> Vec<(ApiKey, Sample)> {
         }],
         ..Default::default()
     };
+    let metadata = |name: &str| {
+        let topic = metadata_request::MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() };
+        MetadataRequest { topics: Some(vec![topic].into()), ..Default::default() }
+    };
     vec![
         one(produce(None, None)),
         one(produce(Some("t"), Some(transactional_batch()))),
@@ -129,20 +133,8 @@ fn records() -> Vec<(ApiKey, Sample)> {
             }],
             ..Default::default()
         }),
-        one(MetadataRequest {
-            topics: Some(
-                vec![metadata_request::MetadataRequestTopic { name: Some(orders()), ..Default::default() }].into(),
-            ),
-            ..Default::default()
-        }),
-        one(MetadataRequest {
-            topics: Some(
-                vec![metadata_request::MetadataRequestTopic { name: Some("wanted".to_owned()), ..Default::default() }]
-                    .into(),
-            ),
-            allow_auto_topic_creation: true,
-            ..Default::default()
-        }),
+        one(metadata("orders")),
+        one(MetadataRequest { allow_auto_topic_creation: true, ..metadata("wanted") }),
         one(OffsetForLeaderEpochRequest {
             topics: vec![offset_for_leader_epoch_request::OffsetForLeaderTopic {
                 topic: orders(),
@@ -259,11 +251,6 @@ fn transactions() -> Vec<(ApiKey, Sample)> {
 
 /// What clients ask of the controller, or about the cluster.
 fn administration() -> Vec<(ApiKey, Sample)> {
-    let described = |resource_type: i8, name: &str| describe_configs_request::DescribeConfigsResource {
-        resource_type,
-        resource_name: name.to_owned(),
-        configuration_keys: None,
-    };
     let altered = |resource_type: i8, name: &str| alter_configs_request::AlterConfigsResource {
         resource_type,
         resource_name: name.to_owned(),
@@ -276,7 +263,7 @@ fn administration() -> Vec<(ApiKey, Sample)> {
     };
     vec![
         one(DescribeConfigsRequest {
-            resources: vec![described(TOPIC, "orders"), described(BROKER, "1"), described(GROUP, "g")].into(),
+            resources: vec![all_configs(TOPIC, "orders"), all_configs(BROKER, "1"), all_configs(GROUP, "g")].into(),
             ..Default::default()
         }),
         one(AlterReplicaLogDirsRequest {
@@ -290,15 +277,7 @@ fn administration() -> Vec<(ApiKey, Sample)> {
         }),
         one(DescribeLogDirsRequest::default()),
         one(DescribeClusterRequest::default()),
-        one(CreateTopicsRequest {
-            topics: vec![create_topics_request::CreatableTopic {
-                name: "new".to_owned(),
-                num_partitions: 1,
-                replication_factor: 1,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
+        one(CreateTopicsRequest { topics: vec![requests::topic("new", 1)], ..Default::default() }),
         one(DeleteTopicsRequest {
             topics: vec![delete_topics_request::DeleteTopicState { name: None, topic_id: ORDERS }],
             ..Default::default()
@@ -408,7 +387,7 @@ async fn ask_all(apis: &ApiTable, judge: &Arc<Judge>) -> Vec<Asked> {
 }
 
 pub(super) async fn zookeeper_apis(node: &TestNode) -> ApiTable {
-    let before = node.services.image.load().image;
+    let before = node.image();
     let (_pushes, inlet) = RpcSource::start(1, &before, node.services.link.clone(), None);
     let hosted: Arc<dyn HostedReplicas> = node.services.replicas.clone();
     let mut apis = ApiTable::new();
@@ -419,9 +398,9 @@ pub(super) async fn zookeeper_apis(node: &TestNode) -> ApiTable {
 #[tokio::test]
 async fn who_may_nothing_is_refused_by_every_api_and_changes_nothing() {
     let judge = Judge::new(|_| false);
-    let kraft = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let kraft = TestNode::kraft().await;
     let in_zookeeper = TestNode::start(Dialect::ZOOKEEPER).await;
-    let before = [&kraft, &in_zookeeper].map(|node| node.services.image.load().image);
+    let before = [&kraft, &in_zookeeper].map(|node| node.image());
     let mut seen = String::new();
     let own_apis = zookeeper_apis(&in_zookeeper).await;
     let tables = [
@@ -444,7 +423,7 @@ async fn who_may_nothing_is_refused_by_every_api_and_changes_nothing() {
             seen.push_str(&format!("{key}: {} -> {errors:?}\n", questions.join(", ")));
         }
     }
-    assert_eq!([&kraft, &in_zookeeper].map(|node| node.services.image.load().image), before);
+    assert_eq!([&kraft, &in_zookeeper].map(|node| node.image()), before);
     insta::assert_snapshot!(seen);
 }
 
@@ -455,9 +434,9 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
     let judges: [fn(Resource<'_>) -> bool; 3] = [|_| false, |_| true, |resource| resource != Resource::Cluster];
     for allows in judges {
         let judge = Judge::new(allows);
-        let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+        let node = TestNode::kraft().await;
         let mut answers = ask_all(&node.controller_apis, &judge).await;
-        answers.extend(ask_all(&TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await.apis, &judge).await);
+        answers.extend(ask_all(&TestNode::kraft().await.apis, &judge).await);
         for Asked { key, mut rights, .. } in answers {
             if key == ApiKey::DESCRIBE_TOPIC_PARTITIONS {
                 // The others fill in the authorized operations, which it always tells.
@@ -503,7 +482,7 @@ async fn ask_as_owner_of_topics<R: Request>(node: &TestNode, api_version: i16, r
 /// CVE-2018-1288: a client that named a replica was taken for it.
 #[tokio::test]
 async fn who_may_read_may_not_fetch_as_a_replica() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     let topic = fetch_request::FetchTopic { topic: orders(), topic_id: ORDERS, partitions: vec![Default::default()] };
     let of_client = FetchRequest { topics: vec![topic], ..Default::default() };
     for replica_id in [-1, 0, 2] {
@@ -527,7 +506,7 @@ async fn who_may_read_may_not_fetch_as_a_replica() {
 /// CVE-2018-17196: a transactional batch passed behind one that was not.
 #[tokio::test]
 async fn every_transactional_batch_needs_the_right_to_an_id() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     for transactional_id in [None, Some("t".to_owned())] {
         let data = |index, records| produce_request::PartitionProduceData { index, records: Some(records) };
         let partition_data = vec![data(0, transactional_batch()), data(1, batch(0))];

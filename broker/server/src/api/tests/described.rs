@@ -2,10 +2,8 @@
 
 use kedge_metadata_state::image::{ConfigMap, ConfigResource, ConfigResourceType};
 use kedge_protocol::messages::{
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeGroupsRequest, IncrementalAlterConfigsRequest,
-    MetadataRequest,
+    DescribeClusterRequest, DescribeConfigsRequest, DescribeGroupsRequest, MetadataRequest,
     describe_configs_request::DescribeConfigsResource,
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 
 use super::*;
@@ -15,10 +13,7 @@ const BROKER: i8 = 4;
 
 impl TestNode {
     async fn set(&self, resource_type: i8, name: &str, config: &str, value: &str) {
-        let config = AlterableConfig { name: config.to_owned(), config_operation: 0, value: Some(value.to_owned()) };
-        let resource = AlterConfigsResource { resource_type, resource_name: name.to_owned(), configs: vec![config] };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let altered = self.ask(1, &request).await.expect("served");
+        let altered = self.ask(1, &requests::set_config(resource_type, name, config, value)).await.expect("served");
         assert_eq!(altered.responses[0].error_code, 0, "{:?}", altered.responses[0].error_message);
     }
 
@@ -51,7 +46,7 @@ impl TestNode {
 /// Sources: 1 topic, 2 broker, 3 all brokers, 4 file, 5 default.
 #[tokio::test]
 async fn a_config_is_described_with_every_value_that_stands_behind_it() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     assert_eq!(
         node.described(TOPIC, "orders", "min.insync.replicas").await,
         "min.insync.replicas=1 {5:min.insync.replicas=1}"
@@ -75,7 +70,7 @@ async fn a_config_is_described_with_every_value_that_stands_behind_it() {
 /// Apache stores what it does not know, in clear: it may be the password of a plugin.
 #[tokio::test]
 async fn what_nobody_knows_is_not_shown() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     let published = node.services.image.load();
     let mut image = Image::clone(&published.image);
     let configs = [("log.retention.ms", "7"), ("my.plugin.password", "hush"), ("ssl.key.password", "hush")];
@@ -101,7 +96,7 @@ async fn authorized_operations_are_told_to_whom_asks_for_them() {
     const OF_CLUSTER: i32 = 8_096;
     const OF_TOPIC: i32 = 3_576;
     const OF_GROUP: i32 = 328;
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     for is_asked in [false, true] {
         let told = |operations| if is_asked { operations } else { UNASKED };
         let metadata = MetadataRequest {

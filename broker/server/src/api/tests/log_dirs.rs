@@ -8,7 +8,7 @@ use super::*;
 /// A broker that does not serve it breaks Apache's tool for the whole cluster.
 #[tokio::test]
 async fn log_directories_tell_what_they_hold_and_how_full_they_are() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     let id = kedge_metadata_state::TopicIdPartition { topic_id: ORDERS, partition_id: 0 };
     let mut batch = kedge_protocol::batch::BatchBuilder::new(0);
     batch.append(1_700_000_000_000, None, Some(b"a value"), &[]);

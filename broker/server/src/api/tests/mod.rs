@@ -10,6 +10,7 @@ mod log_dirs;
 mod metadata;
 mod offset_delete;
 mod pipelining;
+mod requests;
 mod security;
 mod transactions;
 
@@ -75,16 +76,11 @@ fn broker(broker_id: BrokerId, fenced: bool) -> MetadataRecord {
     let listener =
         Endpoint { listener_name: "PLAINTEXT".to_owned(), host: "h".to_owned(), port: 9092, security_protocol: 0 };
     let registration = BrokerRegistration {
-        broker_id,
-        broker_epoch: i64::from(broker_id),
         incarnation_id: Uuid::from_bytes([broker_id as u8; 16]),
         listeners: vec![listener],
         features: [(METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::supported_levels())].into(),
-        rack: None,
         fenced,
-        in_controlled_shutdown: false,
-        is_migrating_zk_broker: false,
-        directories: Vec::new(),
+        ..BrokerRegistration::new(broker_id, i64::from(broker_id))
     };
     MetadataRecord::RegisterBroker(registration.to_record())
 }
@@ -206,6 +202,15 @@ impl TestNode {
             clock,
         });
         TestNode { apis: broker_apis(&services), services, controller_apis, controller, _dir: dir }
+    }
+
+    pub(super) async fn kraft() -> TestNode {
+        TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await
+    }
+
+    /// The broker's current image.
+    pub(super) fn image(&self) -> Arc<Image> {
+        self.services.image.load().image
     }
 
     /// Asks as a client does; None if the connection is closed.

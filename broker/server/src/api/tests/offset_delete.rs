@@ -36,7 +36,7 @@ impl Authorizer for NoTopics {
 impl TestNode {
     /// Makes this broker the coordinator of every group.
     pub(super) async fn coordinate_groups(&self) {
-        let before = self.services.image.load().image;
+        let before = self.image();
         let assignments = vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1] }];
         let topic = CreatableTopic {
             name: GROUP_METADATA_TOPIC.to_owned(),
@@ -52,7 +52,7 @@ impl TestNode {
         assert_eq!(self.find_coordinator("g").await, (ErrorCode::NONE, 1));
         assert_eq!(self.services.groups.describe("g").err(), Some(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS));
         let mut delta = Delta::new(&before);
-        delta.replace(&self.services.image.load().image);
+        delta.replace(&self.image());
         let (after, touched) = delta.apply();
         self.services.replicas.apply(&before, &after, &touched);
         self.services.groups.elected(0, 0);
@@ -106,7 +106,7 @@ impl TestNode {
 
 #[tokio::test]
 async fn each_partition_gets_its_own_answer() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     node.coordinate_groups().await;
     let partition = |partition_index| OffsetCommitRequestPartition { partition_index, ..Default::default() };
     let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition(0), partition(1)] };
@@ -135,9 +135,9 @@ async fn each_partition_gets_its_own_answer() {
 /// What an Apache coordinator left open: whoever asks for stable offsets waits for the outcome.
 #[tokio::test]
 async fn an_offset_with_an_open_transaction_is_not_stable() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     node.coordinate_groups().await;
-    let topic_id = node.services.image.load().image.topics.get(GROUP_METADATA_TOPIC).unwrap().topic_id;
+    let topic_id = node.image().topics.get(GROUP_METADATA_TOPIC).unwrap().topic_id;
     let offset = CommittedOffset {
         committed_offset: 5,
         committed_leader_epoch: -1,

@@ -43,7 +43,7 @@ impl TestNode {
 
 #[tokio::test]
 async fn only_idempotent_batches_for_kedge_replicas_are_pipelined() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     assert!(matches!(node.begin_produce(-1, 0, &[0]).await, Progress::Deferred(_)), "broker 2 has not fetched yet");
     node.follower_fetches(true).await;
     assert!(matches!(node.begin_produce(-1, 0, &[0]).await, Progress::Queued(..)));
@@ -55,7 +55,7 @@ async fn only_idempotent_batches_for_kedge_replicas_are_pipelined() {
 
 #[tokio::test]
 async fn only_a_request_that_is_appended_here_waits_in_the_pipeline() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     node.follower_fetches(true).await;
     let begin = async |acks, sequence, partitions: &[i32]| {
         let Progress::Queued(written, next) = node.begin_produce(acks, sequence, partitions).await else { panic!() };

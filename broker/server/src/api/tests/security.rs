@@ -20,10 +20,6 @@ impl Authorizer for Lenient {
     }
 }
 
-async fn start() -> TestNode {
-    TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await
-}
-
 async fn ask_as<R: Request>(node: &TestNode, user: &str, request: &R) -> R::Response {
     let principal = Principal { name: user.into(), ..Principal::anonymous() };
     let context =
@@ -55,7 +51,7 @@ const EVERY_ACL: DescribeAclsRequest = DescribeAclsRequest {
 
 #[tokio::test]
 async fn acls_are_made_shown_and_deleted() {
-    let node = start().await;
+    let node = TestNode::kraft().await;
     let create = CreateAclsRequest { creations: vec![topic_acl("a"), topic_acl(""), topic_acl("b")] };
     let codes: Vec<i16> = ask_as(&node, "ann", &create).await.results.iter().map(|it| it.error_code).collect();
     assert_eq!(codes, [0, ErrorCode::INVALID_REQUEST.0, 0]);
@@ -81,7 +77,7 @@ async fn acls_are_made_shown_and_deleted() {
 
 #[tokio::test]
 async fn a_salted_password_is_kept_as_keys() {
-    let node = start().await;
+    let node = TestNode::kraft().await;
     let upsertion = alter_user_scram_credentials_request::ScramCredentialUpsertion {
         name: "ann".to_owned(),
         mechanism: 1,
@@ -91,7 +87,7 @@ async fn a_salted_password_is_kept_as_keys() {
     };
     let request = AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions: vec![upsertion] };
     assert_eq!(ask_as(&node, "admin", &request).await.results[0].error_code, 0);
-    let image = node.services.image.load().image;
+    let image = node.image();
     let kept = image.security.scram.get(&("ann".to_owned(), 1)).unwrap();
     assert!(kept.stored_key.len() == 32 && kept.server_key.len() == 32 && kept.stored_key != kept.server_key);
     assert_ne!(&kept.stored_key[..], [9; 32]);
@@ -101,7 +97,7 @@ async fn a_salted_password_is_kept_as_keys() {
 
 #[tokio::test]
 async fn tokens_are_for_those_who_have_logged_in() {
-    let node = start().await;
+    let node = TestNode::kraft().await;
     let create = CreateDelegationTokenRequest { max_lifetime_ms: -1, ..Default::default() };
     let not_allowed = ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED.0;
     assert_eq!(node.ask(3, &create).await.unwrap().error_code, not_allowed);
@@ -122,21 +118,17 @@ async fn tokens_are_for_those_who_have_logged_in() {
 /// CVE-2023-25194, CVE-2025-27818 and CVE-2025-27819: who could alter configs named a login module, which then ran.
 #[tokio::test]
 async fn no_request_names_a_login_module() {
-    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-    let node = start().await;
-    let before = node.services.image.load().image;
+    let node = TestNode::kraft().await;
+    let before = node.image();
     for name in ["sasl.jaas.config", "listener.name.plaintext.plain.sasl.jaas.config"] {
         for (broker, module) in [("1", "JndiLoginModule"), ("1", "LdapLoginModule"), ("", "JndiLoginModule")] {
-            let value = Some(format!("com.sun.security.auth.module.{module} required;"));
-            let configs = vec![AlterableConfig { name: name.to_owned(), config_operation: 0, value }];
-            let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: broker.to_owned(), configs }];
-            let answer =
-                ask_as(&node, "admin", &IncrementalAlterConfigsRequest { resources, validate_only: false }).await;
+            let value = format!("com.sun.security.auth.module.{module} required;");
+            let answer = ask_as(&node, "admin", &requests::set_config(4, broker, name, &value)).await;
             let told = answer.responses[0].error_message.as_deref().unwrap_or_default();
             assert!(told.contains("cannot be set at run time"), "{answer:?}");
         }
     }
-    assert_eq!(node.services.image.load().image, before);
+    assert_eq!(node.image(), before);
 }
 
 fn quota(entity_type: &str, name: Option<&str>, key: &str, value: f64) -> AlterClientQuotasRequest {
@@ -152,16 +144,11 @@ fn quota(entity_type: &str, name: Option<&str>, key: &str, value: f64) -> AlterC
 /// The controller says for how long; the broker tells the client, and does not hear it meanwhile.
 #[tokio::test(start_paused = true)]
 async fn whoever_makes_too_many_partitions_rests() {
-    let node = start().await;
+    let node = TestNode::kraft().await;
     let answer = ask_as(&node, "admin", &quota("user", Some("ann"), "controller_mutation_rate", 1.0)).await;
     assert_eq!(answer.entries[0].error_code, 0, "{answer:?}");
     let topic = |name: &str| CreateTopicsRequest {
-        topics: vec![create_topics_request::CreatableTopic {
-            name: name.to_owned(),
-            num_partitions: 21,
-            replication_factor: 1,
-            ..Default::default()
-        }],
+        topics: vec![requests::topic(name, 21)],
         timeout_ms: 1000,
         validate_only: false,
     };
@@ -171,19 +158,19 @@ async fn whoever_makes_too_many_partitions_rests() {
     let second = ask_as(&node, "ann", &topic("second")).await;
     assert_eq!(second.topics[0].error_code, ErrorCode::THROTTLING_QUOTA_EXCEEDED.0);
     assert!((9_000..=10_000).contains(&second.throttle_time_ms), "{}", second.throttle_time_ms);
-    assert!(node.services.image.load().image.topics.get("second").is_none());
+    assert!(node.image().topics.get("second").is_none());
     let of_another = ask_as(&node, "bob", &topic("second")).await;
     assert_eq!(of_another.topics[0].error_code, 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_is_produced_and_fetched_counts() {
-    let node = start().await;
+    let node = TestNode::kraft().await;
     let quotas = Arc::new(Quotas::new(Windows::default()));
     for (key, value) in [("producer_byte_rate", 10.0), ("consumer_byte_rate", 10.0)] {
         ask_as(&node, "admin", &quota("client-id", None, key, value)).await;
     }
-    quotas.follow(&node.services.image.load().image.security);
+    quotas.follow(&node.image().security);
     let payer = Payer::new(quotas.clone());
     let context = |api_key, api_version| RequestContext {
         client_id: Some("c".into()),

@@ -19,23 +19,21 @@ async fn find(node: &TestNode) -> Coordinator {
 fn lead_transaction_state(node: &TestNode, leader: BrokerId) {
     let topic_id = Uuid::from_bytes([8; 16]);
     let published = node.services.image.load();
-    let mut delta = Delta::new(&published.image);
     let topic = TopicRecord { name: TRANSACTION_STATE_TOPIC.to_owned(), topic_id };
     let isr = vec![leader];
     let partition =
         PartitionRecord { topic_id, partition_id: 0, replicas: isr.clone(), isr, leader, ..Default::default() };
-    for record in [MetadataRecord::Topic(topic), MetadataRecord::Partition(partition)] {
-        delta.replay(&record.into()).unwrap();
-    }
-    node.services.image.store(Published { image: Arc::new(delta.apply().0), ..published });
+    let records = [MetadataRecord::Topic(topic), MetadataRecord::Partition(partition)].map(Record::from);
+    let image = published.image.with_records(records).unwrap();
+    node.services.image.store(Published { image: Arc::new(image), ..published });
 }
 
 #[tokio::test]
 async fn the_leader_of_its_partition_is_named_and_nobody_else_serves_an_id() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     assert_eq!(ErrorCode(find(&node).await.error_code), ErrorCode::COORDINATOR_NOT_AVAILABLE);
     lead_transaction_state(&node, 2);
-    node.services.transactions.on_metadata(&node.services.image.load().image);
+    node.services.transactions.on_metadata(&node.image());
     let found = find(&node).await;
     assert_eq!((found.error_code, found.node_id, found.port), (0, 2, 9092));
     let init = InitProducerIdRequest { transactional_id: Some("payments".to_owned()), ..Default::default() };
@@ -44,7 +42,7 @@ async fn the_leader_of_its_partition_is_named_and_nobody_else_serves_an_id() {
 
 #[tokio::test]
 async fn no_client_adds_an_internal_topic_to_its_transaction() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     lead_transaction_state(&node, 2);
     let topic = AddPartitionsToTxnTopic { name: TRANSACTION_STATE_TOPIC.to_owned(), partitions: vec![0] };
     let request = AddPartitionsToTxnRequest {
@@ -59,7 +57,7 @@ async fn no_client_adds_an_internal_topic_to_its_transaction() {
 
 #[tokio::test]
 async fn an_id_is_described_once() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let node = TestNode::kraft().await;
     let request = DescribeTransactionsRequest { transactional_ids: ["b", "a", "b"].map(str::to_owned).to_vec() };
     let described = node.ask(0, &request).await.expect("served").transaction_states;
     assert_eq!(described.iter().map(|it| &it.transactional_id).collect::<Vec<_>>(), ["b", "a"]);

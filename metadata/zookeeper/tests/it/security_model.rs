@@ -179,6 +179,27 @@ async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
     assert_eq!(write(&member, vec![scram("ann")]).await, Err(CommitError::Fenced), "a quorum rules");
 }
 
+#[tokio::test]
+async fn a_quota_is_removed_while_other_quotas_of_the_user_remain() {
+    let (cluster, _broker) = ruled().await;
+    let member = open_member(&cluster, 2);
+    member.cluster_id(Some("c")).await.expect("created");
+    let of_client = |client_id: &str, value| {
+        let mut record = quota("ann", value);
+        let Record::Metadata(MetadataRecord::ClientQuota(quota)) = &mut record else { unreachable!() };
+        quota.entity.push(EntityData { entity_type: "client-id".to_owned(), entity_name: Some(client_id.to_owned()) });
+        record
+    };
+    let set = [quota("ann", Some(1.0)), of_client("a", Some(2.0)), of_client("b", Some(3.0))];
+    for record in set.into_iter().chain([of_client("a", None), quota("ann", None)]) {
+        assert!(matches!(write(&member, vec![record]).await, Ok(Outcome::Committed(_))));
+    }
+    let left = Image::from_records(Dialect::ZOOKEEPER, &[of_client("b", Some(3.0))]).expect("it fits");
+    assert_eq!(*member.security().await.expect("read"), left.security);
+    write(&member, vec![of_client("b", None)]).await.expect("written");
+    assert_eq!(data_at(&cluster, "/config/users/ann"), None);
+}
+
 /// S2 to S4 of Kafka's own mirror: no notice of tokens, a name with a slash or a parent that is missing ends all mirroring.
 #[tokio::test]
 async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {

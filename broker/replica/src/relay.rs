@@ -92,7 +92,11 @@ impl Relay {
 impl ReplicaManager {
     /// Whether [`ReplicaManager::produce`] would pass this batch on to another broker.
     pub fn would_pass_on(&self, image: &Image, (id, records): &Entry, required_acks: i16) -> bool {
-        required_acks == -1 && self.relay.is_open(image, self.config.broker_id, *id) && is_idempotent(records)
+        required_acks == -1
+            && self.relay.is_open(image, self.config.broker_id, *id)
+            && is_idempotent(records)
+            // A broker whose disk has failed sends its clients away.
+            && self.find(*id).err() != Some(ErrorCode::KAFKA_STORAGE_ERROR)
     }
 
     /// [`ReplicaManager::append_all`] for a client, which may not have heard yet that another broker leads. `image` is the newest there is.

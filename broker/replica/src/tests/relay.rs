@@ -111,3 +111,14 @@ async fn it_ends_when_clients_have_asked_for_metadata() {
     let image = broker.learn([led_by(2, 2, &[1, 2], 2)]);
     assert!(relay.is_open(&image, 1, id(0)));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_with_a_failed_log_directory_forwards_nothing() {
+    let pair = pair().await;
+    pair.learn_both(&led_by(1, 1, &[1, 2], 1));
+    let manager = &pair.brokers[0].manager;
+    manager.directory_failed(&manager.logs().dirs()[0].path);
+    pair.learn_both(&led_by(2, 2, &[2], 2));
+    assert_eq!(produce(&pair, first_batch_of(4, &["lost"])).await, Err(ErrorCode::KAFKA_STORAGE_ERROR));
+    assert_eq!(pair.brokers[1].log_end_offset(), 0);
+}

@@ -14,6 +14,7 @@
 
 mod addresses;
 mod check;
+mod descriptions;
 mod directories;
 mod effective;
 mod kafka_config;
@@ -36,6 +37,7 @@ mod warning;
 mod tests;
 
 pub use addresses::{address, host_and_port, zookeeper_connect};
+pub use descriptions::{DESCRIPTIONS, description};
 pub use directories::Found;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};

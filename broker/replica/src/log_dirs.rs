@@ -12,7 +12,7 @@ use std::{
 };
 
 use kedge_log::{LogError, PartitionLog, TopicPartition};
-use kedge_metadata_state::{Authority, TopicId, TopicIdPartition};
+use kedge_metadata_state::{Authority, TopicIdPartition};
 use kedge_net::blocking::{elsewhere, may_block};
 use kedge_protocol::{ErrorCode, Uuid};
 use parking_lot::{Mutex, MutexGuard};
@@ -26,14 +26,16 @@ use crate::link::DirectoryAssignment;
 const STEP_BYTES: usize = 1 << 20;
 /// From here on the log is as good as there.
 const LAST_BYTES: usize = 64 << 10;
+/// Nothing removes the request for a partition that is never created, so no more are remembered from this many on.
+const UNKNOWN_PARTITIONS_MAX: usize = 10_000;
 /// Pause after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What is known of such moves beside the logs themselves.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryMoves {
-    /// Where replicas are to go that are not here yet.
-    wanted: Mutex<BTreeMap<TopicIdPartition, Uuid>>,
+    /// The directories in which to create replicas that are not here yet. The key has no topic ID, because the topic may not exist yet.
+    wanted: Mutex<BTreeMap<TopicPartition, Uuid>>,
     /// The controller was told that they are in the new directory, and they are about to be.
     promised: Mutex<BTreeSet<TopicIdPartition>>,
     /// Told when there may be something to copy.
@@ -41,7 +43,7 @@ pub(super) struct DirectoryMoves {
 }
 
 impl DirectoryMoves {
-    fn wanted(&self) -> MutexGuard<'_, BTreeMap<TopicIdPartition, Uuid>> {
+    fn wanted(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Uuid>> {
         self.wanted.lock()
     }
 
@@ -50,16 +52,16 @@ impl DirectoryMoves {
     }
 
     /// The directory in which a replica that comes now was wanted.
-    pub(super) fn take_wanted(&self, id: TopicIdPartition) -> Option<Uuid> {
-        self.wanted().remove(&id)
+    pub(super) fn take_wanted(&self, topic_partition: &TopicPartition) -> Option<Uuid> {
+        self.wanted().remove(topic_partition)
     }
 
-    pub(super) fn is_wanted(&self, id: TopicIdPartition) -> bool {
-        self.wanted().contains_key(&id)
+    pub(super) fn is_wanted(&self, topic_partition: &TopicPartition) -> bool {
+        self.wanted().contains_key(topic_partition)
     }
 
-    pub(super) fn forget_topic(&self, topic_id: TopicId) {
-        self.wanted().retain(|id, _| id.topic_id != topic_id);
+    pub(super) fn forget_topic(&self, topic_name: &str) {
+        self.wanted().retain(|topic_partition, _| topic_partition.topic != topic_name);
     }
 
     pub(super) fn look_again(&self) {
@@ -96,13 +98,16 @@ impl ReplicaManager {
         let image = self.context.image();
         let topic = image.topics.get(&topic_partition.topic);
         let topic = topic.filter(|topic| topic.partitions.contains_key(&topic_partition.partition));
-        let topic = topic.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-        let id = TopicIdPartition { topic_id: topic.topic_id, partition_id: topic_partition.partition };
-        let hosted = self.hosted.read().get(&id).cloned();
+        let id =
+            topic.map(|topic| TopicIdPartition { topic_id: topic.topic_id, partition_id: topic_partition.partition });
+        let hosted = id.and_then(|id| self.hosted.read().get(&id).cloned());
         match hosted {
             None => {
-                self.directory_moves.wanted().insert(id, directory_id);
-                Err(ErrorCode::REPLICA_NOT_AVAILABLE)
+                let mut wanted = self.directory_moves.wanted();
+                if id.is_some() || wanted.len() < UNKNOWN_PARTITIONS_MAX {
+                    wanted.insert(topic_partition.clone(), directory_id);
+                }
+                Err(if id.is_some() { ErrorCode::REPLICA_NOT_AVAILABLE } else { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION })
             }
             Some(Hosted::Offline(_)) => Err(ErrorCode::KAFKA_STORAGE_ERROR),
             // As in Kafka: a second copy might lie in the one that failed.

@@ -109,7 +109,7 @@ impl ReplicaManager {
         let is_switch = !is_first && old.dialect.authority != new.dialect.authority;
         let order = if is_switch { EpochOrder::Absolute } else { EpochOrder::Same };
         for (topic_id, topic) in &touched.topics_deleted {
-            self.directory_moves.forget_topic(*topic_id);
+            self.directory_moves.forget_topic(&topic.name);
             // On ZooKeeper a topic can be replaced without any StopReplica, which alone allows a log to be deleted.
             let keeps_logs = new.dialect.authority == Authority::ZooKeeper && new.topics.get(&topic.name).is_some();
             for partition_id in topic.partitions.keys() {
@@ -202,10 +202,10 @@ impl ReplicaManager {
             let (topic, state) = self.given(image, *id)?;
             let has_id = self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
             let is_tiered = || tiered::enabling_config(image, self.config.broker_id, &topic.name).is_some();
-            if has_id || self.directory_moves.is_wanted(*id) || is_tiered() {
+            let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
+            if has_id || self.directory_moves.is_wanted(&topic_partition) || is_tiered() {
                 return None;
             }
-            let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
             let topic_id = self.id_on_disk(image, &topic_partition, id.topic_id)?;
             let directory_id = state.directory(self.config.broker_id).filter(|directory| online.contains(directory));
             Some(WantedLog { topic_partition, topic_id, directory_id })
@@ -251,7 +251,7 @@ impl ReplicaManager {
             return None;
         }
         let assigned = state.directory(self.config.broker_id).filter(|directory| !is_reserved_directory(*directory));
-        let directory_id = self.directory_moves.take_wanted(id).or(assigned);
+        let directory_id = self.directory_moves.take_wanted(&topic_partition).or(assigned);
         let settings = settings.entry(id.topic_id).or_insert_with(|| self.topic_settings(image, &topic.name));
         let open =
             || self.open_log(image, &topic_partition, id.topic_id, state, directory_id, settings.log_config.clone());

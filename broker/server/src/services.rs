@@ -2,12 +2,13 @@
 
 mod all_topics;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config::KafkaConfig;
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{clock::SharedClock, quotas::Quotas};
+use kedge_protocol::ErrorCode;
 use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use parking_lot::{Mutex, MutexGuard};
@@ -17,11 +18,12 @@ pub use all_topics::AllTopics;
 /// Topics that the controller was asked to create and has not answered for. Clients ask again all the time.
 #[derive(Debug, Default)]
 pub struct AutoCreation {
-    asked: Mutex<BTreeSet<String>>,
+    /// Each topic has the error with which the controller has just refused it, if it has.
+    asked: Mutex<BTreeMap<String, Option<ErrorCode>>>,
 }
 
 impl AutoCreation {
-    pub(crate) fn asked(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    pub(crate) fn asked(&self) -> MutexGuard<'_, BTreeMap<String, Option<ErrorCode>>> {
         self.asked.lock()
     }
 }

@@ -32,6 +32,7 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
     Settings {
         cluster_id: cluster_id.to_owned(),
         node_id: config.node_id,
+        static_voter_ids: config.controller_quorum_voters.keys().copied().collect(),
         default_num_partitions: config.num_partitions,
         own_incarnation_id: None,
         default_replication_factor: config.default_replication_factor,

@@ -26,18 +26,37 @@ pub(crate) fn placed(
     })
 }
 
+/// Whether an assignment that is given by hand may name a broker that is not registered.
+///
+/// ZooKeeper has no record of a stopped broker, so some of Kafka's checks there accept any broker ID. A quorum knows its stopped brokers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StoppedBrokers {
+    /// On ZooKeeper, the assignment may name them.
+    Accepted,
+    /// On ZooKeeper, the assignment may name only running brokers.
+    Rejected,
+}
+
+impl StoppedBrokers {
+    /// Whether the assignment may name this broker even if it is not registered.
+    pub(crate) fn admit(self, image: &Image, broker_id: BrokerId) -> bool {
+        self == StoppedBrokers::Accepted && image.dialect.unregister_on_loss && broker_id >= 0
+    }
+}
+
 /// Checks one partition's replicas as a client gave them.
 pub(crate) fn validate_manual(
     image: &Image,
     replicas: &[BrokerId],
     replication_factor: Option<usize>,
+    stopped_brokers: StoppedBrokers,
 ) -> ApiResult<()> {
     let invalid = |why: String| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why));
     if replicas.is_empty() {
         return invalid("a partition's replica list is empty".to_owned());
     }
     for (index, broker_id) in replicas.iter().enumerate() {
-        if !image.cluster.brokers.contains_key(broker_id) {
+        if !image.cluster.brokers.contains_key(broker_id) && !stopped_brokers.admit(image, *broker_id) {
             return invalid(format!("the assignment names broker {broker_id}, which is not registered"));
         }
         if replicas[..index].contains(broker_id) {

@@ -14,7 +14,7 @@ use crate::{ApiError, ApiResult, DecisionUnit};
 
 /// A replica in this directory can be served. Only a failed directory (absent from the registration) cannot; a broker
 /// that lists no directories is given the benefit of the doubt, unless it has reported the replica as lost.
-pub(crate) fn is_directory_online(registration: &BrokerRegistration, directory: &Uuid) -> bool {
+pub fn is_directory_online(registration: &BrokerRegistration, directory: &Uuid) -> bool {
     if *directory == DIRECTORY_LOST {
         // Such a broker never assigns directories, so it could not correct what a Kedge broker has reported before it.
         return registration.is_apache_in_migration_mode();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
-    image::{ConfigMap, ConfigResource, ConfigResourceType, is_true},
+    image::{ConfigResource, ConfigResourceType, is_true},
     records::ConfigRecord,
     undo,
 };
@@ -144,7 +144,7 @@ fn alter_resource(
     changes: &[ConfigChange],
 ) -> ApiResult<Vec<ConfigRecord>> {
     let image = context.image;
-    check_resource(image, resource)?;
+    check_resource(image, context.settings, resource)?;
     let configs = image.configs.by_resource.get(resource);
     let present = |name: &str| configs.and_then(|configs| configs.get(name)).map(String::as_str);
     let mut records = Vec::new();
@@ -242,7 +242,7 @@ fn invalid_broker_config(message: String) -> ApiError {
 }
 
 /// The resource is one that may have configs, and is there.
-fn check_resource(image: &Image, resource: &ConfigResource) -> ApiResult<()> {
+fn check_resource(image: &Image, settings: &Settings, resource: &ConfigResource) -> ApiResult<()> {
     let name = resource.resource_name.as_str();
     match resource.resource_type {
         ConfigResourceType::Topic if name.is_empty() => {
@@ -261,7 +261,8 @@ fn check_resource(image: &Image, resource: &ConfigResource) -> ApiResult<()> {
             let node_id = node_id
                 .ok_or_else(|| ApiError::new(ErrorCode::INVALID_REQUEST, format!("{name:?} is not a broker ID")))?;
             let cluster = &image.cluster;
-            if cluster.brokers.contains_key(&node_id) || cluster.controllers.contains_key(&node_id) {
+            let is_voter = settings.static_voter_ids.contains(&node_id) && image.dialect.authority == Authority::KRaft;
+            if is_voter || cluster.brokers.contains_key(&node_id) || cluster.controllers.contains_key(&node_id) {
                 return Ok(());
             }
             Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, format!("node {node_id} is not registered")))
@@ -411,9 +412,4 @@ fn first_synonym<'a>(key: &ConfigKey, lookup: impl Fn(&str) -> Option<&'a str>) 
 pub(crate) fn is_unclean_leader_election_enabled(image: &Image, settings: &Settings, topic_name: &str) -> bool {
     effective_topic_config(image, settings, topic_name, UNCLEAN_LEADER_ELECTION)
         .is_some_and(|config| is_true(&config.value))
-}
-
-/// The same key, set to true in these overrides of a topic or a broker.
-pub(crate) fn allows_unclean_leader_election(configs: &ConfigMap) -> bool {
-    configs.get(UNCLEAN_LEADER_ELECTION).is_some_and(|value| is_true(value))
 }

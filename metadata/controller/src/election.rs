@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, PartitionId, TopicIdPartition, Touched,
-    image::{ConfigResource, PartitionImage, TopicImage},
+    image::{ConfigResourceType, PartitionImage, TopicImage},
     records::{MetadataRecord, PartitionChangeRecord},
 };
 
@@ -220,13 +220,17 @@ pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<Decis
     units
 }
 
-/// Whether a change must be followed by [`elect_unclean_leaders`] at once: a ZooKeeper controller elects when a config comes to allow
-/// it (`KafkaController.processTopicUncleanLeaderElectionEnable`), a quorum's scans from time to time.
+/// Whether a change of configs may have allowed an unclean election, so that [`elect_unclean_leaders`] must follow at once.
+///
+/// Kafka's ZooKeeper controller elects at once too. Its quorum controller waits for a periodic scan, with the same result.
 pub fn calls_for_unclean_elections(image: &Image, touched: &Touched) -> bool {
-    let allows = |resource: &ConfigResource| {
-        image.configs.by_resource.get(resource).is_some_and(|configs| configs::allows_unclean_leader_election(configs))
-    };
-    image.dialect.authority == Authority::ZooKeeper && touched.configs.iter().any(allows)
+    touched.configs.iter().any(|resource| match resource.resource_type {
+        ConfigResourceType::Topic => image.topics.get(&resource.resource_name).is_some_and(|topic| {
+            topic.partitions.values().any(|partition| partition.leader == PartitionImage::NO_LEADER)
+        }),
+        ConfigResourceType::Broker => true,
+        ConfigResourceType::Group | ConfigResourceType::ClientMetrics => false,
+    })
 }
 
 /// The scan for leaderless partitions whose topic allows unclean election; true if another pass is needed.

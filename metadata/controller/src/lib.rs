@@ -59,6 +59,7 @@ mod topic_name;
 
 use kedge_metadata_state::{Image, MonotonicTime, TimestampMs};
 
+pub use cluster_view::is_directory_online;
 pub use decision::{ApiError, ApiResult, Decision, DecisionUnit, Subject};
 pub use kedge_metadata_state::split_mix::Random;
 pub use partition_change::Election;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, ErrorCode, PartitionId, image::TopicImage, records::PartitionRecord};
+use kedge_metadata_state::{Authority, BrokerId, ErrorCode, PartitionId, image::TopicImage, records::PartitionRecord};
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Subject,
-    assignment::{new_partition, placed, validate_manual},
+    assignment::{StoppedBrokers, new_partition, placed, validate_manual},
     cluster_view::is_deletion_queued,
     limits,
+    placement::continue_rotation,
     topics::too_many_partitions,
     zookeeper_limits,
 };
@@ -85,12 +86,17 @@ fn widen(context: &mut Context<'_>, topic: &CreatePartitionsTopic, budget: &mut 
     let (assignments, all_dead) = match &topic.assignments {
         Some(assignments) => {
             for replicas in assignments {
-                validate_manual(image, replicas, Some(replication_factor))?;
+                validate_manual(image, replicas, Some(replication_factor), StoppedBrokers::Rejected)?;
             }
             (assignments.clone(), ErrorCode::INVALID_REPLICA_ASSIGNMENT)
         }
         None => {
-            (placed(image, added, replication_factor as i16, context.random)?, ErrorCode::INVALID_REPLICATION_FACTOR)
+            let is_on_zookeeper = image.dialect.authority == Authority::ZooKeeper;
+            let assignments = match is_on_zookeeper.then(|| continue_rotation(image, present, added)).flatten() {
+                Some(continued) => continued,
+                None => placed(image, added, replication_factor as i16, context.random)?,
+            };
+            (assignments, ErrorCode::INVALID_REPLICATION_FACTOR)
         }
     };
     let first = present.partitions.keys().next_back().map_or(0, |last: &PartitionId| last + 1);

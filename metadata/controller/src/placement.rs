@@ -6,13 +6,16 @@
 //! 3. inside a rack, live brokers come before fenced ones; a broker that is shutting down, or being emptied (cordoned), gets nothing;
 //! 4. two partitions rarely have the same set of replicas.
 //!
-//! Racks form a ring; each partition starts one rack further on than the one before, and so does the choice of broker
-//! inside a rack. When every live broker has led once, racks and brokers are shuffled. Brokers without a rack form one
-//! rack of their own.
+//! Racks form a ring, and each partition starts one rack further on than the one before. After each turn of the ring, the choice of broker
+//! inside every rack moves on by one. When every live broker has led once, racks and brokers are shuffled. With racks of equal size, every
+//! broker gets the same number of replicas between two shuffles. Brokers without a rack form one rack of their own.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::{BrokerId, Image, image::BrokerRegistration};
+use kedge_metadata_state::{
+    BrokerId, Image,
+    image::{BrokerRegistration, TopicImage},
+};
 
 use crate::random::{RandomSource, below, shuffle};
 
@@ -57,6 +60,58 @@ pub fn place(
     Ok((0..count).map(|_| ring.next_partition(wanted, random)).collect())
 }
 
+/// Replicas for `count` more partitions of a topic on ZooKeeper, as Kafka's ZooKeeper controller chooses them. The leaders continue the
+/// rotation that began with partition 0, so a topic that grows one partition at a time stays balanced.
+///
+/// Returns `None` if fewer brokers are running than the topic has replicas.
+pub(crate) fn continue_rotation(image: &Image, topic: &TopicImage, count: usize) -> Option<Vec<Vec<BrokerId>>> {
+    let first_replicas = &topic.partitions.values().next()?.replicas;
+    let first_leader = *first_replicas.first()?;
+    let running: Vec<&BrokerRegistration> = candidates(image).filter(|broker| !broker.fenced).collect();
+    if running.len() < first_replicas.len() {
+        return None;
+    }
+    let start = running.iter().position(|broker| broker.broker_id >= first_leader).unwrap_or(0);
+    let racks_count = running.iter().map(|broker| &broker.rack).collect::<BTreeSet<_>>().len();
+    let ring = alternate_racks(running);
+    let others = ring.len() - 1;
+    // After each turn of the leaders, the followers move one step further away, so that the sets of replicas differ.
+    let mut shift = start;
+    let assign = |partition: usize| {
+        shift += usize::from(partition.is_multiple_of(ring.len()));
+        let leader = (partition + start) % ring.len();
+        let follower = |step: usize| ring[(leader + 1 + (shift * racks_count + step) % others) % ring.len()];
+        let mut candidates: Vec<&BrokerRegistration> = (0..others).map(follower).collect();
+        let mut replicas = vec![ring[leader]];
+        while replicas.len() < first_replicas.len() {
+            let is_in_new_rack = |broker: &&BrokerRegistration| replicas.iter().all(|it| it.rack != broker.rack);
+            let next = candidates.iter().position(is_in_new_rack).unwrap_or(0);
+            replicas.push(candidates.remove(next));
+            candidates.rotate_left(next);
+        }
+        replicas.iter().map(|broker| broker.broker_id).collect()
+    };
+    Some((topic.partitions.len()..).take(count).map(assign).collect())
+}
+
+/// The first broker of each rack, then the second of each, and so on.
+fn alternate_racks(brokers: Vec<&BrokerRegistration>) -> Vec<&BrokerRegistration> {
+    let mut rack_sizes: BTreeMap<&Option<String>, usize> = BTreeMap::new();
+    let mut ordered = BTreeMap::new();
+    for broker in brokers {
+        let place_in_rack = rack_sizes.entry(&broker.rack).or_default();
+        ordered.insert((*place_in_rack, &broker.rack), broker);
+        *place_in_rack += 1;
+    }
+    ordered.into_values().collect()
+}
+
+/// The brokers that can get new replicas, in the order of their IDs.
+fn candidates(image: &Image) -> impl Iterator<Item = &BrokerRegistration> {
+    let brokers = image.cluster.brokers.values().map(|broker| &**broker);
+    brokers.filter(|broker| !broker.in_controlled_shutdown && !image.configs.is_cordoned(broker.broker_id))
+}
+
 /// The brokers of one rack.
 #[derive(Default)]
 struct Rack {
@@ -64,27 +119,28 @@ struct Rack {
     fenced: Vec<BrokerId>,
     /// Position of the next leader among `unfenced`: each leads once before any leads twice.
     next_leader: usize,
-    /// Position where this partition's followers begin.
-    next_follower: usize,
+    /// Position from which the followers are counted for a leader in another rack.
+    first_follower: usize,
 }
 
 impl Rack {
     fn lead(&mut self) -> BrokerId {
         let position = self.next_leader % self.unfenced.len();
         self.next_leader += 1;
-        // The leader's neighbours follow it.
-        self.next_follower = position + 1;
         self.unfenced[position]
     }
 
-    /// Brokers of this rack in the order in which this partition would take them as followers.
-    fn followers(&self, leader: BrokerId) -> impl Iterator<Item = BrokerId> {
+    /// Brokers of this rack in the order in which this partition would take them as followers. In the leader's rack, its neighbours
+    /// come first. Other racks begin `steps` after their first follower.
+    fn followers(&self, leader: BrokerId, steps: usize) -> impl Iterator<Item = BrokerId> {
         let rotated = |brokers: &'_ [BrokerId], from: usize| {
             let split = if brokers.is_empty() { 0 } else { from % brokers.len() };
             [&brokers[split..], &brokers[..split]].concat()
         };
-        let unfenced = rotated(&self.unfenced, self.next_follower);
-        let fenced = rotated(&self.fenced, self.next_follower);
+        let of_leader = self.unfenced.iter().position(|broker_id| *broker_id == leader);
+        let position = of_leader.map_or(self.first_follower + steps, |position| position + 1);
+        let unfenced = rotated(&self.unfenced, position);
+        let fenced = rotated(&self.fenced, position);
         unfenced.into_iter().chain(fenced).filter(move |broker_id| *broker_id != leader)
     }
 }
@@ -100,10 +156,7 @@ struct RackRing {
 impl RackRing {
     fn new(image: &Image, random: &mut dyn RandomSource) -> RackRing {
         let mut by_name: BTreeMap<Option<&str>, Rack> = BTreeMap::new();
-        let takes_replicas = |broker: &&Arc<BrokerRegistration>| {
-            !broker.in_controlled_shutdown && !image.configs.is_cordoned(broker.broker_id)
-        };
-        for registration in image.cluster.brokers.values().filter(takes_replicas) {
+        for registration in candidates(image) {
             let rack = by_name.entry(registration.rack.as_deref()).or_default();
             let brokers = if registration.fenced { &mut rack.fenced } else { &mut rack.unfenced };
             brokers.push(registration.broker_id);
@@ -112,7 +165,7 @@ impl RackRing {
         for rack in &mut racks {
             let brokers = rack.unfenced.len().max(rack.fenced.len()).max(1);
             rack.next_leader = below(random, brokers);
-            rack.next_follower = below(random, brokers);
+            rack.first_follower = below(random, brokers);
         }
         let start = if racks.is_empty() { 0 } else { below(random, racks.len()) };
         RackRing { racks, start, placed: 0 }
@@ -135,8 +188,11 @@ impl RackRing {
             .find(|rack| !self.racks[**rack].unfenced.is_empty())
             .expect("some rack has a live broker: the caller checked");
         let leader = self.racks[leading_rack].lead();
-        let mut followers: Vec<Vec<BrokerId>> =
-            self.racks.iter().map(|rack| rack.followers(leader).collect::<Vec<_>>()).collect();
+        let turn = self.placed / racks_count;
+        let mut followers: Vec<Vec<BrokerId>> = vec![Vec::new(); racks_count];
+        for (distance, rack) in ring.iter().enumerate() {
+            followers[*rack] = self.racks[*rack].followers(leader, turn + distance).collect();
+        }
         followers.iter_mut().for_each(|brokers| brokers.reverse());
         let mut replicas = vec![leader];
         let mut first_lap = true;
@@ -149,11 +205,6 @@ impl RackRing {
                 replicas.extend(followers[*rack].pop());
             }
             first_lap = false;
-        }
-        for (index, rack) in self.racks.iter_mut().enumerate() {
-            if index != leading_rack {
-                rack.next_follower += 1;
-            }
         }
         self.start = (self.start + 1) % racks_count;
         self.placed += 1;

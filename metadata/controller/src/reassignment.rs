@@ -24,6 +24,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Subject,
+    assignment::StoppedBrokers,
     cluster_view::is_deletion_queued,
     configs::is_unclean_leader_election_enabled,
     limits,
@@ -95,7 +96,7 @@ pub fn alter_partition_reassignments(
     for topic in &request.topics {
         for (partition_id, replicas) in &topic.partitions {
             let result = find(context.image, &topic.name, *partition_id).and_then(|found| {
-                let change = reassign(context, found, replicas.as_deref())?;
+                let change = reassign(context, found, replicas.as_deref(), StoppedBrokers::Rejected)?;
                 if let Some(change) = change.as_ref().filter(|_| zookeeper_limits::apply_to(context.image)) {
                     sizes.add(found.1, found.2, change)?;
                 }
@@ -155,12 +156,13 @@ fn reassign(
     context: &Context<'_>,
     (at, topic, partition): Found<'_>,
     replicas: Option<&[BrokerId]>,
+    stopped_brokers: StoppedBrokers,
 ) -> ApiResult<Option<PartitionChangeRecord>> {
     let image = context.image;
     let origin = partition.origin();
     let target = match replicas {
         Some(replicas) => {
-            validate(image, replicas, &origin)?;
+            validate(image, replicas, &origin, stopped_brokers)?;
             replicas
         }
         None if partition.is_moving() => &origin,
@@ -186,9 +188,9 @@ fn reassign(
     Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why))
 }
 
-/// A target is not empty and names nobody twice. A quorum wants all of it registered, dead or alive; ZooKeeper knows only who lives,
-/// and wants that of those that the partition does not have yet.
-fn validate(image: &Image, target: &[BrokerId], origin: &[BrokerId]) -> ApiResult<()> {
+/// A target is not empty and names no broker twice. On KRaft, all of its brokers must be registered. On ZooKeeper, the brokers that the
+/// partition does not have yet must be running, unless stopped brokers are accepted.
+fn validate(image: &Image, target: &[BrokerId], origin: &[BrokerId], stopped_brokers: StoppedBrokers) -> ApiResult<()> {
     let invalid = |why: String| Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why));
     if target.is_empty() {
         return invalid("The manual partition assignment includes an empty replica list.".to_owned());
@@ -199,7 +201,7 @@ fn validate(image: &Image, target: &[BrokerId], origin: &[BrokerId]) -> ApiResul
             true => origin.contains(broker_id) || image.cluster.is_active(*broker_id),
             false => image.cluster.brokers.contains_key(broker_id),
         };
-        if !is_known {
+        if !is_known && !stopped_brokers.admit(image, *broker_id) {
             return invalid(format!(
                 "The manual partition assignment includes broker {broker_id}, but no such broker is registered."
             ));
@@ -280,8 +282,9 @@ pub fn look_after(context: &mut Context<'_>) -> Decision<Look> {
     let mut look = Look { is_unfinished: changes.len() == limits::ELECTIONS_PER_PASS_MAX, refused: Vec::new() };
     let mut closed = BTreeSet::new();
     for request in image.sidecar.reassignment_requests.iter().filter(|request| !is_under_way(image, request)) {
-        let change = find(image, &request.topic, request.partition)
-            .and_then(|found| Ok((found.0, reassign(context, found, Some(&request.replicas))?)));
+        let change = find(image, &request.topic, request.partition).and_then(|found| {
+            Ok((found.0, reassign(context, found, Some(&request.replicas), StoppedBrokers::Accepted)?))
+        });
         match change {
             Ok((_, None)) => _ = closed.insert((&request.topic, request.partition)),
             Ok((at, change)) => _ = changes.insert(at, change),

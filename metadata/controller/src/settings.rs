@@ -16,6 +16,8 @@ pub struct Settings {
     pub cluster_id: String,
     /// `node.id` / `broker.id` of the node that rules; its own dynamic broker configs are consulted.
     pub node_id: BrokerId,
+    /// The IDs in `controller.quorum.voters`.
+    pub static_voter_ids: Vec<BrokerId>,
     /// `num.partitions`.
     pub default_num_partitions: i32,
     /// What the broker in the process of this controller registers as, if there is one. Another incarnation of it has ended.
@@ -62,6 +64,7 @@ impl Settings {
         Settings {
             cluster_id: cluster_id.into(),
             node_id,
+            static_voter_ids: Vec::new(),
             default_num_partitions: 1,
             own_incarnation_id: None,
             default_replication_factor: 1,

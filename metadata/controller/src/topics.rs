@@ -14,7 +14,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Subject,
-    assignment::{new_partition, placed, validate_manual},
+    assignment::{StoppedBrokers, new_partition, placed, validate_manual},
     config_schema,
     configs::{EffectiveConfig, effective_topic_configs},
     limits, random, topic_name, zookeeper_limits,
@@ -257,7 +257,7 @@ fn assign_partitions(
     let mut by_partition = BTreeMap::new();
     let mut replication_factor = None;
     for (partition_id, replicas) in &topic.assignments {
-        validate_manual(context.image, replicas, replication_factor)?;
+        validate_manual(context.image, replicas, replication_factor, StoppedBrokers::Accepted)?;
         replication_factor = Some(replicas.len());
         if by_partition.insert(*partition_id, replicas).is_some() {
             let why = format!("the assignment names partition {partition_id} twice");

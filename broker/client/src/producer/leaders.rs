@@ -118,7 +118,8 @@ impl Leaders {
             Err(error) => return Err(error),
         };
         let code = ErrorCode(found.error_code);
-        if code != ErrorCode::NONE && !code.is_retriable() {
+        // An auto-created topic may lack brokers only while one restarts.
+        if code != ErrorCode::NONE && !code.is_retriable() && code != ErrorCode::INVALID_REPLICATION_FACTOR {
             return Err(Error::Produce(format!("{}: {topic}", code.name())));
         }
         if code != ErrorCode::NONE {

@@ -19,22 +19,20 @@ use crate::{api::admin::Refusable, runtime::ControllerHandle};
 
 /// The resource a request names, or why it cannot be changed.
 pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<ConfigResource, ApiError> {
-    let none_here =
-        || ApiError::new(ErrorCode::INVALID_REQUEST, format!("configs of resource type {code} are not supported"));
-    let resource_type = ConfigResourceType::from_code(code).ok_or_else(none_here)?;
+    let resource_type = ConfigResourceType::from_code(code);
     let (guarded, refusal) = match resource_type {
-        ConfigResourceType::Topic => (Resource::Topic(name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),
-        ConfigResourceType::Group => (Resource::Group(name), ErrorCode::GROUP_AUTHORIZATION_FAILED),
+        Some(ConfigResourceType::Topic) => (Resource::Topic(name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        Some(ConfigResourceType::Group) => (Resource::Group(name), ErrorCode::GROUP_AUTHORIZATION_FAILED),
         _ => (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     };
     if !context.authorize(Operation::AlterConfigs, guarded) {
         return Err(refusal.into());
     }
     match resource_type {
-        ConfigResourceType::Topic | ConfigResourceType::Broker | ConfigResourceType::Group => {
-            Ok(ConfigResource { resource_type, resource_name: name.to_owned() })
+        Some(ConfigResourceType::ClientMetrics) | None => {
+            Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("configs of resource type {code} are not supported")))
         }
-        ConfigResourceType::ClientMetrics => Err(none_here()),
+        Some(resource_type) => Ok(ConfigResource { resource_type, resource_name: name.to_owned() }),
     }
 }
 

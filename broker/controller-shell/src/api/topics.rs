@@ -1,6 +1,7 @@
 //! CreateTopics (19), DeleteTopics (20) and CreatePartitions (37) on the controller.
 
 use kedge_controller::{ApiError, deletion, partitions, topics};
+use kedge_metadata_state::Authority;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -128,9 +129,15 @@ pub(crate) async fn delete_topics(
         let refused = refused.into_iter().map(|selector| {
             let name = name_of(&selector);
             let shown = name.filter(|name| asker.would_authorize(Operation::Describe, Resource::Topic(name)));
-            let result = Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED.into());
+            // Only Kafka's quorum controller checks that the topic exists before it checks the right to delete it.
+            let is_missing = context.image.dialect.authority == Authority::KRaft
+                && shown.as_ref().is_some_and(|name| context.image.topics.get(name).is_none());
+            let error =
+                if is_missing { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { ErrorCode::TOPIC_AUTHORIZATION_FAILED };
+            let result = Err(error.into());
             (deletion::DeleteTopicResult { selector, result }, shown)
         });
+        let refused: Vec<_> = refused.collect();
         let mut decision = deletion::delete_topics(context, &allowed);
         let topic_of = |it: &deletion::DeleteTopicResult| it.result.as_ref().ok().map(|(_, topic_id)| *topic_id);
         let refuse = |it: &mut deletion::DeleteTopicResult, error| it.result = Err(error);

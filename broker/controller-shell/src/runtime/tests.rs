@@ -460,7 +460,7 @@ async fn the_first_leaders_are_announced_before_the_last_are_written() {
 #[tokio::test(start_paused = true)]
 async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
     let quorum = Dialect::kraft(MetadataVersion::LATEST);
-    for (dialect, seconds) in [(quorum, 301), (Dialect::ZOOKEEPER, 0)] {
+    for dialect in [quorum, Dialect::ZOOKEEPER] {
         let world = world_with(dialect, &[1], old_topic(1, &[2, 1], &[2], -1)).await;
         let leader = || world.image().topics.get("old").unwrap().partitions[&0].leader;
         let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
@@ -472,12 +472,7 @@ async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
         let changes = [ResourceChanges { resource, changes: vec![change] }];
         let altered = world.handle.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
         assert!(altered.expect("decided")[0].result.is_ok());
-        // As Apache: a quorum looks every five minutes, a ZooKeeper controller elects when the config changes.
-        if seconds > 0 {
-            tokio::time::sleep(Duration::from_secs(seconds - 10)).await;
-            assert_eq!(leader(), -1, "{dialect:?}");
-        }
-        tokio::time::sleep(Duration::from_secs(10)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(leader(), 1, "{dialect:?}");
     }
 }

@@ -22,8 +22,8 @@ const BEAT: Duration = Duration::from_millis(500);
 const EARLY_NO_OP: Duration = Duration::from_millis(50);
 /// The first balance of a term comes early: brokers have just come back.
 const FIRST_REBALANCE: Duration = Duration::from_secs(5);
-/// How often a quorum's controller looks for leaderless partitions that may be led uncleanly (Kafka's internal key
-/// `unclean.leader.election.interval.ms`).
+/// How often a quorum's controller looks for partitions that need an unclean election. A change of brokers or configs elects at once, so
+/// this finds only what such a change could not commit.
 const UNCLEAN_ELECTION_INTERVAL: Duration = Duration::from_secs(300);
 
 pub(super) struct Timers {

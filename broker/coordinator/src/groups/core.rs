@@ -335,7 +335,7 @@ impl Core {
     pub fn commit(&mut self, now_ms: i64, request: CommitRequest, waiter: WaiterId) {
         let group_id = request.group_id.clone();
         if !self.groups.contains_key(&group_id) && request.generation_id >= 0 && request.transaction.is_none() {
-            let codes = vec![ErrorCode::ILLEGAL_GENERATION; request.offsets.len()];
+            let codes = vec![ErrorCode::GROUP_ID_NOT_FOUND; request.offsets.len()];
             return self.answer(waiter, Reply::Commit(codes));
         }
         self.turn_or_new(&group_id, now_ms, |group, turn| group.commit(request, waiter, turn));

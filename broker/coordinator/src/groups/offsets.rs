@@ -93,8 +93,11 @@ impl Group {
             return Ok(());
         }
         if let Some(group) = &self.consumer {
+            let needs_epochs = group.members.get(&request.member_id).is_some_and(|member| !member.is_classic());
+            if request.is_before_epochs && needs_epochs {
+                return Err(ErrorCode::UNSUPPORTED_VERSION);
+            }
             return match group.check_epoch(&request.member_id, request.generation_id) {
-                Ok(member) if request.is_before_epochs && !member.is_classic() => Err(ErrorCode::UNSUPPORTED_VERSION),
                 // Producers know of generations alone.
                 Err(ErrorCode::STALE_MEMBER_EPOCH) if is_transactional => Err(ErrorCode::ILLEGAL_GENERATION),
                 checked => checked.map(drop),

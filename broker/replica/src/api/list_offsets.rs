@@ -29,6 +29,7 @@ use crate::{ImageCell, ReplicaManager, partition::Partition};
 pub const VERSIONS: RangeInclusive<i16> = 0..=9;
 const FIRST_LEADER_EPOCH_VERSION: i16 = 4;
 const FIRST_OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
+const FIRST_MAX_TIMESTAMP_VERSION: i16 = 7;
 const FIRST_EARLIEST_LOCAL_VERSION: i16 = 8;
 const FIRST_LATEST_TIERED_VERSION: i16 = 9;
 
@@ -178,7 +179,8 @@ fn look_up(
     id: TopicIdPartition,
     asked: &ListOffsetsPartition,
 ) -> Result<Option<TimestampedOffset>, ErrorCode> {
-    let is_unsupported = (asked.timestamp == EARLIEST_LOCAL && api_version < FIRST_EARLIEST_LOCAL_VERSION)
+    let is_unsupported = (asked.timestamp == MAX_TIMESTAMP && api_version < FIRST_MAX_TIMESTAMP_VERSION)
+        || (asked.timestamp == EARLIEST_LOCAL && api_version < FIRST_EARLIEST_LOCAL_VERSION)
         || (asked.timestamp == LATEST_TIERED && api_version < FIRST_LATEST_TIERED_VERSION)
         || asked.timestamp < LATEST_TIERED;
     if is_unsupported {

@@ -121,13 +121,19 @@ async fn where_a_replica_may_go_and_where_one_will_be_that_is_not_here_yet() {
     broker.learn([with_replicas(&[2], state(id(0), 2, 1, &[2], 1)), with_replicas(&[1], state(id(1), 1, 0, &[1], 0))]);
     assert_eq!(alter(&"t".repeat(240), 0, "b"), Err(ErrorCode::INVALID_TOPIC_EXCEPTION));
     assert_eq!(alter(TOPIC_NAME, 1, "c"), Err(ErrorCode::LOG_DIR_NOT_FOUND));
-    assert_eq!(alter(TOPIC_NAME, 9, "b"), Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     for dir in ["a", "b"] {
         assert_eq!(alter(TOPIC_NAME, 0, dir), Err(ErrorCode::REPLICA_NOT_AVAILABLE));
     }
     broker.learn([with_replicas(&[2, 1], state(id(0), 2, 1, &[2], 2))]);
     let log = broker.manager.find(id(0)).unwrap().log();
     assert_eq!(log.directory(), broker.dir.path().join("b/orders-0"));
+
+    for (partition, dir) in [(7, "a"), (8, "b"), (9, "b")] {
+        assert_eq!(alter(TOPIC_NAME, partition, dir), Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
+        broker.learn([with_replicas(&[1], state(id(partition), 1, 0, &[1], 0))]);
+        let created = broker.manager.find(id(partition)).unwrap().log().directory();
+        assert_eq!(created, broker.dir.path().join(format!("{dir}/orders-{partition}")));
+    }
 
     // Taken away, and given back before the disk is clean.
     broker.learn([with_replicas(&[2], state(id(0), 2, 1, &[2], 3))]);

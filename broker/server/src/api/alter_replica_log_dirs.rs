@@ -1,7 +1,7 @@
 //! AlterReplicaLogDirs (key 34), versions 0–2: moves replicas of this broker to other log directories (KIP-113).
 //!
-//! - A replica that is not here yet is told REPLICA_NOT_AVAILABLE, and will be made in that directory: so a reassignment names one.
-//! - Different: a partition that no topic has is refused and not remembered.
+//! For a replica that is not here yet, the answer is REPLICA_NOT_AVAILABLE, or UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
+//! In both cases the broker later creates the replica in the requested directory.
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 

@@ -1,12 +1,17 @@
-//! Topics that clients ask for and that do not exist are created beside the answer, which waits for nobody (Kafka's
-//! `AutoTopicCreationManager`).
+//! Creates the topics that clients ask for and that do not exist, like Kafka's `AutoTopicCreationManager`.
+//!
+//! A KRaft broker sends the request to the controller in the background, and tells the client that the topic is unknown. A broker on
+//! ZooKeeper tells the client why a topic cannot be created, so it waits briefly for the controller.
 
 use std::{sync::Arc, time::Duration};
 
 use kedge_coordinator::internal_topics;
 use kedge_net::context::RequestContext;
 use kedge_protocol::{ApiKey, ErrorCode, messages::CreateTopicsRequest};
-use tokio::time::sleep;
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
 use tracing::{error, info, warn};
 
 use super::forward;
@@ -21,30 +26,51 @@ const INTERNAL_TIMEOUT_MS: i32 = 5_000;
 /// How long a topic that was refused is not asked for again: clients come back ten times a second.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
-/// Asks the controller for topics in the name of the client that wants them, unless it is being asked already.
-pub(super) fn create(broker: &Arc<Broker>, context: &RequestContext, topic_names: Vec<String>) {
-    ask(broker, context, topic_names, false);
+/// How long a Metadata response waits for a ZooKeeper controller. A client must still learn of leaders while there is no controller.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Asks the controller for topics in the name of the client that wants them. Returns the error that the client gets for each.
+pub(super) async fn create(broker: &Arc<Broker>, context: &RequestContext, topic_names: &[String]) -> Vec<ErrorCode> {
+    let answered = ask(broker, context, topic_names.to_vec(), false);
+    if broker.link.load().link.forwards() {
+        return vec![ErrorCode::UNKNOWN_TOPIC_OR_PARTITION; topic_names.len()];
+    }
+    // Without an answer, the client asks again.
+    let _ = timeout(ANSWER_TIMEOUT, answered).await;
+    let asked = broker.auto_creation.asked();
+    let error = |name: &String| asked.get(name).copied().flatten().unwrap_or(ErrorCode::LEADER_NOT_AVAILABLE);
+    topic_names.iter().map(error).collect()
 }
 
-/// The same for the topic of a coordinator that a client looks for, in this broker's own name.
+/// Asks for the topic of a coordinator that a client looks for, in this broker's own name.
 pub(super) fn create_internal(broker: &Arc<Broker>, context: &RequestContext, topic_name: &str) {
-    ask(broker, context, vec![topic_name.to_owned()], true);
+    drop(ask(broker, context, vec![topic_name.to_owned()], true));
 }
 
-fn ask(broker: &Arc<Broker>, context: &RequestContext, mut topic_names: Vec<String>, is_own: bool) {
+/// Asks for those topics that are not being asked for already. The channel closes when the controller has answered.
+fn ask(
+    broker: &Arc<Broker>,
+    context: &RequestContext,
+    mut topic_names: Vec<String>,
+    is_own: bool,
+) -> oneshot::Receiver<()> {
+    let (waiting, answered) = oneshot::channel();
     {
         let mut asked = broker.auto_creation.asked();
-        topic_names.retain(|name| asked.insert(name.clone()));
+        topic_names.retain(|name| !asked.contains_key(name));
+        asked.extend(topic_names.iter().map(|name| (name.clone(), None)));
     }
     if topic_names.is_empty() {
-        return;
+        return answered;
     }
     // The original request is another; the controller must see a CreateTopics of a version it can parse.
     let forwarded =
         RequestContext { api_key: ApiKey::CREATE_TOPICS, api_version: CREATE_TOPICS_VERSION, ..context.clone() };
     let broker = broker.clone();
     tokio::spawn(async move {
-        if !are_created(&broker, &forwarded, &topic_names, is_own).await {
+        let is_created = are_created(&broker, &forwarded, &topic_names, is_own).await;
+        drop(waiting);
+        if !is_created {
             sleep(REFUSED_PAUSE).await;
         }
         let mut asked = broker.auto_creation.asked();
@@ -52,6 +78,19 @@ fn ask(broker: &Arc<Broker>, context: &RequestContext, mut topic_names: Vec<Stri
             asked.remove(name);
         }
     });
+    answered
+}
+
+/// Whether the controller has refused the topic itself. Other errors concern this request, and say nothing to the client.
+fn is_about_the_topic(error: ErrorCode) -> bool {
+    [
+        ErrorCode::INVALID_TOPIC_EXCEPTION,
+        ErrorCode::INVALID_REPLICATION_FACTOR,
+        ErrorCode::INVALID_PARTITIONS,
+        ErrorCode::INVALID_CONFIG,
+        ErrorCode::POLICY_VIOLATION,
+    ]
+    .contains(&error)
 }
 
 async fn are_created(broker: &Broker, context: &RequestContext, topic_names: &[String], is_own: bool) -> bool {
@@ -75,6 +114,9 @@ async fn are_created(broker: &Broker, context: &RequestContext, topic_names: &[S
             for topic in response.topics.iter().filter(|topic| !is_there(topic.error_code)) {
                 let (error, reason) = (ErrorCode(topic.error_code), topic.error_message.as_deref());
                 warn!(topic = topic.name, %error, reason, "the controller rejected the auto-creation of a topic");
+                if let Some(refusal) = broker.auto_creation.asked().get_mut(&topic.name) {
+                    *refusal = Some(error).filter(|error| is_about_the_topic(*error));
+                }
             }
         }
         Err(error) => warn!(topics = ?topic_names, %error, "the request to auto-create topics failed"),

@@ -72,7 +72,7 @@ fn to_described(group: &Group, topics: &TopicsImage) -> Option<DescribedGroup> {
             client_id: metadata.client_id,
             client_host: metadata.client_host,
             subscribed_topic_names: metadata.subscribed_topic_names,
-            subscribed_topic_regex: metadata.subscribed_topic_regex,
+            subscribed_topic_regex: Some(metadata.subscribed_topic_regex.unwrap_or_default()),
             assignment: named(&member.holding.assigned),
             target_assignment: named(&member.target),
         }

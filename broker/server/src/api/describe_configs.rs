@@ -1,6 +1,6 @@
 //! DescribeConfigs (key 32), versions 0–4: topics, brokers and groups, on the listeners of brokers and of controllers.
 //!
-//! - v1: source and synonyms. v3: type (documentation is never sent).
+//! - v1: source and synonyms. v3: type and documentation.
 //! - A topic's value falls back to this broker's dynamic configs, the cluster default, the properties file, Kafka's default. Synonyms
 //!   are all of these that there are, the one that holds first; the source of a value is that of its first synonym.
 //! - A broker other than the one asked answers for its dynamic configs only: each reads its own file.
@@ -28,7 +28,11 @@ use kedge_protocol::{
     },
 };
 
+use super::{config_documentation::documentation, metadata};
 use crate::{services::Broker, settings};
+
+/// Broker configs that exist only while they are set dynamically. Tools wait for them to disappear after a reassignment.
+const ONLY_DYNAMIC: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -71,6 +75,9 @@ fn respond(
             Ok(configs) => {
                 result.configs =
                     configs.into_iter().map(|config| shown(config, context, request.include_synonyms)).collect();
+                for config in result.configs.iter_mut().filter(|_| request.include_documentation) {
+                    config.documentation = documentation(asked.resource_type, &config.name);
+                }
             }
             Err((error, message)) => {
                 result.error_code = error.0;
@@ -129,6 +136,10 @@ fn broker_synonyms(node: &KafkaConfig, image: &Image, name: &str) -> Vec<Describ
     // Tiered storage's broker keys have no row of their own.
     let default = |name: &str| key_spec(name).map_or(of_topics.map(|key| key.default), |spec| spec.default);
     add(ConfigSource::Default, &|name| default(name).map(str::to_owned));
+    if ONLY_DYNAMIC.contains(&name) {
+        let dynamic = [ConfigSource::DynamicBroker as i8, ConfigSource::DynamicDefaultBroker as i8];
+        found.retain(|synonym| dynamic.contains(&synonym.source));
+    }
     found.into_iter().skip_while(|synonym| synonym.name != name).collect()
 }
 
@@ -150,7 +161,7 @@ fn describe(
                 return Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, "not authorized".to_owned()));
             }
             if image.topics.get(name).is_none() {
-                return Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, format!("topic {name} does not exist")));
+                return Err((metadata::missing(name), format!("topic {name} does not exist")));
             }
             let effective = TOPIC_CONFIGS.iter().filter(|key| is_asked(key.name)).filter_map(|key| {
                 let config = configs::effective_topic_config(image, settings, name, key.name)?;
@@ -181,7 +192,7 @@ fn describe(
             let keys = GROUP_CONFIGS.into_iter().filter(|key| is_asked(key));
             Ok(keys.map(|key| group_config(node, image, name, key)).collect())
         }
-        Some(_) if !context.authorize(Operation::DescribeConfigs, Resource::Cluster) => {
+        _ if !context.authorize(Operation::DescribeConfigs, Resource::Cluster) => {
             Err((ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "not authorized".to_owned()))
         }
         Some(ConfigResourceType::Broker) => broker_configs(node, image, name, is_asked),
@@ -250,6 +261,7 @@ fn broker_configs(
     }
     let known: BTreeSet<String> = shown.iter().map(|config| config.name.clone()).collect();
     let from_file = node.effective().filter(|entry| is_asked(entry.spec.name) && !known.contains(entry.spec.name));
+    let from_file = from_file.filter(|entry| !ONLY_DYNAMIC.contains(&entry.spec.name));
     shown.extend(from_file.map(|entry| {
         // Passwords are known to be there and never shown.
         let is_sensitive = entry.spec.kind == Kind::Password;

@@ -34,7 +34,7 @@ pub(crate) async fn handle(
 ) -> Answer<LeaderAndIsrResponse> {
     let refused = |error: ErrorCode| LeaderAndIsrResponse { error_code: error.0, ..Default::default() };
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
-        return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED).into();
+        return unauthorized(context.api_version, &request).into();
     }
     let results = match inlet.leader_and_isr(&request).await {
         Ok(results) => results,
@@ -69,6 +69,21 @@ pub(crate) async fn handle(
         .map(|(topic_id, errors)| LeaderAndIsrTopicError { topic_id, partition_errors: errors.into() })
         .collect();
     response.into()
+}
+
+/// As in Kafka, the error is repeated for each partition. Versions without topic IDs get it only once: they would repeat the topic's name
+/// too, so that a small request could cause a huge response.
+fn unauthorized(api_version: i16, request: &LeaderAndIsrRequest) -> LeaderAndIsrResponse {
+    let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0;
+    let topics = request.topic_states.iter().filter(|_| api_version >= FIRST_VERSION_WITH_TOPIC_IDS).map(|topic| {
+        let errors = topic.partition_states.iter().map(|state| LeaderAndIsrPartitionError {
+            partition_index: state.partition_index,
+            error_code,
+            ..Default::default()
+        });
+        LeaderAndIsrTopicError { topic_id: topic.topic_id, partition_errors: errors.collect() }
+    });
+    LeaderAndIsrResponse { error_code, topics: topics.collect(), ..Default::default() }
 }
 
 /// Only the first request for a replica has `isNew`, and a controller failover can lose that one. So ZooKeeper is asked too.

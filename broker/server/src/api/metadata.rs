@@ -5,11 +5,15 @@
 //! - Each topic is answered once. As in Kafka, a request with a topic id is answered by ids alone: Java sends an empty name with each.
 //! - The controller is the broker that clients send admin requests to, −1 while it is not known: they ask again. Under a KRaft quorum
 //!   every broker forwards, so any live one does; this one if it is, because what it has answered it shows.
-//! - A topic that does not exist is asked of the controller beside the answer, and is LEADER_NOT_AVAILABLE until it is there.
+//! - A topic that does not exist may be created: see [`auto_creation`].
 //! - v8: authorized operations, if asked for; those of the cluster until v10.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use kedge_controller::is_directory_online;
 use kedge_coordinator::internal_topics;
 use kedge_metadata_state::{
     BrokerId, Image,
@@ -99,11 +103,16 @@ pub(crate) async fn handle(
                 let may_create_any = context.would_authorize(Operation::Create, Resource::Cluster);
                 missing.retain(|(place, name)| {
                     let is_allowed = may_create_any || context.authorize(Operation::Create, Resource::Topic(name));
-                    let error = if is_allowed { ErrorCode::LEADER_NOT_AVAILABLE.0 } else { REFUSED };
-                    response.topics[*place].error_code = error;
+                    if !is_allowed {
+                        response.topics[*place].error_code = REFUSED;
+                    }
                     is_allowed
                 });
-                auto_creation::create(&broker, &context, missing.into_iter().map(|(_, name)| name).collect());
+                let names: Vec<String> = missing.iter().map(|(_, name)| name.clone()).collect();
+                let errors = auto_creation::create(&broker, &context, &names).await;
+                for ((place, _), error) in missing.into_iter().zip(errors) {
+                    response.topics[place].error_code = error.0;
+                }
             }
         }
     }
@@ -153,7 +162,7 @@ pub(super) struct View<'a> {
     image: &'a Image,
     context: &'a RequestContext,
     /// Brokers that are alive and have the listener.
-    reachable: BTreeSet<BrokerId>,
+    reachable: BTreeMap<BrokerId, &'a BrokerRegistration>,
 }
 
 impl<'a> View<'a> {
@@ -163,7 +172,7 @@ impl<'a> View<'a> {
             .brokers
             .iter()
             .filter(|(_, broker)| !broker.fenced && broker.listener(&context.listener_name).is_some())
-            .map(|(broker_id, _)| *broker_id)
+            .map(|(broker_id, broker)| (*broker_id, &**broker))
             .collect();
         View { image, context, reachable }
     }
@@ -239,33 +248,38 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn partition(&self, partition_index: i32, partition: &PartitionImage) -> MetadataResponsePartition {
-        let offline: Vec<BrokerId> =
-            partition.replicas.iter().copied().filter(|replica| !self.reachable.contains(replica)).collect();
+        let is_online = |replica: BrokerId| {
+            let placed = self.reachable.get(&replica).map(|broker| (broker, partition.directory(replica)));
+            placed.is_some_and(|(broker, directory)| directory.is_none_or(|it| is_directory_online(broker, &it)))
+        };
         let leader_id = partition.acting_leader();
         let leader_lives = self.image.cluster.brokers.get(&leader_id).is_some_and(|leader| !leader.fenced);
-        let error = match (leader_lives, self.reachable.contains(&leader_id)) {
+        let error = match (leader_lives, self.reachable.contains_key(&leader_id)) {
             (_, true) => ErrorCode::NONE,
             (true, false) if self.context.api_version >= 6 => ErrorCode::LISTENER_NOT_FOUND,
             (_, false) => ErrorCode::LEADER_NOT_AVAILABLE,
         };
-        // v0 clients could not bear replicas they had no address for.
+        // Clients of version 0 fail on a replica that has no address. They get an error code in its place.
         let known = |nodes: &[BrokerId]| -> Vec<BrokerId> {
-            let is_shown = |node: &&BrokerId| self.context.api_version > 0 || self.reachable.contains(node);
+            let is_shown = |node: &&BrokerId| self.context.api_version > 0 || self.reachable.contains_key(node);
             nodes.iter().filter(is_shown).copied().collect()
         };
+        let replica_nodes = known(&partition.replicas);
+        let lacks_replicas = error == ErrorCode::NONE && replica_nodes.len() < partition.replicas.len();
         MetadataResponsePartition {
-            error_code: error.0,
+            error_code: if lacks_replicas { ErrorCode::REPLICA_NOT_AVAILABLE.0 } else { error.0 },
             partition_index,
             leader_id: if error == ErrorCode::NONE { partition.leader } else { PartitionImage::NO_LEADER },
             leader_epoch: partition.leader_epoch,
-            replica_nodes: known(&partition.replicas),
+            replica_nodes,
             isr_nodes: known(&partition.isr),
-            offline_replicas: offline,
+            offline_replicas: partition.replicas.iter().copied().filter(|replica| !is_online(*replica)).collect(),
         }
     }
 }
 
-fn missing(name: &str) -> ErrorCode {
+/// The error for a topic that does not exist.
+pub(super) fn missing(name: &str) -> ErrorCode {
     if is_topic_name_legal(name) { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { ErrorCode::INVALID_TOPIC_EXCEPTION }
 }
 

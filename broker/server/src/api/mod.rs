@@ -5,6 +5,7 @@ mod add_partitions_to_txn;
 mod alter_configs;
 mod alter_replica_log_dirs;
 mod auto_creation;
+mod config_documentation;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
 mod controlled_shutdown;

@@ -7,6 +7,7 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use kedge_coordinator::groups::{core::CommitRequest, group::CommittedOffset};
+use kedge_metadata_state::metadata_version::GROUP_VERSION_FEATURE;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -25,6 +26,8 @@ use crate::services::Broker;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=9;
 
+/// From this version on, the generation can be a member epoch.
+const FIRST_EPOCH_VERSION: i16 = 9;
 /// "The broker's own" in RetentionTimeMs and CommitTimestamp.
 const DEFAULT_TIME: i64 = -1;
 
@@ -44,7 +47,7 @@ pub(crate) async fn handle(
         generation_id: request.generation_id_or_member_epoch,
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
-        is_before_epochs: context.api_version < 9,
+        is_before_epochs: context.api_version < FIRST_EPOCH_VERSION,
         transaction: None,
         offsets: Vec::new(),
     };
@@ -74,7 +77,13 @@ pub(crate) async fn handle(
         response.topics.push(OffsetCommitResponseTopic { name: topic.name, partitions });
     }
     let codes = broker.groups.commit(commit).await;
-    for ((topic, partition), code) in places.into_iter().zip(codes) {
+    // Only Kafka's new coordinator, which `group.version` enables, tells a client that the group is missing.
+    let reports_missing_group = context.api_version >= FIRST_EPOCH_VERSION
+        && image.features.finalized_levels.contains_key(GROUP_VERSION_FEATURE);
+    for ((topic, partition), mut code) in places.into_iter().zip(codes) {
+        if code == ErrorCode::GROUP_ID_NOT_FOUND && !reports_missing_group {
+            code = ErrorCode::ILLEGAL_GENERATION;
+        }
         response.topics[topic].partitions[partition].error_code = code.0;
     }
     response.into()

@@ -18,6 +18,9 @@ use kedge_protocol::{
 
 use crate::metadata_source::rpc::{ASK_AGAIN, HostedReplicas, NOT_READY, RpcInlet};
 
+/// Each partition of a response repeats its topic's name, so a small request could otherwise cause a huge response.
+const UNAUTHORIZED_PARTITIONS_MAX: usize = 100;
+
 pub(crate) async fn handle(
     inlet: RpcInlet,
     replicas: Arc<dyn HostedReplicas>,
@@ -26,7 +29,7 @@ pub(crate) async fn handle(
 ) -> Answer<StopReplicaResponse> {
     let refused = |error: ErrorCode| StopReplicaResponse { error_code: error.0, ..Default::default() };
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
-        return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED).into();
+        return unauthorized(&request).into();
     }
     let stopped = match inlet.stop_replica(context.api_version, &request).await {
         Ok(stopped) => stopped,
@@ -45,4 +48,19 @@ pub(crate) async fn handle(
         }
     });
     StopReplicaResponse { error_code: ErrorCode::NONE.0, partition_errors: partition_errors.collect() }.into()
+}
+
+/// As in Kafka, the error is repeated for the partitions. A controller reads only the one of the whole response.
+fn unauthorized(request: &StopReplicaRequest) -> StopReplicaResponse {
+    let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0;
+    let mut partition_errors = Vec::new();
+    for topic in &request.topic_states {
+        let states = topic.partition_states.iter().take(UNAUTHORIZED_PARTITIONS_MAX - partition_errors.len());
+        partition_errors.extend(states.map(|state| StopReplicaPartitionError {
+            topic_name: topic.topic_name.clone(),
+            partition_index: state.partition_index,
+            error_code,
+        }));
+    }
+    StopReplicaResponse { error_code, partition_errors }
 }

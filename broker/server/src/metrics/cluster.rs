@@ -67,9 +67,10 @@ pub fn collect_cluster(image: &Image, is_active: bool, page: &mut Page) {
     page.put(&ZK_MIGRATION_STATE, &[], f64::from(view.zk_migration_state));
 }
 
-/// Prints Kafka's number of the broker's state.
-pub fn collect_broker_state(broker_state: u8, page: &mut Page) {
+/// Prints Kafka's number of the broker's state, and how far the broker has applied the metadata log.
+pub fn collect_broker_state(broker_state: u8, metadata_offset: i64, page: &mut Page) {
     page.put(&BROKER_STATE, &[], f64::from(broker_state));
+    page.put(&LAST_APPLIED_OFFSET, &[], metadata_offset as f64);
 }
 
 #[cfg(test)]

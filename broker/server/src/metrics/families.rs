@@ -82,6 +82,9 @@ families! {
         BROKER_STATE = Gauge "kafka_server_kafkaserver_brokerstate" []
             "Broker state: 1 starting, 2 recovery, 3 running, 6 pending controlled shutdown, 7 shutting down.",
             "kafka.server:type=KafkaServer,name=BrokerState";
+        LAST_APPLIED_OFFSET = Gauge "kafka_server_broker_metadata_metrics_last_applied_record_offset" []
+            "Offset of the last record of the metadata log that the broker has applied, or -1 in ZooKeeper mode.",
+            "kafka.server:type=broker-metadata-metrics#last-applied-record-offset";
         MESSAGES_IN = Counter "kafka_server_brokertopicmetrics_messagesin_total" ["topic"]
             "Records appended for producers.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec";
         BYTES_IN = Counter "kafka_server_brokertopicmetrics_bytesin_total" ["topic"]

@@ -83,8 +83,9 @@ pub(crate) async fn start(
         (Some(broker), _) => {
             let (services, lifecycle) = (broker.services.clone(), broker.lifecycle.clone());
             registry.add(move |page| {
-                metrics::collect_cluster(&services.image.load().image, is_active(), page);
-                metrics::collect_broker_state(*lifecycle.state.borrow() as u8, page);
+                let published = services.image.load();
+                metrics::collect_cluster(&published.image, is_active(), page);
+                metrics::collect_broker_state(*lifecycle.state.borrow() as u8, published.stamp.metadata_offset, page);
                 metrics::collect_replicas(&services.replicas, page);
                 let groups = services.groups.list().groups;
                 metrics::collect_groups(groups.iter().map(|group| group.state), page);

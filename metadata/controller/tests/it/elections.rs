@@ -4,10 +4,11 @@ use kedge_controller::{
     Decision, Election,
     brokers::{fence_one_stale_broker, heartbeat},
     configs::{AlterConfigsResult, incremental_alter_configs},
-    election::{ElectLeadersRequest, elect_leaders, elect_unclean_leaders},
+    election::{ElectLeadersRequest, calls_for_unclean_elections, elect_leaders, elect_unclean_leaders},
     limits,
     rebalance::rebalance_leaders,
 };
+use kedge_metadata_state::Delta;
 use kedge_metadata_state::{
     Record,
     records::{MetadataRecord, PartitionRecord},
@@ -74,7 +75,12 @@ fn unclean_election_is_asked_for_or_allowed() {
     lose(&mut cluster, 1);
     return_of(&mut cluster, 2);
     cluster.run("scan, nothing is allowed", |context, _| elect_unclean_leaders(context));
-    assert_eq!(set_unclean(&mut cluster, "allowed").units.len(), 1);
+    let before = cluster.image.clone();
+    let allowed = set_unclean(&mut cluster, "allowed");
+    assert_eq!(allowed.units.len(), 1);
+    let mut delta = Delta::new(&before);
+    delta.replay_all(allowed.records()).unwrap();
+    assert!(calls_for_unclean_elections(&cluster.image, &delta.apply().1), "the scan follows at once");
     cluster.run("scan, one is allowed", |context, _| elect_unclean_leaders(context));
     let partitions = Some(vec![("asked".to_owned(), vec![0]), ("allowed".to_owned(), vec![0])]);
     let request = ElectLeadersRequest { election: Election::Unclean, partitions };

@@ -128,6 +128,24 @@ fn live_brokers_of_equal_racks_lead_equally_often() {
 }
 
 #[test]
+fn brokers_of_equal_racks_get_equally_many_replicas() {
+    for (racks_count, per_rack) in [(1, 4), (2, 3), (3, 2), (3, 3), (4, 1)] {
+        let count = racks_count * per_rack;
+        let brokers: Vec<_> =
+            (0..count).map(|id| (id as i32, Some(["a", "b", "c", "d"][id % racks_count]), false)).collect();
+        let image = image(&brokers);
+        for replication_factor in 1..=count {
+            let mut random = Random::new(replication_factor as u64);
+            let replicas = place(&image, 3 * count, replication_factor as i16, &mut random).unwrap().concat();
+            for (broker_id, ..) in &brokers {
+                let share = replicas.iter().filter(|replica| *replica == broker_id).count();
+                assert_eq!(share, 3 * replication_factor, "{racks_count} racks of {per_rack}: {replicas:?}");
+            }
+        }
+    }
+}
+
+#[test]
 fn followers_are_spread_too() {
     let image = image(&[(1, None, false), (2, None, false), (3, None, false), (4, None, false)]);
     let assignments = place(&image, 400, 3, &mut Random::new(2)).expect("four brokers");

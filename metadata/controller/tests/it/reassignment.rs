@@ -190,7 +190,7 @@ fn requests_of_old_tools_are_served_and_taken_out() {
         partition,
         replicas: replicas.to_vec(),
     };
-    let requests = [("t", 0, [3, 4]), ("t", 1, [1, 2]), ("t", 2, [2, 1]), ("t", 3, [1, 9]), ("u", 0, [1, 2])];
+    let requests = [("t", 0, [3, 4]), ("t", 1, [1, 2]), ("t", 2, [2, 1]), ("t", 3, [1, -9]), ("u", 0, [1, 2])];
     let requests = requests.iter().map(|(topic, partition, replicas)| request(topic, *partition, replicas));
     cluster.image.sidecar.reassignment_requests = Arc::new(requests.collect());
     cluster.run("look", |context, _| look_after(context));
@@ -206,6 +206,20 @@ fn requests_of_old_tools_are_served_and_taken_out() {
     cluster.order("t", 1, None).expect("cancelled");
     assert!(cluster.quietly(|context, _| look_after(context)).is_empty());
     insta::assert_snapshot!(cluster.transcript);
+}
+
+#[test]
+fn only_an_old_tool_may_move_a_partition_to_a_stopped_broker() {
+    let mut cluster = Cluster::zookeeper_with([1, 2]);
+    cluster.create("t", &[&[1, 2]]);
+    assert!(cluster.order("t", 0, Some(&[1, 3])).is_err());
+    let request = ReassignmentRequest { topic: "t".to_owned(), partition: 0, replicas: vec![1, 3] };
+    cluster.image.sidecar.reassignment_requests = Arc::new(vec![request]);
+    assert_eq!(cluster.quietly(|context, _| look_after(context)).response.refused, []);
+    assert_eq!(cluster.partition("t", 0).adding_replicas, [3]);
+    cluster.ephemeral_up(3, 2_000);
+    cluster.arrives("t", 3);
+    assert_eq!(cluster.partition("t", 0).replicas, [1, 3]);
 }
 
 /// The first replica of the target leads as soon as it may: during the move when asked to, afterwards by the balance.

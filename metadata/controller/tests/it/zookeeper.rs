@@ -6,10 +6,11 @@ use kedge_controller::{
     deletion::{TopicDeletions, TopicSelector, delete_topics, deletions_requested, withdraw_deletions},
     election::elect_new_partitions,
     partitions::{CreatePartitionsRequest, CreatePartitionsTopic, create_partitions},
+    topics::{CreateTopicsRequest, create_topics},
 };
 use kedge_metadata_state::{ErrorCode, TopicIdPartition};
 
-use crate::cluster::{Cluster, endpoint};
+use crate::cluster::{Cluster, assigned, endpoint};
 
 #[test]
 fn brokers_come_and_go() {
@@ -202,4 +203,30 @@ fn an_old_tool_s_deletion_is_taken_up_or_withdrawn() {
     cluster.settings.delete_topic_enable = false;
     cluster.quietly(|context, _| activate(context, LogState::default()));
     assert!(cluster.image.sidecar.topic_deletions.is_empty());
+}
+
+#[test]
+fn added_partitions_continue_the_rotation_of_leaders() {
+    let mut cluster = Cluster::zookeeper_with(0..4);
+    cluster.create("t", &[&[1, 2]]);
+    for count in 2..=5 {
+        let topics = vec![CreatePartitionsTopic { name: "t".to_owned(), count, assignments: None }];
+        cluster.quietly(|context, _| {
+            create_partitions(context, &CreatePartitionsRequest { topics, validate_only: false })
+        });
+    }
+    let replicas = [1, 2, 3, 4].map(|partition_id| cluster.partition("t", partition_id).replicas.clone());
+    assert_eq!(replicas, [[2, 0], [3, 1], [0, 2], [1, 0]]);
+}
+
+#[test]
+fn a_new_topic_may_have_replicas_on_a_stopped_broker() {
+    let mut cluster = Cluster::zookeeper_with([1]);
+    cluster.create("t", &[&[2, 1]]);
+    assert_eq!((cluster.partition("t", 0).leader, &cluster.partition("t", 0).isr), (1, &vec![1]));
+    for replicas in [[2, 3], [1, -1]] {
+        let request = CreateTopicsRequest { topics: vec![assigned("u", &[&replicas])], validate_only: false };
+        let decision = cluster.quietly(|context, _| create_topics(context, &request));
+        assert_eq!(decision.response[0].result.as_ref().unwrap_err().error_code, ErrorCode::INVALID_REPLICA_ASSIGNMENT);
+    }
 }

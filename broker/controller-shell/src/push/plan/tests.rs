@@ -392,3 +392,38 @@ fn a_partition_is_new_when_it_gets_its_first_leader() {
     let returns = planned(&image(&[topic(), state(2, 0)]), &[broker(2, 102)]);
     assert!(returns.contains("new false"), "{returns}");
 }
+
+#[test]
+fn brokers_hear_of_a_partition_only_with_its_first_leader() {
+    let first = PartitionRecord { topic_id: ORDERS, replicas: vec![1], isr: vec![1], leader: 1, ..Default::default() };
+    let first = PartitionRecord { partition_id: 0, leader_epoch: 0, partition_epoch: 0, ..first };
+    let waiting =
+        PartitionRecord { isr: Vec::new(), leader: -1, leader_epoch: -1, partition_epoch: -1, ..first.clone() };
+    let written = [topic(), MetadataRecord::Partition(waiting).into()];
+    let before = image(&[broker(1, 101)]);
+    assert_eq!(planned_for(Origin::External, &before, &written), "");
+    let unelected = before.with_records(&written).unwrap();
+    assert!(!planned(&unelected, &[broker(2, 102)]).contains("orders"), "nor does a broker that starts");
+
+    let elected = MetadataRecord::Partition(first);
+    assert_eq!(planned(&unelected, &[elected.clone().into()]), planned(&before, &[topic(), elected.into()]));
+}
+
+#[test]
+fn brokers_never_see_a_topic_with_fewer_partitions_than_it_was_created_with() {
+    let record = |partition_id, leader, epoch| -> Record {
+        let named = PartitionRecord { topic_id: ORDERS, partition_id, replicas: vec![1], ..Default::default() };
+        MetadataRecord::Partition(PartitionRecord { leader, leader_epoch: epoch, partition_epoch: epoch, ..named })
+            .into()
+    };
+    let listed = |pushes: &[PushRequest]| -> Vec<usize> {
+        let updates = pushes.iter().filter_map(|request| match request {
+            PushRequest::UpdateMetadata(update) => Some(update.topic_states.iter()),
+            _ => None,
+        });
+        updates.flatten().map(|topic| topic.partition_states.len()).collect()
+    };
+    let unelected = image(&[broker(1, 101), topic(), record(0, -1, -1), record(1, -1, -1)]);
+    let pushes = pushes_for(Origin::Controller, &unelected, &[record(0, 1, 0), broker(2, 102)]);
+    assert_eq!([listed(&pushes[&1]), listed(&pushes[&2])], [[2], [2]]);
+}

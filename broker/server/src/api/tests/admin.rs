@@ -143,6 +143,21 @@ async fn a_controller_describes_configs_like_a_broker() {
 }
 
 #[tokio::test]
+async fn a_replication_throttle_is_described_only_while_it_is_set() {
+    let name = "leader.replication.throttled.rate";
+    let node = TestNode::kraft().await;
+    let request =
+        DescribeConfigsRequest { resources: vec![requests::all_configs(4, "1")].into(), ..Default::default() };
+    let described = async || {
+        let configs = node.ask(4, &request).await.expect("served").results.remove(0).configs;
+        configs.into_iter().find(|config| config.name == name).map(|config| config.value)
+    };
+    assert_eq!(described().await, None);
+    node.ask(1, &requests::set_config(4, "1", name, "1000")).await.expect("served");
+    assert_eq!(described().await, Some(Some("1000".to_owned())));
+}
+
+#[tokio::test]
 async fn a_broker_checks_thread_counts_before_it_forwards() {
     let name = "num.io.threads";
     for resource_name in ["1", ""] {

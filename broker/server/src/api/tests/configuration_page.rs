@@ -7,7 +7,7 @@ use std::{
     env, fs,
 };
 
-use kedge_config::{Effect, effect, key_spec, keys, old_spellings, unlisted_keys};
+use kedge_config::{DESCRIPTIONS, Effect, description, effect, key_spec, keys, old_spellings, unlisted_keys};
 use kedge_controller::{
     Context, Random,
     config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config},
@@ -25,7 +25,6 @@ use kedge_security::{ListenerKeys, sasl::keys::token_rules};
 
 use super::*;
 
-const DESCRIPTIONS: &str = include_str!("../../../../config/descriptions.txt");
 const MARK: &str =
     "<!-- Below: generated from broker/config/descriptions.txt and the code by the test configuration_page -->\n";
 
@@ -129,9 +128,8 @@ fn entry(line: &str) -> Option<(&str, &str)> {
 /// The description of the topic config for which a broker key is the default.
 fn inherited_text(name: &str) -> Option<String> {
     let topic_key = TOPIC_CONFIGS.iter().find(|key| key.synonyms.first() == Some(&(name, Conversion::Same)))?.name;
-    let (_, text) =
-        DESCRIPTIONS.lines().filter_map(entry).find(|(key, _)| key.strip_prefix("topic:") == Some(topic_key))?;
-    (!text.is_empty()).then(|| format!("{text} Topic config: `{topic_key}`."))
+    let text = description(&format!("topic:{topic_key}"))?;
+    Some(format!("{text} Topic config: `{topic_key}`."))
 }
 
 fn broker_row(node: &TestNode, name: &str, read_at: Option<&str>, text: &str) -> String {

@@ -1,5 +1,9 @@
 //! Whom clients are sent to, and what becomes of topics that do not exist.
 
+use kedge_metadata_state::image::{
+    PartitionImage,
+    topics::{DIRECTORY_LOST, DIRECTORY_UNASSIGNED},
+};
 use kedge_protocol::messages::{DescribeClusterRequest, MetadataRequest, metadata_request::MetadataRequestTopic};
 
 use super::*;
@@ -53,13 +57,40 @@ async fn a_missing_topic_is_created_beside_the_answer_by_this_brokers_file() {
     };
     let answer = node.ask(12, &request).await.expect("served");
     let codes: Vec<_> = answer.topics.iter().map(|topic| ErrorCode(topic.error_code)).collect();
-    assert_eq!(codes, [ErrorCode::NONE, ErrorCode::LEADER_NOT_AVAILABLE, ErrorCode::INVALID_TOPIC_EXCEPTION]);
+    assert_eq!(codes, [ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::INVALID_TOPIC_EXCEPTION]);
     assert!(node.services.image.load().image.topics.get("new").is_none(), "nobody was waited for");
     let mut images = node.services.image.subscribe();
     let created = images.wait_for(|published| published.image.topics.get("new").is_some());
     let created = tokio::time::timeout(Duration::from_secs(20), created).await.unwrap().unwrap().image.clone();
     let partitions = &created.topics.get("new").unwrap().partitions;
     assert_eq!((partitions.len(), partitions[&0].replicas.len()), (4, 2), "num.partitions, default.replication.factor");
+}
+
+#[tokio::test]
+async fn on_zookeeper_a_client_hears_why_a_topic_cannot_be_created() {
+    let node = TestNode::start(Dialect::ZOOKEEPER).await;
+    let ask = async |names: &[&str]| -> Vec<ErrorCode> {
+        let named = |name: &&str| MetadataRequestTopic { name: Some((*name).to_owned()), ..Default::default() };
+        let topics = Some(names.iter().map(named).collect());
+        let request = MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
+        node.ask(12, &request).await.expect("served").topics.iter().map(|it| ErrorCode(it.error_code)).collect()
+    };
+    assert_eq!(ask(&["a.b", "a_b"]).await, [ErrorCode::LEADER_NOT_AVAILABLE, ErrorCode::INVALID_TOPIC_EXCEPTION]);
+    assert_eq!(ask(&["a.b", "a_b"]).await, [ErrorCode::NONE, ErrorCode::INVALID_TOPIC_EXCEPTION]);
+}
+
+#[tokio::test]
+async fn a_replica_in_a_failed_log_directory_is_offline() {
+    let node = TestNode::kraft().await;
+    let published = node.services.image.load();
+    let mut image = Image::clone(&published.image);
+    let (at, _, partition) = published.image.topics.partitions().next().unwrap();
+    let mut partition = PartitionImage::clone(partition);
+    (partition.replicas, partition.directories) = (vec![1, 2], vec![DIRECTORY_UNASSIGNED, DIRECTORY_LOST]);
+    image.topics.put_partition(at, partition);
+    node.services.image.store(Published { image: Arc::new(image), ..published });
+    let answer = node.ask(12, &MetadataRequest { topics: None, ..Default::default() }).await.expect("served");
+    assert_eq!(answer.topics[0].partitions[0].offline_replicas, [2]);
 }
 
 /// Answers are kept for the image that they were made of.

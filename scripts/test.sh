@@ -4,7 +4,7 @@
 #   scripts/test.sh                what CI runs: style, fast tests, then the tests on real ZooKeeper and real Apache Kafka
 #   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
 #   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
-#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions or scale (see docs/HACKING.md)
+#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache or scale (see docs/HACKING.md)
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
 #   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
 #
@@ -30,11 +30,12 @@ esac
 # The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
 faults='test(/^\w+::(power_loss|link_failures|chaos|combined|kill_matrix|long_(apache_in_dual|changing_voters|chaos|deleted_topics|network_faults|undo))::/)'
 versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
+apache='test(clients::apache_tests::)'
 scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal)::/)'
 case "$part" in
     all | fast) filter='all()' ;;
-    faults | versions | scale) filter=${!part} ;;
-    real) filter="not ($faults | $versions | $scale)" ;;
+    faults | versions | apache | scale) filter=${!part} ;;
+    real) filter="not ($faults | $versions | $apache | $scale)" ;;
     *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
@@ -96,7 +97,8 @@ case "$mode" in
         stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
         stage format cargo fmt --all --check
         background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_nextest; bash scripts/lint.sh --setup'
-        stage build-tests cargo test "${selection[@]}" --no-run
+        # Clippy checks the other examples, and no test runs them.
+        stage build-tests cargo build "${selection[@]}" --bins --tests --example class_archives
         wait_for_background_stage
 
         # At the lowest priority, the build uses the processor time that the next stages leave.

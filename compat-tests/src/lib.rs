@@ -11,7 +11,9 @@
 //! - [`benchmark`] turns measurements into ratios.
 //! - [`matrix`] defines the compatibility matrix and its recorded results.
 //! - [`chaos`] plans and checks runs with random faults.
+//! - [`apache_tests`] judges the results of Apache Kafka's own tests.
 
+pub mod apache_tests;
 pub mod benchmark;
 pub mod chaos;
 pub mod matrix;

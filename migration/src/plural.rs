@@ -1,4 +1,4 @@
-//! A count with its noun, for messages.
+//! A count with its noun, for messages. Pure.
 
 use std::fmt::Display;
 

@@ -2,10 +2,12 @@
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`conductor`] runs one with crashes. [`load`] runs clients whose records the oracle of `kedge_compat_tests` checks. [`chaos`] and
-//! [`matrix`] run the fault schedules and the compatibility matrix. A test acts on a cluster with [`tools`], [`topics`] and [`requests`],
-//! and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
+//! [`matrix`] run the fault schedules and the compatibility matrix, and [`apache_tests`] runs Apache Kafka's own tests.
+//! A test acts on a cluster with [`tools`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are
+//! started by `kedge_real_parts`.
 
 pub mod apache_move;
+pub mod apache_tests;
 mod background;
 pub mod builder;
 pub mod chaos;

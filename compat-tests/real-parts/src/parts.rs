@@ -10,6 +10,8 @@ use crate::PartsError;
 /// where only tests of `--long` need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClassPath {
+    /// The test jars of Apache Kafka 3.9.2, with JUnit.
+    ApacheTests3_9_2,
     /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
     Applications3_9_2,
     /// Apache Kafka 0.8.2.2, for its clients (`--long`).
@@ -61,6 +63,7 @@ impl ClassPath {
     /// Product and version: `kafka-2.0.0`.
     pub fn name(self) -> &'static str {
         match self {
+            ClassPath::ApacheTests3_9_2 => "apache-tests-3.9.2",
             ClassPath::Applications3_9_2 => "applications-3.9.2",
             ClassPath::Kafka0_8_2_2 => "kafka-0.8.2.2",
             ClassPath::Kafka0_10_2_2 => "kafka-0.10.2.2",

@@ -102,6 +102,7 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         format!("| {} | {} | {} |", framework.name, framework.what, notes.word(&row[0].outcome))
     });
     parts.push(("frameworks", frameworks.collect::<Vec<_>>().join("\n")));
+    parts.push(("apache-tests", crate::apache_tests::RECORDED_COUNTS.trim_end().to_owned()));
     let numbered = notes.0.iter().zip(1..).map(|(reason, number)| format!("{number}. {}", reason.replace('<', "&lt;")));
     parts.push(("reasons", numbered.collect::<Vec<_>>().join("\n")));
     parts

@@ -81,13 +81,13 @@ pub(crate) fn continue_rotation(image: &Image, topic: &TopicImage, count: usize)
         shift += usize::from(partition.is_multiple_of(ring.len()));
         let leader = (partition + start) % ring.len();
         let follower = |step: usize| ring[(leader + 1 + (shift * racks_count + step) % others) % ring.len()];
-        let mut candidates: Vec<&BrokerRegistration> = (0..others).map(follower).collect();
+        let mut unused: Vec<&BrokerRegistration> = (0..others).map(follower).collect();
         let mut replicas = vec![ring[leader]];
         while replicas.len() < first_replicas.len() {
             let is_in_new_rack = |broker: &&BrokerRegistration| replicas.iter().all(|it| it.rack != broker.rack);
-            let next = candidates.iter().position(is_in_new_rack).unwrap_or(0);
-            replicas.push(candidates.remove(next));
-            candidates.rotate_left(next);
+            let next = unused.iter().position(is_in_new_rack).unwrap_or(0);
+            replicas.push(unused.remove(next));
+            unused.rotate_left(next);
         }
         replicas.iter().map(|broker| broker.broker_id).collect()
     };

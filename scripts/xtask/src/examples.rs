@@ -1,4 +1,4 @@
-//! `cargo xtask bench`, `compat` and `chaos`: build what users get and a program of `compat-tests/examples`, and run that.
+//! `cargo xtask bench`, `compat`, `apache-tests` and `chaos`: build what users get and a program of `compat-tests/examples`, and run that.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -6,7 +6,8 @@ use std::process::Command;
 
 /// The set-up of the tests without nextest, which none of these programs uses.
 const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests";
-const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
+const BUILD_KEDGE: &[&str] =
+    &["build", "--release", "--package", "kedge-server", "--bin", "kedge", "--features", "kerberos"];
 const RUN_EXAMPLE: &[&str] =
     &["run", "--quiet", "--package", "kedge-compat-tests", "--features", "kedge-compat-tests/real-parts", "--example"];
 

@@ -48,6 +48,13 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
+    /// Run Apache Kafka's own integration tests against Kedge; `cargo xtask apache-tests --help` says how
+    #[command(disable_help_flag = true)]
+    ApacheTests {
+        /// What the runner takes
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
     /// Migrate a cluster of real processes under random faults; `cargo xtask chaos --help` says how
     #[command(disable_help_flag = true)]
     Chaos {
@@ -62,6 +69,7 @@ fn main() -> ExitCode {
         Task::Codegen { check } => codegen::run(check),
         Task::Bench { arguments } => examples::run(&repository(), "bench", &arguments),
         Task::Compat { arguments } => examples::run(&repository(), "compat", &arguments),
+        Task::ApacheTests { arguments } => examples::run(&repository(), "apache_tests", &arguments),
         Task::Chaos { arguments } => examples::run(&repository(), "chaos", &arguments),
         Task::Fuzz(options) => fuzz::run(&repository(), &options),
         Task::Tidy { root } => tidy::run(&root.unwrap_or_else(repository)),

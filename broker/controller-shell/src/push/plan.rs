@@ -198,8 +198,8 @@ impl<'a> Changes<'a> {
             let topic = after.topics.by_id.get(&at.topic_id)?;
             let partition = topic.partitions.get(&at.partition_id)?;
             let known = before.topics.partition(&at.topic_id, at.partition_id).map(|known| &**known);
-            let is_news = known != Some(&**partition) && has_been_elected(partition);
-            is_news.then_some(Changed { at: *at, topic, before: known, after: partition })
+            let has_changed = known != Some(&**partition) && has_been_elected(partition);
+            has_changed.then_some(Changed { at: *at, topic, before: known, after: partition })
         });
         Changes { partitions: partitions.collect(), deleted, origin }
     }
@@ -214,7 +214,8 @@ impl<'a> Changes<'a> {
         for changed in &self.partitions {
             told.tell(image, changed.topic, changed.at.partition_id, changed.after, pusher);
         }
-        // Keys and groups are hashed by the number of partitions, so those that still wait for a leader are listed with the first that has one.
+        // Keys and groups are hashed by the number of partitions, so those that still wait for a leader are listed
+        // together with the first that has one.
         let first_elections =
             self.partitions.iter().filter(|it| it.before.is_some_and(|before| !has_been_elected(before)));
         let topics: BTreeMap<TopicId, &TopicImage> = first_elections.map(|it| (it.at.topic_id, it.topic)).collect();

@@ -1,5 +1,6 @@
 //! Clients, applications and administration tools.
 
+mod apache_tests;
 mod applications;
 mod balance;
 mod consumer_groups;

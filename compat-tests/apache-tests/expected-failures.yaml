@@ -1,0 +1,444 @@
+# The tests of Apache Kafka that do not pass against Kedge, and why. A run fails if another test fails, if a listed test passes, or if
+# one fails in another way than its entry says.
+#
+#   kind        wording, difference, limit, jvm or not-run. `Kind` in compat-tests/src/apache_tests/expected.rs describes them.
+#   fails_with  The reported failure must contain one of these texts.
+#   assertions  With `wording`: the assertions that compare the text of a message. A test continues after them, and all others must hold.
+#   tests       Class#method, or Class#method[1,3] for some of its parameter sets.
+
+- kind: wording
+  reason: Kedge's error messages are in its own words.
+  assertions:
+    - PlaintextAdminIntegrationTest.scala:611
+    - PlaintextAdminIntegrationTest.scala:625
+    - PlaintextAdminIntegrationTest.scala:633
+    - PlaintextAdminIntegrationTest.scala:641
+    - PlaintextAdminIntegrationTest.scala:656
+    - PlaintextAdminIntegrationTest.scala:670
+    - PlaintextAdminIntegrationTest.scala:686
+    - PlaintextAdminIntegrationTest.scala:700
+    - PlaintextAdminIntegrationTest.scala:714
+    - PlaintextAdminIntegrationTest.scala:728
+    - PlaintextAdminIntegrationTest.scala:744
+    - PlaintextAdminIntegrationTest.scala:758
+    - PlaintextAdminIntegrationTest.scala:772
+    - PlaintextAdminIntegrationTest.scala:790
+    - PlaintextAdminIntegrationTest.scala:804
+    - PlaintextAdminIntegrationTest.scala:807
+    - PlaintextAdminIntegrationTest.scala:1588
+    - PlaintextAdminIntegrationTest.scala:1590
+    - PlaintextAdminIntegrationTest.scala:1633
+    - PlaintextAdminIntegrationTest.scala:1637
+    - AbstractCreateTopicsRequestTest.scala:169
+    - AddPartitionsTest.scala:101
+    - AddPartitionsTest.scala:105
+    - AddPartitionsTest.scala:121
+    - AddPartitionsTest.scala:124
+    - BootstrapControllersIntegrationTest.java:125
+    - BootstrapControllersIntegrationTest.java:184
+    - ConfigCommandIntegrationTest.java:106
+    - KRaftClusterTest.scala:717
+    - KRaftClusterTest.scala:858
+    - KRaftClusterTest.scala:1322
+    - PlaintextConsumerAssignorsTest.scala:264
+    - ProduceRequestTest.scala:131
+    - TestUtils.scala:1761
+  tests:
+    - AddPartitionsTest#testMissingPartitionsInCreatePartitions
+    - AddPartitionsTest#testMissingPartitionsInCreateTopics
+    - BootstrapControllersIntegrationTest#testPutBrokersInBootstrapControllersConfig
+    - BootstrapControllersIntegrationTest#testUpdateFeatures
+    - ConfigCommandIntegrationTest#testExitWithNonZeroStatusOnUpdatingUnallowedConfig[2,3]
+    - CreateTopicsRequestTest#testCreateClusterMetadataTopic
+    - KRaftClusterTest#testIncrementalAlterConfigs
+    - KRaftClusterTest#testLegacyAlterConfigs
+    - KRaftClusterTest#testOverlyLargeCreateTopics
+    - PlaintextAdminIntegrationTest#testCreatePartitions
+    - PlaintextAdminIntegrationTest#testElectPreferredLeaders
+    - PlaintextAdminIntegrationTest#testInvalidIncrementalAlterConfigs
+    - PlaintextAdminIntegrationTest#testNullConfigs[1]
+    - PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs
+    - PlaintextConsumerAssignorsTest#testRemoteAssignorInvalid
+    - ProduceRequestTest#testProduceWithInvalidTimestamp
+
+- kind: difference
+  reason: If the metadata has no topic at all, a starting broker leaves its logs unchanged.
+  fails_with:
+    - "Failed to soft-delete"
+  tests:
+    - DeleteTopicTest#testDeleteTopicDuringAddPartition[2]
+    - DeleteTopicTest#testIncreasePartitionCountDuringDeleteTopic[2]
+    - DeleteTopicTest#testPartitionReassignmentDuringDeleteTopic[2]
+    - DeleteTopicTest#testResumeDeleteTopicWithRecoveredFollower[2]
+
+- kind: difference
+  reason: A topic ID that is changed in the znode takes effect at once, and the replicas of the old ID go offline.
+  fails_with:
+    - "metadata not propagated"
+  tests:
+    - ControllerIntegrationTest#testTopicPartitionExpansion
+    - ControllerIntegrationTest#testTopicPartitionExpansionWithOfflineReplica
+
+- kind: difference
+  reason: A broker on ZooKeeper reports its start only after the controller has reached its advertised address.
+  fails_with:
+    - "the node did not start in time"
+  tests:
+    - AdvertiseBrokerTest#testBrokerAdvertiseListenersToZK
+    - AdvertiseBrokerTest#testBrokerAdvertiseListenersWithCustomNamesToZK
+
+- kind: difference
+  reason: On ZooKeeper, an election or a reassignment raises the leader epoch in fewer steps.
+  fails_with:
+    - "Second epoch value should be 2"
+    - "failed to get expected partition state after partition reassignment"
+    - "failed to get expected partition state upon other broker startup"
+  tests:
+    - ControllerIntegrationTest#testAutoPreferredReplicaLeaderElectionWithOtherReassigningPartitions
+    - ControllerIntegrationTest#testPartitionReassignmentResumesAfterReplicaComesOnline
+    - LeaderElectionTest#testLeaderElectionAndEpoch
+
+- kind: difference
+  reason: On ZooKeeper, CreateTopics and DeleteTopics report success for a change that was made, however short their timeout.
+  fails_with:
+    - "should match ==> expected: <7> but was: <0>"
+  tests:
+    - CreateTopicsRequestTest#testCreateTopicsWithVeryShortTimeouts
+    - DeleteTopicsRequestTest#testErrorDeleteTopicRequests
+
+- kind: difference
+  reason: A broker on ZooKeeper forwards admin requests to the controller instead of answering NOT_CONTROLLER.
+  fails_with:
+    - "CreateTopicsRequestTest.scala:159"
+    - "expected: <41> but was: <3>"
+    - "Expected all 'NOT_CONTROLLER' errors"
+  tests:
+    - AlterUserScramCredentialsRequestTest#testAlterNotController
+    - CreateTopicsRequestTest#testNotController
+    - DeleteTopicsRequestTest#testNotController
+
+- kind: difference
+  reason: A broker that has not seen __consumer_offsets yet answers COORDINATOR_LOAD_IN_PROGRESS.
+  fails_with:
+    - "OffsetFetchRequestTest.scala:598"
+  tests:
+    - OffsetFetchRequestTest#testGroupErrors
+
+- kind: difference
+  reason: Groups, and the members of a group, are listed in another order.
+  fails_with:
+    - "ListGroupsRequestTest.scala:162"
+    - "ConsumerGroupDescribeRequestsTest.scala:200"
+  tests:
+    - ConsumerGroupDescribeRequestsTest#testConsumerGroupDescribeWithNewGroupCoordinator
+    - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocolAndNewGroupCoordinator
+
+- kind: difference
+  reason: A down-converted Fetch response ends at 8 MiB.
+  fails_with:
+    - "Fetch size too small"
+  tests:
+    - FetchRequestTest#testDownConversionWithConnectionFailure
+
+- kind: difference
+  reason: A follower gets no down-converted records.
+  fails_with:
+    - "expected: <NONE> but was: <UNSUPPORTED_VERSION>"
+  tests:
+    - FetchRequestDownConversionConfigTest#testV1FetchFromReplica
+
+- kind: difference
+  reason: A request in the middle of a SASL exchange closes the connection without a response.
+  fails_with:
+    - "EOFException"
+  tests:
+    - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
+
+- kind: limit
+  reason: Kedge supports metadata.version 17 to 21.
+  fails_with:
+    - "but Kedge supports only 17"
+    - "expected: <1> but was: <17>"
+    - "expected: <23> but was: <21>"
+    - "expected: <21> but was: <23>"
+  tests:
+    - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow
+    - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis[2,3]
+    - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
+    - ApiVersionsRequestTest#testApiVersionsRequest[2,3]
+    - ApiVersionsResponseIntegrationTest#testSendV3ApiVersionsRequest[2]
+    - ApiVersionsResponseIntegrationTest#testSendV4ApiVersionsRequest[2]
+    - BrokerRegistrationRequestTest#testNoMetadataChangesInPreMigrationMode
+    - BrokerRegistrationRequestTest#testRegisterZkWith33Controller
+    - BrokerRegistrationRequestTest#testRegisterZkWithKRaftMigrationDisabled
+    - BrokerRegistrationRequestTest#testRegisterZkWithKRaftMigrationEnabled
+    - FeatureCommandTest#testDescribeWithKRaftAndBootstrapControllers
+    - FeatureCommandTest#testDescribeWithKRaft
+    - FeatureCommandTest#testDowngradeMetadataVersionWithKRaft
+    - FeatureCommandTest#testUpgradeMetadataVersionWithKraft
+    - KRaftClusterTest#testCreatePartitions[1]
+    - KRaftClusterTest#testDirectToControllerCommunicationFailsOnOlderMetadataVersion
+    - KRaftClusterTest#testSingleControllerSingleBrokerCluster
+    - KRaftClusterTest#testStartupWithNonDefaultKControllerDynamicConfiguration
+    - KRaftClusterTest#testTopicDeletedAndRecreatedWhileBrokerIsDown
+    - KRaftClusterTest#testUpdateMetadataVersion
+    - MetadataVersionIntegrationTest#testBasicMetadataVersionUpgrade
+    - MetadataVersionIntegrationTest#testDefaultIsLatestVersion
+    - MetadataVersionIntegrationTest#testUpgradeSameVersion
+    - ProducerIdsIntegrationTest#testUniqueProducerIds[3]
+    - ReassignPartitionsCommandTest#testReassignmentWithAlterPartitionDisabled[2,3]
+
+- kind: limit
+  reason: Kedge cannot load Java plugins.
+  fails_with:
+    - "Kedge cannot load"
+  tests:
+    - KRaftClusterTest#testAuthorizerFailureFoundInControllerStartup
+    - KRaftClusterTest#testReconfigureControllerAuthorizer
+    - KRaftClusterTest#testReconfigureControllerClientQuotas
+
+- kind: limit
+  reason: Kedge has no tiered storage.
+  fails_with:
+    - "tiered storage is not supported"
+  tests:
+    - GetOffsetShellTest#testGetOffsetsByEarliestLocalSpec
+    - GetOffsetShellTest#testGetOffsetsByLatestTieredSpec
+    - KRaftClusterTest#testCreateClusterAndCreateTopicWithRemoteLogManagerInstantiation
+    - KRaftClusterTest#testRemoteLogManagerInstantiation
+    - ServerStartupTest#testRemoteStorageEnabled
+    - ServerStartupTest#testRemoteStorageEnabledWithoutSettingListener
+
+- kind: limit
+  reason: Kedge has no broker logger configs.
+  fails_with:
+    - "resource type 8"
+  tests:
+    - KRaftClusterTest#testSetLog4jConfigurations
+    - PlaintextAdminIntegrationTest#testDescribeConfigsForLog4jLogLevels
+
+- kind: limit
+  reason: Kedge does not offer client telemetry, UpdateFeatures on ZooKeeper, or the consumer protocol without group.version=1.
+  fails_with:
+    - "API keys in ApiVersionsResponse must match"
+    - "does not support UPDATE_FEATURES"
+    - ": UNSUPPORTED,>"
+    - "EOFException"
+  tests:
+    - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis[1]
+    - ApiVersionsRequestTest#testApiVersionsRequestThroughControlPlaneListener
+    - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControlPlaneListener
+    - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControllerListener
+    - ApiVersionsRequestTest#testApiVersionsRequestValidationV0
+    - ApiVersionsRequestTest#testApiVersionsRequest[1]
+    - BrokerApiVersionsCommandTest#checkBrokerApiVersionCommandOutput
+    - ConsumerGroupDescribeRequestsTest#testConsumerGroupDescribeWithZookeeperCluster
+    - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenDisabledByStaticConfig
+    - FeatureCommandTest#testDowngradeMetadataVersionWithZk
+    - FeatureCommandTest#testUpgradeMetadataVersionWithZk
+    - SaslApiVersionsRequestTest#testApiVersionsRequestBeforeSaslHandshakeRequest
+    - SaslApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion
+
+- kind: limit
+  reason: DescribeConfigs omits the broker configs of features that Kedge does not have.
+  fails_with:
+    - "PlaintextAdminIntegrationTest.scala:510"
+  tests:
+    - PlaintextAdminIntegrationTest#testDescribeAndAlterConfigs
+
+- kind: limit
+  reason: Kedge does not write the message formats from before 0.11.
+  fails_with:
+    - "ListOffsetsIntegrationTest.scala:226"
+    - "ListOffsetsIntegrationTest.scala:232"
+    - "expected: <3.0-IV1> but was: <0.10.2-IV0>"
+  tests:
+    - DynamicConfigChangeTest#testMessageFormatVersionChange
+    - ListOffsetsIntegrationTest#testListVersion0
+    - ListOffsetsIntegrationTest#testThreeRecordsInOneBatchWithMessageConversion
+    - ListOffsetsIntegrationTest#testThreeRecordsInSeparateBatchWithMessageConversion
+
+- kind: limit
+  reason: Kedge ignores an old inter.broker.protocol.version, and so gives every topic an ID and survives a failed log directory.
+  fails_with:
+    - "expected: <None> but was: <Some("
+    - "ControllerIntegrationTest.scala:1795"
+    - "timed out waiting for broker to halt"
+  tests:
+    - ControllerIntegrationTest#testNoTopicIdPersistsThroughControllerReelection
+    - ControllerIntegrationTest#testTopicIdCreatedOnUpgrade
+    - ControllerIntegrationTest#testTopicIdCreatedOnUpgradeMultiBrokerScenario
+    - ControllerIntegrationTest#testTopicIdMigrationAndHandlingWithOlderVersion
+    - ControllerIntegrationTest#testTopicIdUpgradeAfterReassigningPartitions
+    - ControllerIntegrationTest#testTopicIdsAreNotAdded
+    - LogDirFailureTest#testZkBrokerWithOldInterBrokerProtocolShouldHaltOnLogDirFailure
+
+- kind: limit
+  reason: log.dir.failure.timeout.ms is not implemented.
+  fails_with:
+    - "Expected broker to be in NOT_RUNNING state"
+  tests:
+    - LogDirFailureTest#testLogDirNotificationTimeout
+
+- kind: jvm
+  reason: The test calls a part of Apache Kafka's server that has no equivalent outside the JVM.
+  fails_with:
+    - "needs the JVM: "
+    - "SharedServer.snapshotEmitter()"
+    - "cannot be cast to class kafka.server.metadata.KRaftMetadataCache"
+  tests:
+    - AllocateProducerIdsRequestTest#testAllocateProducersIdSentToController
+    - AllocateProducerIdsRequestTest#testAllocateProducersIdSentToNonController
+    - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestErrorCode
+    - BootstrapControllersIntegrationTest#testDescribeFeatures
+    - ClientIdQuotaTest#testThrottledRequest
+    - ClientQuotasRequestTest#testAlterIpQuotasRequest
+    - ConsumerBounceTest#testSeekAndCommitWithBrokerFailures
+    - ConsumerRebootstrapTest#testRebootstrap
+    - ControllerIntegrationTest#testAlterPartitionErrors
+    - ControllerIntegrationTest#testAlterPartitionErrorsAfterUncleanElection
+    - ControllerIntegrationTest#testAlterPartitionVersion2KeepWorkingWhenControllerDowngradeToPre28IBP
+    - ControllerIntegrationTest#testAlterPartition[1,2,5,6,7,8]
+    - ControllerIntegrationTest#testControlledShutdown
+    - ControllerIntegrationTest#testControllerDetectsBouncedBrokers
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsDisabledWithDisabledExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsDisabledWithEnabledExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsDisabledWithNonExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsEnabledWithDisabledExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsEnabledWithEnabledExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerFeatureZNodeSetupWhenFeatureVersioningIsEnabledWithNonExistingFeatureZNode
+    - ControllerIntegrationTest#testControllerMoveOnPartitionReassignment
+    - ControllerIntegrationTest#testControllerMoveOnPreferredReplicaElection
+    - ControllerIntegrationTest#testControllerMoveOnTopicCreation
+    - ControllerIntegrationTest#testControllerMoveOnTopicDeletion
+    - ControllerIntegrationTest#testControllerRejectControlledShutdownRequestWithStaleBrokerEpoch
+    - ControllerIntegrationTest#testIdempotentAlterPartition
+    - ControllerIntegrationTest#testMetadataPropagationOnControlPlane
+    - ControllerIntegrationTest#testPartitionReassignmentWithOfflineReplicaHaltingProgress
+    - ControllerIntegrationTest#testPreemptionOnControllerShutdown
+    - ControllerIntegrationTest#testPreemptionWithCallbacks
+    - ControllerIntegrationTest#testShutdownBrokerNotAddedToIsr
+    - DeleteTopicTest#testDeleteTopicWithCleaner
+    - DeleteTopicTest#testIncreasePartitionCountDuringDeleteTopic[1]
+    - DescribeLogDirsRequestTest#testDescribeLogDirsRequest
+    - DynamicConfigChangeTest#testConfigChange[1]
+    - DynamicConfigChangeTest#testDynamicTopicConfigChange
+    - DynamicConfigChangeTest#testIpQuotaConfigChange
+    - DynamicConfigChangeTest#testIpQuotaInitialization
+    - DynamicConnectionQuotaTest#testDynamicConnectionQuota
+    - DynamicConnectionQuotaTest#testDynamicIpConnectionRateQuota
+    - DynamicConnectionQuotaTest#testDynamicListenerConnectionCreationRateQuota
+    - DynamicConnectionQuotaTest#testDynamicListenerConnectionQuota
+    - GssapiAuthenticationTest#testRequestIsAReplay
+    - KRaftClusterTest#testAbandonedFutureReplicaRecovered_mainReplicaInOfflineLogDir
+    - KRaftClusterTest#testAbandonedFutureReplicaRecovered_mainReplicaInOnlineLogDir
+    - KRaftClusterTest#testControllerFailover
+    - KRaftClusterTest#testCreateClusterAndPerformReassignment
+    - KRaftClusterTest#testRegisteredControllerEndpoints
+    - KRaftClusterTest#testSnapshotCount
+    - KRaftClusterTest#testTimedOutHeartbeats
+    - KRaftClusterTest#testUnregisterBroker
+    - LeaderElectionTest#testLeaderElectionWithStaleControllerEpoch
+    - LeaderEpochIntegrationTest#shouldAddCurrentLeaderEpochToMessagesAsTheyAreWrittenToLeader
+    - LogDirFailureTest#testIOExceptionDuringCheckpoint[1]
+    - LogDirFailureTest#testIOExceptionDuringLogRoll[1]
+    - LogDirFailureTest#testReplicaFetcherThreadAfterLogDirFailureOnFollower
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampAfterTruncate
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithEmptyLog
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithUnorderedTimestamps
+    - LogOffsetTest#testGetOffsetsAfterDeleteRecords
+    - LogOffsetTest#testGetOffsetsBeforeEarliestTime
+    - LogOffsetTest#testGetOffsetsBeforeLatestTime
+    - LogOffsetTest#testGetOffsetsBeforeNow
+    - PlaintextAdminIntegrationTest#testCreateTopicsReturnsConfigs[2]
+    - PlaintextAdminIntegrationTest#testNullConfigs[2]
+    - PlaintextConsumerTest#testQuotaMetricsNotCreatedIfNoQuotasConfigured
+    - ProducerIdExpirationTest#testDynamicProducerIdExpirationMs
+    - ReplicationQuotasTest#shouldBootstrapTwoBrokersWithFollowerThrottle[2]
+    - ReplicationQuotasTest#shouldBootstrapTwoBrokersWithLeaderThrottle[2]
+    - ReplicationQuotasTest#shouldThrottleOldSegments[2]
+    - SaslScramSslEndToEndAuthorizationTest#testAuthentications
+    - ServerStartupTest#testDirectoryIdsCreatedOnlyForMigration
+    - UserClientIdQuotaTest#testThrottledRequest
+    - UserQuotaTest#testThrottledRequest
+
+- kind: jvm
+  reason: The test reads a JMX metric. The end-to-end authorization tests do that as their last step.
+  fails_with:
+    - "Unable to find metric"
+    - "metric count is not incremented"
+    - "ProduceRequestTest.scala:208"
+  tests:
+    - ControllerIntegrationTest#testPartitionReassignment
+    - ControllerIntegrationTest#testPartitionReassignmentToBrokerWithOfflineLogDir
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testNoConsumeWithDescribeAclViaAssign
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testNoConsumeWithDescribeAclViaSubscribe
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testNoConsumeWithoutDescribeAclViaAssign
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testNoGroupAcl
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testNoProduceWithDescribeAcl
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testProduceConsumeTopicAutoCreateTopicCreateAcl
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testProduceConsumeViaAssign
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testProduceConsumeViaSubscribe
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testProduceConsumeWithPrefixedAcls
+    - DelegationTokenEndToEndAuthorizationWithOwnerTest#testProduceConsumeWithWildcardAcls
+    - FetchRequestDownConversionConfigTest#testV1FetchFromConsumer
+    - ProduceRequestTest#testCorruptLz4ProduceRequest
+    - SaslScramSslEndToEndAuthorizationTest#testNoConsumeWithDescribeAclViaAssign
+    - SaslScramSslEndToEndAuthorizationTest#testNoConsumeWithDescribeAclViaSubscribe
+    - SaslScramSslEndToEndAuthorizationTest#testNoConsumeWithoutDescribeAclViaAssign
+    - SaslScramSslEndToEndAuthorizationTest#testNoGroupAcl
+    - SaslScramSslEndToEndAuthorizationTest#testNoProduceWithDescribeAcl
+    - SaslScramSslEndToEndAuthorizationTest#testProduceConsumeTopicAutoCreateTopicCreateAcl
+    - SaslScramSslEndToEndAuthorizationTest#testProduceConsumeViaAssign
+    - SaslScramSslEndToEndAuthorizationTest#testProduceConsumeViaSubscribe
+    - SaslScramSslEndToEndAuthorizationTest#testProduceConsumeWithPrefixedAcls
+    - SaslScramSslEndToEndAuthorizationTest#testProduceConsumeWithWildcardAcls
+    - SaslScramSslEndToEndAuthorizationTest#testTwoConsumersWithDifferentSaslCredentials
+
+- kind: jvm
+  reason: The test reads a generated broker ID or a dynamic config from the server's KafkaConfig object.
+  fails_with:
+    - "expected: <-1> but was: <1001>"
+    - "Timed out waiting for change to"
+  tests:
+    - PlaintextAdminIntegrationTest#testCreateTopicsReturnsConfigs[1]
+    - ServerGenerateBrokerIdTest#testAutoGenerateBrokerId
+    - ServerGenerateBrokerIdTest#testUserConfigAndGeneratedBrokerId
+
+- kind: jvm
+  reason: Kedge refuses to start as the test expects, but the test wants a Java exception of a particular class.
+  fails_with:
+    - "another running broker has the same broker.id"
+    - "Address already in use"
+  tests:
+    - ServerGenerateBrokerIdTest#testBrokerMetadataOnIdCollision
+    - ServerStartupTest#testConflictBrokerRegistration
+    - ServerStartupTest#testConflictBrokerStartupWithSamePort
+
+- kind: jvm
+  reason: The harness drops the kraft.version that the test kit formats with.
+  fails_with:
+    - "KRaftClusterTest.scala:1070"
+  tests:
+    - KRaftClusterTest#testDescribeKRaftVersion
+
+- kind: not-run
+  reason: The Java producer can decide to bump its epoch after abortTransaction() has begun. The test then fails inside the client.
+  tests:
+    - TransactionsTest#testBumpTransactionalEpoch
+
+- kind: not-run
+  reason: The test advances a mock clock between two records. With a real clock, they get the same timestamp by chance.
+  tests:
+    - ListOffsetsIntegrationTest#testThreeCompressedRecordsInSeparateBatch
+    - ListOffsetsIntegrationTest#testThreeNonCompressedRecordsInSeparateBatch
+
+- kind: not-run
+  reason: The test writes to the znode of a topic that it has just deleted. Kedge has usually removed the znode by then.
+  tests:
+    - DeleteTopicTest#testAddPartitionDuringDeleteTopic[1]
+
+- kind: not-run
+  reason: The test must send a record within a transaction timeout of 100 ms, which a busy machine misses.
+  tests:
+    - TransactionsTest#testFencingOnTransactionExpiration

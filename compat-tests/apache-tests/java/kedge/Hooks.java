@@ -1,0 +1,53 @@
+package kedge;
+
+import kafka.server.BrokerServer;
+import kafka.server.ControllerServer;
+import org.apache.kafka.common.requests.AbstractResponse;
+
+/** The methods that the classes of {@link Patcher} call. */
+public final class Hooks {
+    private Hooks() {}
+
+    /** Replaces a method of a {@code KafkaServer}, a {@code BrokerServer} or a {@code ControllerServer}. */
+    public static Object server(Object server, String method, Object[] arguments, Class<?> returnType)
+            throws Exception {
+        Node node = Node.of(server);
+        switch (method) {
+            case "startup" -> {
+                if (server instanceof ControllerServer controller) {
+                    node.startController(controller);
+                } else {
+                    node.startBroker();
+                }
+            }
+            case "shutdown" -> {
+                if (!(server instanceof BrokerServer && node.isCombined())) {
+                    node.stop();
+                } else if (Recorder.current().isTestThread()) {
+                    throw new NeedsJvm("stopping only the broker of a combined node");
+                }
+                // Otherwise the test kit closes the cluster, and stops this node as a controller after all brokers.
+            }
+            case "awaitShutdown" -> node.awaitExit();
+            default -> {
+                return node.parts.answer(new Call(server.getClass(), method, arguments, returnType));
+            }
+        }
+        return null;
+    }
+
+    /** Sees every response that a Java client receives. */
+    public static void responseReceived(AbstractResponse response) {
+        QuotaParts.recordThrottleTime(response);
+    }
+
+    /** Replaces the throw statement of JUnit's assertions. */
+    public static void assertionFailed(AssertionError error) {
+        Recorder.current().assertionFailed(error);
+    }
+
+    /** Replaces {@code System.exit}, so that a tool that exits fails only its own test. */
+    public static void exit(int code) {
+        throw new IllegalStateException("the code under test exited with " + code);
+    }
+}

@@ -1,0 +1,89 @@
+package kedge;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Set;
+import javassist.CannotCompileException;
+import javassist.ClassPool;
+import javassist.CtClass;
+import javassist.CtMethod;
+import javassist.Modifier;
+import javassist.NotFoundException;
+import javassist.expr.ExprEditor;
+import javassist.expr.MethodCall;
+
+/** Writes changed copies of some of Kafka's classes. They go first on the class path. No test class is changed. */
+public final class Patcher {
+    /** The methods of a server that need no running server. */
+    private static final Set<String> UNCHANGED = Set.of(
+            "config", "sharedServer", "time", "lock", "bootstrapMetadata", "socketServerFirstBoundPortFuture",
+            "zkClientConfig", "NumFetchSessionCacheShards", "logger", "logIdent", "loggerName", "logContext",
+            "msgWithLogIdent", "trace", "debug", "info", "warn", "error", "fatal", "isDebugEnabled", "isTraceEnabled");
+
+    private final ClassPool pool = ClassPool.getDefault();
+    private final String output;
+
+    private Patcher(String output) {
+        this.output = output;
+    }
+
+    /** The arguments are the output directory, and {@code kedge} or {@code apache}: the program that is tested. */
+    public static void main(String[] arguments) throws CannotCompileException, IOException, NotFoundException {
+        Patcher patcher = new Patcher(arguments[0]);
+        patcher.isolateTests();
+        if (arguments[1].equals("kedge")) {
+            patcher.replaceServers();
+        }
+    }
+
+    private void replaceServers() throws CannotCompileException, IOException, NotFoundException {
+        for (String name : List.of("KafkaServer", "BrokerServer", "ControllerServer")) {
+            CtClass server = pool.get("kafka.server." + name);
+            for (CtMethod method : server.getDeclaredMethods()) {
+                if (needsRunningServer(name, method)) {
+                    method.setBody("return ($r) kedge.Hooks.server($0, \"" + method.getName() + "\", $args, $type);");
+                }
+            }
+            server.writeFile(output);
+        }
+        CtClass client = pool.get("org.apache.kafka.clients.NetworkClient");
+        client.getDeclaredMethod("maybeThrottle").insertBefore("kedge.Hooks.responseReceived($1);");
+        client.writeFile(output);
+    }
+
+    private static boolean needsRunningServer(String server, CtMethod method) {
+        String name = method.getName();
+        int modifiers = method.getModifiers();
+        boolean isInstanceMethod = Modifier.isPublic(modifiers) && !Modifier.isStatic(modifiers);
+        // On KRaft, the cluster ID comes from the formatted directories.
+        boolean isFormattedId = name.equals("clusterId") && !server.equals("KafkaServer");
+        return isInstanceMethod && !name.contains("$") && !UNCHANGED.contains(name) && !isFormattedId;
+    }
+
+    /** Lets {@link Recorder} see failed assertions, and keeps a failed test from failing the tests after it. */
+    private void isolateTests() throws CannotCompileException, IOException, NotFoundException {
+        // These two look for threads that an earlier test has left behind.
+        replaceBody("kafka.utils.TestUtils$", "verifyNoUnexpectedThreads", "{}");
+        replaceBody("kafka.test.junit.ClusterTestExtensions", "afterEach", "{}");
+        String failureBuilder = "org.junit.jupiter.api.AssertionFailureBuilder";
+        replaceBody(failureBuilder, "buildAndThrow", "kedge.Hooks.assertionFailed(build());");
+
+        CtClass exit = pool.get("org.apache.kafka.common.utils.Exit");
+        exit.instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getClassName().startsWith("java.lang.") && call.getMethodName().matches("exit|halt")) {
+                    call.replace("kedge.Hooks.exit($1);");
+                }
+            }
+        });
+        exit.writeFile(output);
+    }
+
+    private void replaceBody(String className, String method, String body)
+            throws CannotCompileException, IOException, NotFoundException {
+        CtClass patched = pool.get(className);
+        patched.getDeclaredMethod(method).setBody(body);
+        patched.writeFile(output);
+    }
+}

@@ -1,0 +1,164 @@
+//! Judges a run of Apache Kafka's own integration tests. `compat-tests/apache-tests` has the lists and the Java code that runs them.
+//!
+//! Start with [`Verdict::of`]. A run passes only if its failures are exactly those of [`ExpectedFailures`].
+
+mod expected;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, fmt::Write as _};
+
+use serde::Deserialize;
+
+pub use expected::{ExpectedFailures, Kind};
+
+/// The table of the last complete run, which `docs/compatibility.md` shows.
+pub const RECORDED_COUNTS: &str = include_str!("../../apache-tests/counts.md");
+const CLASSES: &str = include_str!("../../apache-tests/classes.txt");
+
+fn classes_with_package() -> impl Iterator<Item = (&'static str, &'static str)> {
+    CLASSES.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once('.'))
+}
+
+/// The names of all classes, without their packages, in the order in which they start.
+pub fn classes() -> impl Iterator<Item = &'static str> {
+    classes_with_package().map(|(_, class)| class)
+}
+
+/// Puts the package before `Class` or `Class#method`. Returns `None` if [`classes`] does not have the class.
+pub fn qualified(test: &str) -> Option<String> {
+    let (package, _) = classes_with_package().find(|(_, class)| includes(class, test))?;
+    Some(format!("{package}.{test}"))
+}
+
+/// The kind of cluster that a test has started.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(rename_all = "lowercase")]
+pub enum Mode {
+    /// Brokers on ZooKeeper.
+    ZooKeeper,
+    /// Brokers and separate controllers.
+    KRaft,
+    /// At least one node is both a broker and a controller.
+    Combined,
+    /// The test has started no node.
+    None,
+}
+
+/// One line of a class's `results.jsonl`.
+#[derive(Clone, Debug, Deserialize)]
+pub struct TestResult {
+    /// `Class#method` or `Class#method[invocation]`. It is only `Class` if the set-up of the whole class has failed.
+    pub test: String,
+    /// The cluster that it has started.
+    pub mode: Mode,
+    /// Where and why it has failed, if it has.
+    pub failure: Option<String>,
+    /// The lines of its nodes' logs that report a panic.
+    pub panics: Vec<String>,
+}
+
+/// A reason for which a run fails.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Problem {
+    /// The test is not in the list.
+    #[error("{test} failed: {failure}")]
+    Unlisted {
+        /// Its name.
+        test: String,
+        /// Where and why.
+        failure: String,
+    },
+    /// The test is in the list, which expects another failure.
+    #[error("{test} is listed with the reason \"{reason}\", but failed in another way: {failure}")]
+    OtherFailure {
+        /// Its name.
+        test: String,
+        /// What the list says.
+        reason: String,
+        /// Where and why.
+        failure: String,
+    },
+    /// The list is out of date.
+    #[error("{0} passed; remove it from expected-failures.yaml")]
+    Passed(String),
+    /// A selected or listed test has no result.
+    #[error("{0} did not run; check its name")]
+    NotRun(String),
+    /// A test can pass although a node has panicked.
+    #[error("a node panicked: {0}")]
+    Panic(String),
+}
+
+/// The outcome of a run.
+#[derive(Debug, Default)]
+pub struct Verdict {
+    /// The run passes if there are none.
+    pub problems: Vec<Problem>,
+    /// The number of tests by outcome and mode. The outcome is `None` for a test that has passed.
+    counts: BTreeMap<(Option<Kind>, Mode), usize>,
+}
+
+impl Verdict {
+    /// Judges the results of the `selected` tests, each of which is `Class` or `Class#method`.
+    pub fn of(selected: &[&str], results: &[TestResult], expected: &ExpectedFailures) -> Verdict {
+        let mut verdict = Verdict::default();
+        for result in results {
+            verdict.problems.extend(result.panics.iter().cloned().map(Problem::Panic));
+            match judge(result, expected) {
+                Ok(outcome) => *verdict.counts.entry((outcome, result.mode)).or_default() += 1,
+                Err(problem) => verdict.problems.push(problem),
+            }
+        }
+        let listed = expected.tests_that_fail().filter(|test| selected.iter().any(|name| includes(name, test)));
+        let must_run = selected.iter().map(|name| (*name).to_owned()).chain(listed);
+        let missing = must_run.filter(|name| !results.iter().any(|result| includes(name, &result.test)));
+        verdict.problems.extend(missing.map(Problem::NotRun));
+        verdict
+    }
+
+    /// The number of tests that have started a node and passed.
+    pub fn passed(&self) -> usize {
+        self.row(None).iter().sum()
+    }
+
+    /// The counts as a Markdown table.
+    pub fn table(&self) -> String {
+        let mut table =
+            "| Result | ZooKeeper | KRaft | KRaft with combined nodes | Total |\n|---|---|---|---|---|\n".to_owned();
+        for (outcome, label) in [
+            (None, "**Passed**"),
+            (Some(Kind::Wording), "Passed, except for the wording of an error message"),
+            (Some(Kind::Difference), "Failed on a deliberate difference"),
+            (Some(Kind::Limit), "Failed on a feature that Kedge does not have"),
+            (Some(Kind::Jvm), "Cannot finish, because it needs the JVM's internals, JMX or a mock clock"),
+        ] {
+            let [zookeeper, kraft, combined] = self.row(outcome);
+            let total = zookeeper + kraft + combined;
+            writeln!(table, "| {label} | {zookeeper} | {kraft} | {combined} | {total} |").expect("a string grows");
+        }
+        table
+    }
+
+    fn row(&self, outcome: Option<Kind>) -> [usize; 3] {
+        [Mode::ZooKeeper, Mode::KRaft, Mode::Combined]
+            .map(|mode| self.counts.get(&(outcome, mode)).copied().unwrap_or(0))
+    }
+}
+
+/// The kind of a test's expected failure, or `None` if it has passed as it should.
+fn judge(result: &TestResult, expected: &ExpectedFailures) -> Result<Option<Kind>, Problem> {
+    let test = result.test.clone();
+    match (result.failure.clone(), expected.entry_for(&result.test)) {
+        (None, None) => Ok(None),
+        (None, Some(_)) => Err(Problem::Passed(test)),
+        (Some(failure), None) => Err(Problem::Unlisted { test, failure }),
+        (Some(failure), Some(entry)) if entry.explains(&failure) => Ok(Some(entry.kind)),
+        (Some(failure), Some(entry)) => Err(Problem::OtherFailure { test, reason: entry.reason.clone(), failure }),
+    }
+}
+
+/// Whether `test` is `name` itself, one of its methods or one of its invocations.
+fn includes(name: &str, test: &str) -> bool {
+    test.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(['#', '[']))
+}

@@ -16,7 +16,7 @@ use crate::{
     limits, tiered_storage, topic_name, zookeeper_limits,
 };
 
-const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
+pub(crate) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 /// What to do with a key (Kafka's `AlterConfigOp.OpType`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

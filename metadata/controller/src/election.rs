@@ -12,7 +12,7 @@ use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Settings, Subject,
     cluster_view::is_deletion_queued,
     configs, limits,
-    partition_change::{BrokerChange, PartitionChange, elect_new, is_new},
+    partition_change::{BrokerChange, PartitionChange, elect_new},
 };
 
 /// ElectLeaders (key 43, versions 0–2; version 0 knows preferred elections only).
@@ -169,7 +169,7 @@ pub(crate) fn revisit_leaderless(image: &Image, settings: &Settings, arriving: O
         if is_deletion_queued(image, &topic.topic_id) {
             continue;
         }
-        if is_new(partition) {
+        if partition.is_new() {
             let record = elect_new(image, at, partition, arriving);
             units.extend(record.map(|record| partition_unit(at, record)));
         } else if partition.leader == PartitionImage::NO_LEADER {
@@ -192,7 +192,7 @@ pub fn elect_new_partitions(context: &mut Context<'_>) -> Decision<()> {
     let image = context.image;
     let mut units = Vec::new();
     for (at, topic, partition) in image.topics.partitions() {
-        if is_new(partition) && !is_deletion_queued(image, &topic.topic_id) {
+        if partition.is_new() && !is_deletion_queued(image, &topic.topic_id) {
             let record = elect_new(image, at, partition, None);
             units.extend(record.map(|record| partition_unit(at, record)));
         }
@@ -208,7 +208,7 @@ pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<Decis
         if is_deletion_queued(image, &topic.topic_id) {
             continue;
         }
-        if is_new(partition) {
+        if partition.is_new() {
             let record = elect_new(image, at, partition, None);
             units.extend(record.map(|record| partition_unit(at, record)));
         } else {
@@ -223,12 +223,16 @@ pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<Decis
 /// Whether a change of configs may have allowed an unclean election, so that [`elect_unclean_leaders`] must follow at once.
 ///
 /// Kafka's ZooKeeper controller elects at once too. Its quorum controller waits for a periodic scan, with the same result.
-pub fn calls_for_unclean_elections(image: &Image, touched: &Touched) -> bool {
+pub fn calls_for_unclean_elections(before: &Image, image: &Image, touched: &Touched) -> bool {
     touched.configs.iter().any(|resource| match resource.resource_type {
         ConfigResourceType::Topic => image.topics.get(&resource.resource_name).is_some_and(|topic| {
             topic.partitions.values().any(|partition| partition.leader == PartitionImage::NO_LEADER)
         }),
-        ConfigResourceType::Broker => true,
+        ConfigResourceType::Broker => {
+            let setting =
+                |image: &Image| image.configs.by_resource.get(resource)?.get(configs::UNCLEAN_LEADER_ELECTION).cloned();
+            setting(before) != setting(image)
+        }
         ConfigResourceType::Group | ConfigResourceType::ClientMetrics => false,
     })
 }
@@ -242,7 +246,7 @@ pub fn elect_unclean_leaders(context: &mut Context<'_>) -> Decision<bool> {
             return Decision { units, response: true };
         }
         if partition.leader == PartitionImage::NO_LEADER
-            && !is_new(partition)
+            && !partition.is_new()
             && !is_deletion_queued(image, &topic.topic_id)
             && configs::is_unclean_leader_election_enabled(image, context.settings, &topic.name)
         {

@@ -48,6 +48,7 @@ pub mod reassignment;
 pub mod rebalance;
 pub mod scram_users;
 pub mod settings;
+pub mod topic_name;
 pub mod topics;
 pub mod zookeeper_limits;
 
@@ -55,7 +56,6 @@ mod assignment;
 mod cluster_view;
 mod partition_change;
 mod tiered_storage;
-mod topic_name;
 
 use kedge_metadata_state::{Image, MonotonicTime, TimestampMs};
 

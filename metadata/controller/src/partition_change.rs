@@ -262,11 +262,6 @@ fn changed<T: Clone + PartialEq>(target: Cow<'_, [T]>, present: &[T]) -> Option<
     (!is_same_list(&target, present)).then(|| target.into_owned())
 }
 
-/// A partition that the tree names but nobody has decided on yet: its `state` znode is missing (Kafka's NewPartition).
-pub(crate) fn is_new(partition: &PartitionImage) -> bool {
-    partition.partition_epoch < 0
-}
-
 /// The first state of a partition: ISR = the live replicas in assignment order, led by the first of them; none if nobody
 /// is alive.
 pub(crate) fn first_state(

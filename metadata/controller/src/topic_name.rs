@@ -8,7 +8,7 @@ use crate::{ApiError, ApiResult, limits};
 pub(crate) const CLUSTER_METADATA_TOPIC_NAME: &str = "__cluster_metadata";
 
 /// Refuses names that Kafka refuses.
-pub(crate) fn validate(topic_name: &str) -> ApiResult<()> {
+pub fn validate(topic_name: &str) -> ApiResult<()> {
     let invalid = |why: &str| Err(ApiError::new(ErrorCode::INVALID_TOPIC_EXCEPTION, format!("topic name {why}")));
     if topic_name.is_empty() {
         return invalid("is empty");

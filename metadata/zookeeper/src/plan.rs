@@ -206,7 +206,7 @@ impl<'a> Planner<'a> {
         ops.push(Op::create(znodes::partitions_path(name), kept));
         for (&partition_id, partition) in &topic.partitions {
             ops.push(Op::create(znodes::partition_path(name, partition_id), Vec::new()));
-            if partition.partition_epoch >= 0 {
+            if !partition.is_new() {
                 let state = self.state(partition);
                 ops.push(Op::create(znodes::state_path(name, partition_id), state.encode()));
             }

@@ -198,7 +198,8 @@ impl<'a> Changes<'a> {
             let topic = after.topics.by_id.get(&at.topic_id)?;
             let partition = topic.partitions.get(&at.partition_id)?;
             let known = before.topics.partition(&at.topic_id, at.partition_id).map(|known| &**known);
-            let has_changed = known != Some(&**partition) && has_been_elected(partition);
+            // As in Kafka, brokers hear of a partition that was created through its znode only with its first election.
+            let has_changed = known != Some(&**partition) && !partition.is_new();
             has_changed.then_some(Changed { at: *at, topic, before: known, after: partition })
         });
         Changes { partitions: partitions.collect(), deleted, origin }
@@ -216,11 +217,10 @@ impl<'a> Changes<'a> {
         }
         // Keys and groups are hashed by the number of partitions, so those that still wait for a leader are listed
         // together with the first that has one.
-        let first_elections =
-            self.partitions.iter().filter(|it| it.before.is_some_and(|before| !has_been_elected(before)));
+        let first_elections = self.partitions.iter().filter(|it| it.before.is_some_and(PartitionImage::is_new));
         let topics: BTreeMap<TopicId, &TopicImage> = first_elections.map(|it| (it.at.topic_id, it.topic)).collect();
         for topic in topics.values() {
-            for (partition_id, partition) in topic.partitions.iter().filter(|(_, it)| !has_been_elected(it)) {
+            for (partition_id, partition) in topic.partitions.iter().filter(|(_, it)| it.is_new()) {
                 told.tell(image, topic, *partition_id, partition, pusher);
             }
         }
@@ -375,21 +375,16 @@ impl RoleStates {
     }
 }
 
-/// A partition that was created through its znode has no state until its first election. As in Kafka, brokers hear of it only then.
-fn has_been_elected(partition: &PartitionImage) -> bool {
-    partition.partition_epoch >= 0 || partition.leader != PartitionImage::NO_LEADER
-}
-
 /// Whether a partition gets its first leader. A broker may then replace a log that a deleted topic of the same name left behind.
 fn is_first_election(before: Option<&PartitionImage>, after: &PartitionImage) -> bool {
-    before.is_none_or(|before| before.partition_epoch < 0) && after.partition_epoch == 0
+    before.is_none_or(PartitionImage::is_new) && after.partition_epoch == 0
 }
 
 fn own_replicas(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegistration) -> Option<PushRequest> {
     let mut roles = RoleStates::default();
     for (topic, partition_id, partition) in partitions(image) {
         let is_deleted = image.sidecar.topic_deletions.contains(&topic.topic_id);
-        if partition.replicas.contains(&broker.broker_id) && !is_deleted && has_been_elected(partition) {
+        if partition.replicas.contains(&broker.broker_id) && !is_deleted && !partition.is_new() {
             let known = before.topics.partition(&topic.topic_id, partition_id).map(AsRef::as_ref);
             roles.take(topic, partition_id, partition, is_first_election(known, partition), pusher);
         }
@@ -466,7 +461,7 @@ fn all_partitions(pusher: &Pusher, image: &Image) -> Told {
     let mut told = PartitionStates::default();
     for topic in image.topics.by_id.values() {
         let is_deleted = image.sidecar.topic_deletions.contains(&topic.topic_id);
-        let is_published = topic.partitions.values().any(|partition| has_been_elected(partition));
+        let is_published = topic.partitions.values().any(|partition| !partition.is_new());
         for (partition_id, partition) in &topic.partitions {
             if is_deleted {
                 told.mark_deleted(topic, *partition_id, partition, pusher);

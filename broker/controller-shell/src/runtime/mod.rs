@@ -560,7 +560,7 @@ impl Runtime {
         let before = std::mem::replace(&mut active_term.image, Arc::new(image));
         log_fencing(&before, &active_term.image, &touched);
         active_term.soft.deletions.follow(&active_term.image);
-        if election::calls_for_unclean_elections(&active_term.image, &touched) {
+        if election::calls_for_unclean_elections(&before, &active_term.image, &touched) {
             active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
         }
         if reassignment::calls_for_a_look(&active_term.image, &touched) {

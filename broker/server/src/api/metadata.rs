@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use kedge_controller::is_directory_online;
+use kedge_controller::{is_directory_online, topic_name};
 use kedge_coordinator::internal_topics;
 use kedge_metadata_state::{
     BrokerId, Image,
@@ -108,9 +108,9 @@ pub(crate) async fn handle(
                     }
                     is_allowed
                 });
-                let names: Vec<String> = missing.iter().map(|(_, name)| name.clone()).collect();
+                let (places, names): (Vec<usize>, Vec<String>) = missing.into_iter().unzip();
                 let errors = auto_creation::create(&broker, &context, &names).await;
-                for ((place, _), error) in missing.into_iter().zip(errors) {
+                for (place, error) in places.into_iter().zip(errors) {
                     response.topics[place].error_code = error.0;
                 }
             }
@@ -280,14 +280,8 @@ impl<'a> View<'a> {
 
 /// The error for a topic that does not exist.
 pub(super) fn missing(name: &str) -> ErrorCode {
-    if is_topic_name_legal(name) { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { ErrorCode::INVALID_TOPIC_EXCEPTION }
-}
-
-/// Kafka's `Topic.validate`.
-fn is_topic_name_legal(name: &str) -> bool {
-    !name.is_empty()
-        && name != "."
-        && name != ".."
-        && name.len() <= 249
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
+    match topic_name::validate(name) {
+        Ok(()) => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        Err(_) => ErrorCode::INVALID_TOPIC_EXCEPTION,
+    }
 }

@@ -11,7 +11,8 @@ use kedge_controller::{
 use kedge_metadata_state::Delta;
 use kedge_metadata_state::{
     Record,
-    records::{MetadataRecord, PartitionRecord},
+    image::ConfigResourceType,
+    records::{ConfigRecord, MetadataRecord, PartitionRecord},
 };
 
 use crate::cluster::{Cluster, SESSION_MS, unclean_elections};
@@ -80,13 +81,37 @@ fn unclean_election_is_asked_for_or_allowed() {
     assert_eq!(allowed.units.len(), 1);
     let mut delta = Delta::new(&before);
     delta.replay_all(allowed.records()).unwrap();
-    assert!(calls_for_unclean_elections(&cluster.image, &delta.apply().1), "the scan follows at once");
+    assert!(calls_for_unclean_elections(&before, &cluster.image, &delta.apply().1), "the scan follows at once");
     cluster.run("scan, one is allowed", |context, _| elect_unclean_leaders(context));
     let partitions = Some(vec![("asked".to_owned(), vec![0]), ("allowed".to_owned(), vec![0])]);
     let request = ElectLeadersRequest { election: Election::Unclean, partitions };
     cluster.run("elect uncleanly", |context, _| elect_leaders(context, &request));
     cluster.note_partitions();
     insta::assert_snapshot!(cluster.transcript);
+}
+
+#[test]
+fn a_broker_config_calls_for_a_scan_only_if_it_changes_the_unclean_election_setting() {
+    let mut image = Cluster::kraft_with([1]).image.clone();
+    for (name, value, is_scan_due) in [
+        ("leader.replication.throttled.rate", Some("1000"), false),
+        ("unclean.leader.election.enable", Some("true"), true),
+        ("leader.replication.throttled.rate", None, false),
+        // The properties file may allow what the dynamic config forbade.
+        ("unclean.leader.election.enable", None, true),
+    ] {
+        let record = ConfigRecord {
+            resource_type: ConfigResourceType::Broker as i8,
+            resource_name: String::new(),
+            name: name.to_owned(),
+            value: value.map(str::to_owned),
+        };
+        let mut delta = Delta::new(&image);
+        delta.replay(&MetadataRecord::Config(record).into()).unwrap();
+        let (after, touched) = delta.apply();
+        assert_eq!(calls_for_unclean_elections(&image, &after, &touched), is_scan_due, "{name}={value:?}");
+        image = after;
+    }
 }
 
 #[test]

@@ -248,6 +248,11 @@ impl PartitionImage {
         }
     }
 
+    /// Whether the partition still waits for its first election (Kafka's NewPartition). It has no `state` znode until then.
+    pub fn is_new(&self) -> bool {
+        self.partition_epoch < 0
+    }
+
     /// Whether both epochs can still rise. Only damaged metadata gets that far, and no change could be replayed then.
     pub fn can_change(&self) -> bool {
         Self::epochs_can_rise(self.leader_epoch, self.partition_epoch)

@@ -48,7 +48,7 @@ impl Actor {
         let read = tree.decode();
         // A `state` that is missing needs a watch of its own.
         let mut partitions = read.image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
-        if !read.topics_without_id.is_empty() || partitions.any(|partition| partition.partition_epoch < 0) {
+        if !read.topics_without_id.is_empty() || partitions.any(|partition| partition.is_new()) {
             return Ok(None);
         }
         tracing::info!(

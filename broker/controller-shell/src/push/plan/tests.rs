@@ -301,6 +301,7 @@ fn activation_while_a_deletion_is_queued() {
             replicas: vec![2],
             isr: vec![2],
             leader: 2,
+            partition_epoch: 0,
             ..Default::default()
         })
         .into(),

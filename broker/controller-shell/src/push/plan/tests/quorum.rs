@@ -91,6 +91,7 @@ fn a_topic_is_deleted_before_its_namesake_is_created() {
         replicas: vec![1],
         isr: vec![1],
         leader: 1,
+        partition_epoch: 0,
         ..Default::default()
     };
     let deletion = quorum.commit(&[

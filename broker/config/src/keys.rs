@@ -456,6 +456,11 @@ pub fn key_spec(name: &str) -> Option<&'static KeySpec> {
     KEYS.get(name)
 }
 
+/// Whether a broker config exists only while it is set dynamically. Tools wait for these to disappear after a reassignment.
+pub fn is_dynamic_only(name: &str) -> bool {
+    key_spec(name).is_some_and(|spec| spec.effect == THROTTLE)
+}
+
 /// Whether a key without a prefix is of a kind that secures listeners.
 pub(super) fn secures_listeners(key: &str) -> bool {
     key.starts_with("ssl.")

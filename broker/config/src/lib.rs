@@ -42,7 +42,7 @@ pub use directories::Found;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};
 pub use key_spec::{ConfigError, Dynamic, Effect, KeySpec, Kind, MigrationPolicy};
-pub use keys::{effect, is_sensitive, key_spec, keys, unlisted_keys};
+pub use keys::{effect, is_dynamic_only, is_sensitive, key_spec, keys, unlisted_keys};
 pub use likely_mistakes::RACK_AWARE_SELECTOR;
 pub use listener_keys::client_keys;
 pub use listeners::{ListenerConfig, SecurityProtocol};

@@ -1,7 +1,7 @@
 //! The text that DescribeConfigs returns with `includeDocumentation`. It is that of `docs/configuration.md`.
 
 use kedge_config::{Effect, description, effect};
-use kedge_controller::config_schema::{TOPIC_CONFIGS, topic_config};
+use kedge_controller::config_schema::{ConfigKey, TOPIC_CONFIGS, topic_config};
 use kedge_metadata_state::image::ConfigResourceType;
 
 /// Describes a config of a resource of this type. Returns `None` for a key that Kedge does not know.
@@ -12,7 +12,7 @@ pub(super) fn documentation(resource_type: i8, name: &str) -> Option<String> {
             (description(&format!("topic:{name}")), broker_key)
         }
         ConfigResourceType::Group => (description(&format!("group:{name}")), None),
-        _ => (description(name).or_else(|| of_topic_default(name)), Some(name)),
+        _ => (description(name).or_else(|| of_topic_default(name).map(|(_, text)| text)), Some(name)),
     };
     match (text, broker_key.and_then(effect)) {
         (Some(text), _) => Some(without_links(text)),
@@ -23,10 +23,10 @@ pub(super) fn documentation(resource_type: i8, name: &str) -> Option<String> {
     }
 }
 
-/// The text of the topic config for which this broker key is the default.
-fn of_topic_default(broker_key: &str) -> Option<&'static str> {
+/// The topic config for which this broker key is the default, and its text.
+pub(super) fn of_topic_default(broker_key: &str) -> Option<(&'static ConfigKey, &'static str)> {
     let topic_key = TOPIC_CONFIGS.iter().find(|key| key.synonyms.iter().any(|(name, _)| *name == broker_key))?;
-    description(&format!("topic:{}", topic_key.name))
+    Some((topic_key, description(&format!("topic:{}", topic_key.name))?))
 }
 
 /// Replaces each Markdown link with its text.

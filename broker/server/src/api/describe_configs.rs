@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, future::ready, sync::Arc};
 
-use kedge_config::{Dynamic, KafkaConfig, Kind, key_spec};
+use kedge_config::{Dynamic, KafkaConfig, Kind, is_dynamic_only, key_spec};
 use kedge_controller::{
     Settings,
     config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS},
@@ -30,9 +30,6 @@ use kedge_protocol::{
 
 use super::{config_documentation::documentation, metadata};
 use crate::{services::Broker, settings};
-
-/// Broker configs that exist only while they are set dynamically. Tools wait for them to disappear after a reassignment.
-const ONLY_DYNAMIC: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -136,7 +133,7 @@ fn broker_synonyms(node: &KafkaConfig, image: &Image, name: &str) -> Vec<Describ
     // Tiered storage's broker keys have no row of their own.
     let default = |name: &str| key_spec(name).map_or(of_topics.map(|key| key.default), |spec| spec.default);
     add(ConfigSource::Default, &|name| default(name).map(str::to_owned));
-    if ONLY_DYNAMIC.contains(&name) {
+    if is_dynamic_only(name) {
         let dynamic = [ConfigSource::DynamicBroker as i8, ConfigSource::DynamicDefaultBroker as i8];
         found.retain(|synonym| dynamic.contains(&synonym.source));
     }
@@ -261,7 +258,7 @@ fn broker_configs(
     }
     let known: BTreeSet<String> = shown.iter().map(|config| config.name.clone()).collect();
     let from_file = node.effective().filter(|entry| is_asked(entry.spec.name) && !known.contains(entry.spec.name));
-    let from_file = from_file.filter(|entry| !ONLY_DYNAMIC.contains(&entry.spec.name));
+    let from_file = from_file.filter(|entry| !is_dynamic_only(entry.spec.name));
     shown.extend(from_file.map(|entry| {
         // Passwords are known to be there and never shown.
         let is_sensitive = entry.spec.kind == Kind::Password;

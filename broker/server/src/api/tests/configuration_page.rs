@@ -7,7 +7,7 @@ use std::{
     env, fs,
 };
 
-use kedge_config::{DESCRIPTIONS, Effect, description, effect, key_spec, keys, old_spellings, unlisted_keys};
+use kedge_config::{DESCRIPTIONS, Effect, effect, key_spec, keys, old_spellings, unlisted_keys};
 use kedge_controller::{
     Context, Random,
     config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config},
@@ -24,6 +24,7 @@ use kedge_net::lines_for_test::LinesForTest;
 use kedge_security::{ListenerKeys, sasl::keys::token_rules};
 
 use super::*;
+use crate::api::config_documentation::of_topic_default;
 
 const MARK: &str =
     "<!-- Below: generated from broker/config/descriptions.txt and the code by the test configuration_page -->\n";
@@ -127,9 +128,10 @@ fn entry(line: &str) -> Option<(&str, &str)> {
 
 /// The description of the topic config for which a broker key is the default.
 fn inherited_text(name: &str) -> Option<String> {
-    let topic_key = TOPIC_CONFIGS.iter().find(|key| key.synonyms.first() == Some(&(name, Conversion::Same)))?.name;
-    let text = description(&format!("topic:{topic_key}"))?;
-    Some(format!("{text} Topic config: `{topic_key}`."))
+    let (topic_key, text) = of_topic_default(name)?;
+    // The other synonyms have another unit or rank, which the topic config's text does not explain.
+    let is_equivalent = topic_key.synonyms.first() == Some(&(name, Conversion::Same));
+    is_equivalent.then(|| format!("{text} Topic config: `{}`.", topic_key.name))
 }
 
 fn broker_row(node: &TestNode, name: &str, read_at: Option<&str>, text: &str) -> String {

@@ -5,10 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::task::JoinSet;
 
 use crate::{
+    security,
     tasks::outcome,
     tree::Tree,
     zk::{Found, Read, Stat, Zk, ZkConnector, ZkError, read_one},
-    znodes::{self, TopicZnode},
+    znodes::{self, Subject, TopicZnode},
 };
 
 /// Reads in flight at once.
@@ -191,6 +192,18 @@ impl Reader<'_> {
     pub(crate) async fn read_children(&mut self, tree: &mut Tree, path: &str) -> Result<(), ZkError> {
         let lists = self.run(&mut Tree::new(), vec![children(path)]).await?;
         self.run(tree, paths_in(&lists).map(get).collect()).await.map(drop)
+    }
+
+    /// What [`security::plan`] needs to change these subjects, unwatched.
+    pub(crate) async fn read_subjects(&mut self, tree: &mut Tree, subjects: &BTreeSet<Subject>) -> Result<(), ZkError> {
+        self.run(tree, security::paths(subjects).into_iter().map(get).collect()).await?;
+        // A user's znodes are deleted when they become empty, but only if no quota of one of its clients is left below them.
+        let is_user_znode = |path: String| path.starts_with(znodes::USER_CONFIGS) && tree.contains(&path);
+        let existing = subjects.iter().filter(|subject| subject.path().is_some_and(is_user_znode));
+        for path in security::paths(&existing.cloned().collect()) {
+            self.read_children(tree, &path).await?;
+        }
+        Ok(())
     }
 
     /// Everything below a path, unwatched.

@@ -73,16 +73,14 @@ pub async fn alter(
     set: &[UserScramCredentialRecord],
     delete: &[i8],
 ) -> Result<(), UsersError> {
-    let paths = security::paths(&BTreeSet::from([Subject::of_user(user)]));
-    let paths: Vec<(String, bool)> = paths.into_iter().map(|path| (path, false)).collect();
-    let Some((path, _)) = paths.first() else {
+    let subject = Subject::of_user(user);
+    if subject.path().is_none() {
         return Err(UsersError::Other(format!("the user name {user:?} is not a valid znode name")));
-    };
+    }
+    let subjects = BTreeSet::from([subject]);
     for _ in 0..WRITES_MAX {
         let mut found = read_control(zk).await?;
-        let mut reader = Reader { zk, armed: None };
-        reader.read_paths(&mut found, &paths).await?;
-        reader.read_children(&mut found, path).await?;
+        Reader { zk, armed: None }.read_subjects(&mut found, &subjects).await?;
         let before = decoded(&found)?;
         let mut after = before.clone();
         after.scram.extend(set.iter().map(|scram| ((user.to_owned(), scram.mechanism), scram.clone())));

@@ -80,15 +80,9 @@ impl Actor {
                     paths.push((znodes::topic_path(&resource.resource_name), false));
                 }
             }
-            paths.extend(security::paths(&subjects).into_iter().map(|path| (path, false)));
             let mut reader = Reader { zk: &zk, armed: None };
             reader.read_paths(&mut present, &paths).await.map_err(unavailable)?;
-            // A user's znodes are deleted when they become empty, but only if no quota of one of its clients is left below them.
-            if security.iter().any(|record| removes_from_user(record)) {
-                for (path, _) in paths.iter().filter(|(path, _)| path.starts_with(znodes::USER_CONFIGS)) {
-                    reader.read_children(&mut present, path).await.map_err(unavailable)?;
-                }
-            }
+            reader.read_subjects(&mut present, &subjects).await.map_err(unavailable)?;
             match tree::read_controller(&present) {
                 Ok(controller) if controller.broker_id().is_some() => {}
                 // A quorum rules, or nobody does: not ours to write now.
@@ -122,14 +116,6 @@ impl Actor {
             }
         }
         Err(CommitError::Unavailable("another client changed the znode during every attempt to write it".to_owned()))
-    }
-}
-
-fn removes_from_user(record: &Record) -> bool {
-    match record {
-        Record::Metadata(MetadataRecord::ClientQuota(quota)) => quota.remove,
-        Record::Metadata(MetadataRecord::RemoveUserScramCredential(_)) => true,
-        _ => false,
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use kedge_metadata_state::{ErrorCode, Image, image::ConfigResourceType, metadata_version::GROUP_VERSION_FEATURE};
+use kedge_metadata_state::{ErrorCode, Image, image::ConfigResourceType};
 
 use crate::{ApiError, ApiResult, zookeeper_limits};
 
@@ -49,7 +49,7 @@ pub fn check_resource(image: &Image, group_id: &str) -> ApiResult<()> {
 
 /// Checks that group configs can be set.
 pub(crate) fn check_enabled(image: &Image) -> ApiResult<()> {
-    if image.features.finalized_levels.contains_key(GROUP_VERSION_FEATURE) && !zookeeper_limits::apply_to(image) {
+    if image.features.has_group_version() && !zookeeper_limits::apply_to(image) {
         return Ok(());
     }
     let message = "group configs need group.version=1, which is available on KRaft once any migration is finalized";

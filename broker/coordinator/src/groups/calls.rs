@@ -144,6 +144,8 @@ pub struct CommitRequest {
     pub group_instance_id: Option<String>,
     /// OffsetCommit before v9, which no member of the consumer protocol may use.
     pub is_before_epochs: bool,
+    /// A member of a group that does not exist gets GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION.
+    pub reports_missing_group: bool,
     /// The transaction with which the offsets count.
     pub transaction: Option<(Producer, Option<Guard>)>,
     /// What to commit.

@@ -335,8 +335,12 @@ impl Core {
     pub fn commit(&mut self, now_ms: i64, request: CommitRequest, waiter: WaiterId) {
         let group_id = request.group_id.clone();
         if !self.groups.contains_key(&group_id) && request.generation_id >= 0 && request.transaction.is_none() {
-            let codes = vec![ErrorCode::GROUP_ID_NOT_FOUND; request.offsets.len()];
-            return self.answer(waiter, Reply::Commit(codes));
+            let code = if request.reports_missing_group {
+                ErrorCode::GROUP_ID_NOT_FOUND
+            } else {
+                ErrorCode::ILLEGAL_GENERATION
+            };
+            return self.answer(waiter, Reply::Commit(vec![code; request.offsets.len()]));
         }
         self.turn_or_new(&group_id, now_ms, |group, turn| group.commit(request, waiter, turn));
     }

@@ -49,7 +49,7 @@ pub mod zookeeper_mode;
 
 use std::sync::Arc;
 
-use kedge_metadata_state::{Authority, metadata_version::GROUP_VERSION_FEATURE};
+use kedge_metadata_state::Authority;
 use kedge_protocol::{
     ApiKey,
     messages::{
@@ -158,7 +158,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     table.serve_only_while(is_kraft, on_quorum);
     // Only then does every broker that may become a group's coordinator know its records.
     let image = broker.image.clone();
-    let is_let_in = move || image.load().image.features.finalized_levels.contains_key(GROUP_VERSION_FEATURE);
+    let is_let_in = move || image.load().image.features.has_group_version();
     table.serve_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
     table
 }

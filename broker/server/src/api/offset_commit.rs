@@ -7,7 +7,6 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use kedge_coordinator::groups::{core::CommitRequest, group::CommittedOffset};
-use kedge_metadata_state::metadata_version::GROUP_VERSION_FEATURE;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -48,6 +47,8 @@ pub(crate) async fn handle(
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
         is_before_epochs: context.api_version < FIRST_EPOCH_VERSION,
+        // Only Kafka's new coordinator, which `group.version` enables, tells a client that the group is missing.
+        reports_missing_group: context.api_version >= FIRST_EPOCH_VERSION && image.features.has_group_version(),
         transaction: None,
         offsets: Vec::new(),
     };
@@ -77,13 +78,7 @@ pub(crate) async fn handle(
         response.topics.push(OffsetCommitResponseTopic { name: topic.name, partitions });
     }
     let codes = broker.groups.commit(commit).await;
-    // Only Kafka's new coordinator, which `group.version` enables, tells a client that the group is missing.
-    let reports_missing_group = context.api_version >= FIRST_EPOCH_VERSION
-        && image.features.finalized_levels.contains_key(GROUP_VERSION_FEATURE);
-    for ((topic, partition), mut code) in places.into_iter().zip(codes) {
-        if code == ErrorCode::GROUP_ID_NOT_FOUND && !reports_missing_group {
-            code = ErrorCode::ILLEGAL_GENERATION;
-        }
+    for ((topic, partition), code) in places.into_iter().zip(codes) {
         response.topics[topic].partitions[partition].error_code = code.0;
     }
     response.into()

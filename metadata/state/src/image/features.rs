@@ -2,7 +2,7 @@
 
 use imbl::OrdMap;
 
-use crate::MetadataVersion;
+use crate::{MetadataVersion, metadata_version::GROUP_VERSION_FEATURE};
 
 /// What is true of the cluster's move, as Kafka persists it (ZkMigrationStateRecord). The numbers of MIGRATION and
 /// PRE_MIGRATION look swapped; they are Kafka's.
@@ -51,5 +51,10 @@ impl FeaturesImage {
     /// The level to choose record versions by: the finalized one, or the latest while none is known.
     pub fn metadata_version_or_latest(&self) -> MetadataVersion {
         self.metadata_version.unwrap_or(MetadataVersion::LATEST)
+    }
+
+    /// Whether `group.version` is finalized, which enables the consumer protocol.
+    pub fn has_group_version(&self) -> bool {
+        self.finalized_levels.contains_key(GROUP_VERSION_FEATURE)
     }
 }

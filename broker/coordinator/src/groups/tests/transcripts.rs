@@ -110,7 +110,12 @@ impl Scene {
     fn commit(&mut self, member_id: &str, generation_id: i32, partition: i32, committed_offset: i64) {
         self.line(&format!("{member_id:?} commits {committed_offset} in generation {generation_id}"));
         let offsets = vec![(("t".to_owned(), partition), offset(committed_offset, self.now_ms))];
-        self.send_commit(CommitRequest { generation_id, member_id: member_id.to_owned(), ..simple_commit(offsets) });
+        self.send_commit(CommitRequest {
+            generation_id,
+            member_id: member_id.to_owned(),
+            reports_missing_group: true,
+            ..simple_commit(offsets)
+        });
     }
 
     fn send_commit(&mut self, request: CommitRequest) {

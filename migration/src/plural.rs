@@ -3,11 +3,17 @@
 use std::fmt::Display;
 
 /// Such as `2 batches` or `1 batch`. `plural` must be regular.
-pub fn counted(count: impl Display, plural: &str) -> String {
-    let count = count.to_string();
+pub fn counted(count: impl Copy + Display + TryInto<i64>, plural: &str) -> String {
+    format!("{count} {}", noun(count, plural))
+}
+
+/// The form of a regular noun that goes with a count.
+pub fn noun(count: impl TryInto<i64>, plural: &str) -> &str {
     let ending = if plural.ends_with("ches") { "es" } else { "s" };
-    let noun = plural.strip_suffix(ending).filter(|_| count == "1").unwrap_or(plural);
-    format!("{count} {noun}")
+    match count.try_into() {
+        Ok(1) => plural.strip_suffix(ending).unwrap_or(plural),
+        _ => plural,
+    }
 }
 
 #[cfg(test)]

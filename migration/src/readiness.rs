@@ -212,7 +212,7 @@ fn brokers(findings: &Findings, problems: &mut Vec<Problem>) {
     });
     problems.push(Problem::new(
         codes::DEAD_BROKER,
-        dead.map(|(broker_id, replicas)| format!("broker {broker_id} ({})", counted(replicas, "replicas"))),
+        dead.map(|(broker_id, replicas)| format!("broker {broker_id} ({})", counted(*replicas, "replicas"))),
     ));
     let old_keys = live().flat_map(|(broker_id, broker)| {
         broker.old_listener_lines.iter().map(move |line| format!("{}: {line}", named(broker_id)))

@@ -67,8 +67,8 @@ pub fn problem(problem: &ProblemView) -> String {
 }
 
 /// Such as `1,200 partitions` or `1 partition`.
-pub fn counted(count: impl TryInto<i64>, plural: &str) -> String {
-    plural::counted(thousands(count), plural)
+pub fn counted(count: impl Copy + TryInto<i64>, plural: &str) -> String {
+    format!("{} {}", thousands(count), plural::noun(count, plural))
 }
 
 /// Such as `12 topics · 1,200 partitions`.

@@ -1,6 +1,6 @@
 //! `expected-failures.yaml`: the tests that do not pass, and why. The file's first lines describe its format.
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::includes;
 
@@ -35,8 +35,19 @@ pub(super) struct Entry {
     /// With [`Kind::Wording`], the assertions after which a test continues, as `File.scala:line`.
     #[serde(default)]
     assertions: Vec<String>,
-    /// `Class#method`, or `Class#method[1,3]` for some of its invocations.
-    tests: Vec<String>,
+    /// `Class#method`, or `Class#method[1]` for one of its invocations.
+    #[serde(deserialize_with = "expand_invocations")]
+    pub(super) tests: Vec<String>,
+}
+
+/// The file may list several invocations at once, as `Class#method[1,3]`.
+fn expand_invocations<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    let listed = Vec::<String>::deserialize(deserializer)?;
+    let expand = |test: &String| match test.trim_end_matches(']').split_once('[') {
+        Some((method, invocations)) => invocations.split(',').map(|number| format!("{method}[{number}]")).collect(),
+        None => vec![test.clone()],
+    };
+    Ok(listed.iter().flat_map(expand).collect())
 }
 
 impl Entry {
@@ -45,14 +56,6 @@ impl Entry {
             Kind::Wording => failure == ONLY_WORDING,
             _ => self.fails_with.iter().any(|text| failure.contains(text)),
         }
-    }
-
-    /// The tests, with one name for each listed invocation.
-    pub(super) fn names(&self) -> impl Iterator<Item = String> {
-        self.tests.iter().flat_map(|test| match test.trim_end_matches(']').split_once('[') {
-            Some((method, invocations)) => invocations.split(',').map(|number| format!("{method}[{number}]")).collect(),
-            None => vec![test.clone()],
-        })
     }
 }
 
@@ -71,7 +74,7 @@ impl ExpectedFailures {
 
     /// The tests that must not be run.
     pub fn excluded(&self) -> Vec<String> {
-        self.0.iter().filter(|entry| entry.kind == Kind::NotRun).flat_map(Entry::names).collect()
+        self.0.iter().filter(|entry| entry.kind == Kind::NotRun).flat_map(|entry| entry.tests.clone()).collect()
     }
 
     /// The assertions that only compare the text of a message.
@@ -80,10 +83,10 @@ impl ExpectedFailures {
     }
 
     pub(super) fn tests_that_fail(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter(|entry| entry.kind != Kind::NotRun).flat_map(Entry::names)
+        self.0.iter().filter(|entry| entry.kind != Kind::NotRun).flat_map(|entry| entry.tests.clone())
     }
 
     pub(super) fn entry_for(&self, test: &str) -> Option<&Entry> {
-        self.0.iter().find(|entry| entry.names().any(|name| includes(&name, test)))
+        self.0.iter().find(|entry| entry.tests.iter().any(|name| includes(name, test)))
     }
 }

@@ -70,7 +70,7 @@ fn the_list_names_each_test_once_and_only_from_classes_that_run() {
     for entry in ExpectedFailures::of_kedge().0 {
         let needs_text = !matches!(entry.kind, Kind::Wording | Kind::NotRun);
         assert_eq!(!entry.fails_with.is_empty(), needs_text, "{}", entry.reason);
-        for name in entry.names() {
+        for name in entry.tests {
             assert!(qualified(&name).is_some(), "classes.txt does not have the class of {name}");
             assert!(seen.insert(name.clone()), "{name} is listed twice");
         }

@@ -104,7 +104,11 @@ final class MetadataParts {
     }
 
     private Option<org.apache.kafka.common.Node> broker(int id) throws IOException {
-        return Option.apply(fetch().brokers().find(id))
+        return broker(fetch(), id);
+    }
+
+    private static Option<org.apache.kafka.common.Node> broker(MetadataResponseData metadata, int id) {
+        return Option.apply(metadata.brokers().find(id))
                 .map(broker -> new org.apache.kafka.common.Node(id, broker.host(), broker.port(), broker.rack()));
     }
 
@@ -119,8 +123,10 @@ final class MetadataParts {
 
     private Map<Integer, org.apache.kafka.common.Node> liveReplicas(TopicPartition id) throws IOException {
         Map<Integer, org.apache.kafka.common.Node> live = new HashMap<>();
-        for (int replica : partition(id).get().replicaNodes()) {
-            broker(replica).foreach(broker -> live.put(replica, broker));
+        List<Integer> replicas = partition(id).get().replicaNodes();
+        MetadataResponseData metadata = fetch();
+        for (int replica : replicas) {
+            broker(metadata, replica).foreach(broker -> live.put(replica, broker));
         }
         return live;
     }

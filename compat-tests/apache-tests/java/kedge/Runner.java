@@ -30,11 +30,13 @@ public final class Runner implements ExecutionCondition {
     public static void main(String[] arguments) throws IOException {
         List<String> classes = Plan.CURRENT.tests().stream().map(test -> test.split("#")[0]).distinct().toList();
         for (String name : classes) {
+            Path directory = Path.of(Plan.CURRENT.output(), name);
             try {
-                run(name, Files.createDirectory(Path.of(Plan.CURRENT.output(), name)));
+                Files.createDirectory(directory);
             } catch (FileAlreadyExistsException takenByAnotherJvm) {
                 continue;
             }
+            run(name, directory);
         }
         // A failed test can leave threads behind that would keep the JVM alive.
         System.exit(0);

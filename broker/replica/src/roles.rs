@@ -200,10 +200,12 @@ impl ReplicaManager {
         let online = self.logs.online_directories();
         let wanted = |id: &TopicIdPartition| {
             let (topic, state) = self.given(image, *id)?;
-            let has_id = self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
+            if self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some()) {
+                return None;
+            }
             let is_tiered = || tiered::enabling_config(image, self.config.broker_id, &topic.name).is_some();
             let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
-            if has_id || self.directory_moves.is_wanted(&topic_partition) || is_tiered() {
+            if self.directory_moves.is_wanted(&topic_partition) || is_tiered() {
                 return None;
             }
             let topic_id = self.id_on_disk(image, &topic_partition, id.topic_id)?;

@@ -185,9 +185,9 @@ fn check_file(path: &Path, file: &Source) -> Vec<Finding> {
         }
         let below =
             |banned: &str| whole.strip_prefix(banned).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"));
-        // A lone word such as `time` is a variable far more often than a crate.
-        let is_path = named.segments.len() > 1 || named.glob || imported_alone(file, &whole, named.line);
-        if let Some((banned, what)) = BANNED.iter().find(|(banned, _)| is_path && below(banned)) {
+        let Some((banned, what)) = BANNED.iter().find(|(banned, _)| below(banned)) else { continue };
+        // A lone word such as `time` is a variable far more often than a crate. This comes last, because it searches the whole file.
+        if named.segments.len() > 1 || named.glob || imported_alone(file, &whole, named.line) {
             find(named.line, banned, what);
         }
     }

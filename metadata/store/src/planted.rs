@@ -8,6 +8,8 @@ use std::cell::Cell;
 pub enum PlantedBug {
     /// The driver takes a write to the tree that had no answer for done.
     DriverTrustsSilence,
+    /// The driver does not resume from a log that says that the migration is finalized.
+    FinalIsNotResumed,
     /// The mirror's plan leaves configs out.
     PlanLeavesConfigsOut,
     /// A broker follows a log before the copy has ended.

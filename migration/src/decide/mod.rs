@@ -39,7 +39,10 @@ use kedge_metadata_state::{
     image::ZkMigrationState,
     sidecar::{ForeignWrite, MigrationFacts, MigrationPhase},
 };
-use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
+use kedge_metadata_store::{
+    Claim, CommitReply, KRaftEpoch,
+    planted::{PlantedBug, has_bug},
+};
 
 pub use crate::fleet::{BrokerKind, BrokerProcess, BrokerStatus, Fleet};
 pub use messages::{
@@ -268,6 +271,7 @@ impl Driver {
         self.recall_stored_topics();
         let phase = self.latest().sidecar.migration.as_ref().map(|facts| facts.phase);
         match resumed(self.latest()) {
+            Some(DriverState::Final) if has_bug(PlantedBug::FinalIsNotResumed) => {}
             Some(DriverState::Standby) => {
                 self.state = DriverState::Standby;
                 self.waiting = Some(CREATED_IN_KRAFT.to_owned());

@@ -9,10 +9,10 @@ pub struct Bounds {
     pub brokers: u8,
     /// Migrations that the operator starts. `rollback` can be given in every state of each, any number of times.
     ///
-    /// One more migration runs without faults, changes or commands, to show that `dual` is reachable after the last rollback.
-    /// Its steps have a fixed command, and only those of a former controller and a late request are interleaved with them.
+    /// One more migration runs without faults, changes or a rollback, to show that `dual` and `final` are reachable after the last
+    /// rollback. Its steps have a fixed order, and only those of a former controller and a late request are interleaved with them.
     pub migrations: u8,
-    /// Whether `finalize` can be given too, in the same way.
+    /// Whether `finalize` can be given too, in the same way. The extra migration is finalized in any case.
     pub has_finalize: bool,
     /// `undo` commands. If there are any, the search begins with a finalized cluster, whose ZooKeeper may be replaced by an empty one.
     /// `undo --cancel` can follow each at any time.

@@ -75,6 +75,10 @@ impl Broker {
         membership.is_some_and(|membership| membership.step() == Step::Serve && membership.source() == source)
     }
 
+    pub(super) fn knows_finalization(&self) -> bool {
+        self.process.as_ref().is_some_and(Process::is_finalized)
+    }
+
     pub(super) fn receive(&mut self, image: Interned<Image>) {
         let process = self.process.as_mut().expect("only a running broker has a source");
         process.receive(image);

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState, undo};
+use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState};
 use kedge_metadata_store::membership;
 use kedge_migration::state::DriverState;
 
@@ -68,31 +68,42 @@ impl fmt::Display for Violation {
     }
 }
 
-/// Where the operator must always be able to take the cluster, until `finalize` and from an `undo` on.
+/// Where the operator must be able to take the cluster without a further fault.
+///
+/// `Final` must be reachable from every state. The other two must be reachable until `finalize`, and again from an `undo` on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// The mirror has no lag, and every broker is unfenced and serves from the log. It must be reachable without a `rollback`.
     Dual,
     /// A broker is the controller, and every broker is registered and serves from ZooKeeper. It must be reachable without a `start`.
     ZooKeeper,
+    /// The controller is not frozen and has answered every command. Every broker is unfenced, serves from the log, and has read there
+    /// that the migration is finalized.
+    Final,
 }
 
 impl Goal {
-    pub(super) const ALL: [Goal; 2] = [Goal::Dual, Goal::ZooKeeper];
+    pub(super) const ALL: [Goal; 3] = [Goal::Dual, Goal::ZooKeeper, Goal::Final];
 
     pub(super) fn is_reached(self, state: &State) -> bool {
         let all_serve_from = |source| state.brokers.iter().all(|broker| broker.serves_from(source));
-        let mut statuses = state.active.fleet.brokers.values();
+        let all_follow_log = || {
+            let mut statuses = state.active.fleet.brokers.values();
+            all_serve_from(Authority::KRaft) && statuses.all(|broker| broker.follows_log && broker.is_alive)
+        };
         match (self, state.active.driver.state()) {
-            (Goal::Dual, DriverState::Dual) => {
-                state.active.reports_no_lag
-                    && all_serve_from(Authority::KRaft)
-                    && statuses.all(|broker| broker.follows_log && broker.is_alive)
-            }
+            (Goal::Dual, DriverState::Dual) => state.active.reports_no_lag && all_follow_log(),
             (Goal::ZooKeeper, DriverState::Prepared) => {
                 matches!(state.zookeeper.holder, Holder::Broker(_))
                     && all_serve_from(Authority::ZooKeeper)
                     && state.brokers.iter().all(|broker| broker.has_own_znode)
+            }
+            (Goal::Final, DriverState::Final) => {
+                state.log.is_finalized()
+                    && !state.active.is_frozen
+                    && state.active.unanswered.is_empty()
+                    && all_follow_log()
+                    && state.brokers.iter().all(|broker| broker.knows_finalization())
             }
             _ => false,
         }
@@ -101,9 +112,10 @@ impl Goal {
     /// Whether a path to the goal may take this step.
     pub(super) fn may_take(self, step: Step) -> bool {
         match step {
-            Step::OperatorStep(OperatorStep::Start) => self == Goal::Dual,
-            Step::OperatorStep(OperatorStep::Rollback) => self == Goal::ZooKeeper,
-            Step::OperatorStep(OperatorStep::Finalize | OperatorStep::CancelUndo) | Step::ReplaceZooKeeper => false,
+            Step::OperatorStep(OperatorStep::Start) => self != Goal::ZooKeeper,
+            Step::OperatorStep(OperatorStep::Rollback) => self != Goal::Dual,
+            Step::OperatorStep(OperatorStep::Finalize | OperatorStep::CancelUndo) => self == Goal::Final,
+            Step::ReplaceZooKeeper => false,
             step => !step.is_bounded(),
         }
     }
@@ -140,13 +152,15 @@ fn check_roles(broker: &Broker) -> Result<(), Violation> {
 impl Model {
     /// Whether the goal must be reachable from this state.
     pub(super) fn requires(&self, goal: Goal, state: &State) -> bool {
-        let is_finalized =
-            state.log.state() == ZkMigrationState::PostMigration && !undo::is_in_progress(&state.log.image);
         let is_finalizing =
             [OperatorStep::Finalize, OperatorStep::CancelUndo].iter().any(|it| state.active.unanswered.contains(it));
-        // The bounds allow no rollback of the extra migration.
-        let is_outside_bounds = goal == Goal::ZooKeeper && self.is_in_extra_migration(state);
-        !(is_finalized || is_finalizing || is_outside_bounds)
+        let is_reversible = !is_finalizing && !state.log.is_finalized();
+        match goal {
+            Goal::Dual => is_reversible,
+            // The bounds allow no rollback of the extra migration.
+            Goal::ZooKeeper => is_reversible && !self.is_in_extra_migration(state),
+            Goal::Final => true,
+        }
     }
 
     pub(super) fn check_step(&self, before: &State, step: Step, after: &State) -> Result<(), Violation> {

@@ -5,6 +5,7 @@ use kedge_metadata_state::{
     image::ZkMigrationState,
     loader::{CommittedBatch, TransactionBuffer},
     sidecar::MigrationFacts,
+    undo,
 };
 use kedge_metadata_store::membership::is_log_authoritative;
 use kedge_migration::{decide::Loaded, reconcile::LogPosition};
@@ -33,6 +34,11 @@ impl Log {
 
     pub(super) fn is_authoritative(&self) -> bool {
         is_log_authoritative(self.state())
+    }
+
+    /// The migration is finalized, and no undo has begun.
+    pub(super) fn is_finalized(&self) -> bool {
+        self.state() == ZkMigrationState::PostMigration && !undo::is_in_progress(&self.image)
     }
 
     pub(super) fn facts(&self) -> Option<&MigrationFacts> {

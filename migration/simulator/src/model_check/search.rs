@@ -113,7 +113,7 @@ impl Graph {
             let takes_one_step = model.is_in_extra_migration(&before);
             let mut has_moved = false;
             for &step in &steps {
-                if takes_one_step && has_moved && !step.is_outdated() {
+                if takes_one_step && has_moved && !step.is_interleaved() {
                     continue;
                 }
                 let counterexample = |violation, after: Option<&State>| {
@@ -124,7 +124,7 @@ impl Graph {
                 let next = next_state(model, &before, step).map_err(|violation| counterexample(violation, None))?;
                 let Some(after) = next else { continue };
                 model.check_step(&before, step, &after).map_err(|violation| counterexample(violation, Some(&after)))?;
-                has_moved |= !step.is_outdated();
+                has_moved |= !step.is_interleaved();
                 let (to, is_new) = graph.states.insert_full(after);
                 let transition = Transition { from: from as u32, step, to: to as u32 };
                 graph.transitions.push(transition);

@@ -99,6 +99,14 @@ impl State {
         if self.log.is_authoritative() { &self.log.image } else { &self.zookeeper.image }
     }
 
+    /// No request of any controller is under way.
+    pub(super) fn is_idle(&self) -> bool {
+        self.active.zookeeper_works.is_empty()
+            && self.active.log_works.is_empty()
+            && self.former.is_none()
+            && self.late_request.is_none()
+    }
+
     pub(super) fn started_migrations(&self) -> u32 {
         let committed = self.log.facts().map_or(0, |facts| facts.generation);
         committed + u32::from(self.active.unanswered.contains(&OperatorStep::Start))

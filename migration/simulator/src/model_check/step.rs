@@ -136,11 +136,16 @@ impl Step {
         steps
     }
 
-    /// A step of the former controller, or of a request that was given up.
-    pub(super) fn is_outdated(self) -> bool {
+    /// Whether the extra migration tries this step beside its own next one: a step of the former controller, a request that was given
+    /// up, or the `finalize` that ends it.
+    pub(super) fn is_interleaved(self) -> bool {
         matches!(
             self,
-            Step::ZooKeeperWork(Role::Former, _) | Step::Timer(Role::Former) | Step::StopFormer | Step::LateRequest
+            Step::ZooKeeperWork(Role::Former, _)
+                | Step::Timer(Role::Former)
+                | Step::StopFormer
+                | Step::LateRequest
+                | Step::OperatorStep(OperatorStep::Finalize)
         )
     }
 
@@ -189,8 +194,7 @@ impl Model {
 
     fn is_within_bounds(&self, state: &State, step: Step, used: Used) -> bool {
         let bounds = &self.bounds;
-        let is_counted =
-            used != state.used || matches!(step, Step::OperatorStep(OperatorStep::Rollback | OperatorStep::Finalize));
+        let is_counted = used != state.used || step == Step::OperatorStep(OperatorStep::Rollback);
         used.holds <= bounds.holds
             && used.undos <= bounds.undos
             && used.zookeeper_losses <= bounds.zookeeper_losses
@@ -315,6 +319,10 @@ impl Model {
                 state.active.driver.state() == DriverState::Prepared
             }
             OperatorStep::Start => Goal::ZooKeeper.is_reached(state),
+            // One way to `final` is enough here, and this one adds the fewest states.
+            OperatorStep::Finalize if self.is_in_extra_migration(state) => {
+                Goal::Dual.is_reached(state) && state.is_idle()
+            }
             OperatorStep::Finalize => self.bounds.has_finalize,
             OperatorStep::Undo => state.active.driver.state() == DriverState::Final,
             OperatorStep::UndoInDual => state.used.zookeeper_losses > 0 && !state.zookeeper.has_cluster,

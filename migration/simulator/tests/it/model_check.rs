@@ -56,3 +56,17 @@ fn a_broker_that_is_trusted_after_a_power_loss_is_found() {
 fn a_broker_that_never_finishes_starting_is_found() {
     assert_eq!(violation(Bounds::POWER_LOSS, PlantedBug::StartIgnoresSwitch), Violation::Unreachable(Goal::Dual));
 }
+
+/// Neither `dual` nor ZooKeeper mode has to be reachable from the stuck state, so only the goal `Final` can find it.
+#[test]
+fn a_finalization_that_never_ends_is_found_with_a_shortest_run() {
+    let bounds = Bounds { changes: 0, ..Bounds::LOST_REPLY };
+    let failure = check(bounds, Some(PlantedBug::FinalIsNotResumed)).expect_err("the bug is found");
+    println!("{failure}");
+    let Failure::Counterexample { violation, steps } = failure else { panic!("{failure}") };
+    assert_eq!(violation, Violation::Unreachable(Goal::Final));
+    assert_eq!(
+        steps.last().expect("the initial state is not stuck"),
+        "FAULT: the active controller does Commit, and the reply is lost  [driver: Settling; log: PostMigration]"
+    );
+}

@@ -25,6 +25,7 @@ pub(crate) async fn may_block_in_each_step<T>(work: impl Future<Output = T>) -> 
 /// Runs what may block for long on a thread for such work. A runtime of one thread does it in turn, so that its tasks run in the same
 /// order every time. An error is a panic: when a runtime shuts down and cancels the work, whoever waits for it is next.
 pub async fn elsewhere<R: Send + 'static>(f: impl FnOnce() -> R + Send + 'static) -> Result<R, JoinError> {
+    #[expect(clippy::disallowed_methods, reason = "no simulation has more than one thread")]
     let ended =
         if has_more_threads() { tokio::task::spawn_blocking(f).await } else { tokio::spawn(async { f() }).await };
     match ended {

@@ -166,8 +166,8 @@ pub async fn start_in(
     let (cluster_id, broker, zookeeper, controller, current_controller) = if config.is_kraft() {
         match &config.first_start {
             FirstStart::Formatted => {}
-            FirstStart::OwnCluster => format_if_new(&config, None)?,
-            FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id))?,
+            FirstStart::OwnCluster => format_if_new(&config, None, common.environment.new_id)?,
+            FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id), common.environment.new_id)?,
         }
         let cluster_id = cluster_id(&config)?;
         let controller = match config.process_roles.controller {

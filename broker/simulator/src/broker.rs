@@ -100,7 +100,7 @@ impl Status {
 
 /// Starts a broker on whatever files it has.
 pub(crate) fn start(broker_id: BrokerId, site: &Arc<Site>, agreed: &Agreed, now: Duration) -> (Process, Arc<Status>) {
-    let process = Process::start(now);
+    let process = Process::start(site, now);
     let status = Arc::new(Status::default());
     process.within(|| {
         let config = Arc::new(site.config(broker_id));

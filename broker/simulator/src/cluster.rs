@@ -3,8 +3,6 @@
 //!
 //! Every run migrates to `dual` and then follows a [`Scenario`]. The quorum and the pushes have Kafka's default
 //! timeouts, because the faults that matter here depend on them. There is no client load: [`crate::world`] checks the records.
-//!
-//! As in ZooKeeper mode, a seed always has the same faults, but a replay can differ in the order of simultaneous events.
 
 mod links;
 mod nodes;
@@ -111,6 +109,7 @@ pub(crate) fn run(
         let last_problem = cluster.live(scenario).err();
         cluster.late_resignation.take().into_iter().chain(last_problem).collect::<Vec<_>>()
     });
+    witness.tell_schedule();
     let trace = witness.take_trace();
     if problems.is_empty() { Ok(trace) } else { Err(Failure { seed, problems, trace }) }
 }
@@ -136,7 +135,7 @@ impl Cluster {
         let mut random = Random::new(seed);
         let properties = nodes::broker_properties();
         let setup = Setup { is_on_zookeeper: true, properties, bug: None, random: fork(&mut random) };
-        let site = Arc::new(Site::new(fork(&mut random), setup, &witness));
+        let site = Arc::new(Site::new(seed, fork(&mut random), setup, &witness));
         site.delays.set_longest(USUAL_DELAY_MS);
         let ensemble = Ensemble::new(witness.clone(), fork(&mut random));
         let brokers = BROKERS.map(|id| (id, ensemble.start_broker(id, &site, None, Duration::ZERO)));
@@ -147,7 +146,7 @@ impl Cluster {
             links: Links::new(site.network.clone(), witness.clone()),
             witness,
             ensemble,
-            clients: Process::start(Duration::ZERO),
+            clients: Process::start(&site, Duration::ZERO),
             brokers: brokers.into(),
             controllers: controllers.into(),
             topic_count: 0,

@@ -14,13 +14,12 @@
 //!
 //! In ZooKeeper mode ([`zookeeper`]), the server's own startup code starts the brokers against a model of the ensemble.
 //! In this mode, topics can also have retention and compaction configs that differ from the brokers' defaults
-//! ([`topic_owner`], checked by [`retained`]). A seed always produces the same faults, but a replay in this mode can
-//! differ, because tokio wakes the waiters of a `watch` channel in random order.
+//! ([`topic_owner`], checked by [`retained`]).
 //!
 //! [`cluster`] adds real controllers to that mode. It runs a migration, followed by partitions of the quorum or by a
 //! rollback with faults.
 //!
-//! To replay a seed with its trace and the brokers' log, run:
+//! Every kind of run replays exactly. To replay a seed with its trace and the brokers' log, run:
 //!
 //! ```sh
 //! KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-broker-simulator one_seed -- --nocapture

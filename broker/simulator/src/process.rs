@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use tokio::{
-    runtime::{Builder, Runtime},
+    runtime::{Builder, RngSeed, Runtime},
     task::LocalSet,
     time::{Instant, advance, sleep_until},
 };
+
+use crate::site::Site;
 
 pub(crate) struct Process {
     /// Its main task, if it has one. Like the one that a real process blocks on, it need not be `Send`.
@@ -20,16 +22,24 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn start(now: Duration) -> Process {
-        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime");
+    pub(crate) fn start(site: &Site, now: Duration) -> Process {
+        let witness = site.witness.clone();
+        let runtime = Builder::new_current_thread()
+            .enable_time()
+            .start_paused(true)
+            // Decides which branch a `select!` tries first, and in which order a `watch` channel wakes its receivers.
+            .rng_seed(RngSeed::from_bytes(&site.next_process_seed().to_be_bytes()))
+            .on_before_task_poll(move |task| witness.polls(task.spawned_at()))
+            .build()
+            .expect("a runtime");
         let began = (runtime.block_on(async { Instant::now() }), now);
         Process { main: None, runtime, began, hangs_since: None }
     }
 
-    pub(crate) fn start_with(now: Duration, main: impl Future<Output = ()> + 'static) -> Process {
+    pub(crate) fn start_with(site: &Site, now: Duration, main: impl Future<Output = ()> + 'static) -> Process {
         let tasks = LocalSet::new();
         tasks.spawn_local(main);
-        Process { main: Some(tasks), ..Process::start(now) }
+        Process { main: Some(tasks), ..Process::start(site, now) }
     }
 
     /// Does something in it at once.

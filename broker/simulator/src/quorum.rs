@@ -61,7 +61,7 @@ pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64) -> (Pro
         leader: Arc::new(watch::Sender::new(LeaderAndEpoch { leader_id: None, leader_epoch: 0 })),
         position: Arc::default(),
     };
-    let process = Process::start(Duration::ZERO);
+    let process = Process::start(site, Duration::ZERO);
     process.within(|| {
         for node_id in CONTROLLERS {
             let own = Own { node_id, agreed: agreed.clone(), witness: witness.clone() };

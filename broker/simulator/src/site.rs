@@ -26,7 +26,7 @@ use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
 };
-use kedge_protocol::Uuid;
+use kedge_protocol::{Uuid, split_mix::mix};
 use kedge_server::settings;
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -88,6 +88,8 @@ pub(crate) struct Site {
     /// The disk of the other nodes, which never fails.
     sound_disk: Arc<FailingDisk>,
     pub(crate) directory: TempDir,
+    pub(crate) witness: Arc<Witness>,
+    process_seeds: Mutex<Random>,
     setup: Setup,
 }
 
@@ -120,12 +122,14 @@ impl Delays {
 }
 
 impl Site {
-    pub(crate) fn new(random: Random, mut setup: Setup, witness: &Arc<Witness>) -> Site {
+    pub(crate) fn new(seed: u64, random: Random, mut setup: Setup, witness: &Arc<Witness>) -> Site {
         IDS_DRAWN.set(0);
         let delays = Arc::new(Delays { random: Mutex::new(random), longest_ms: AtomicU64::new(0) });
         let drawn = delays.clone();
         let in_memory = Path::new("/dev/shm");
         let directory = if in_memory.is_dir() { tempfile::tempdir_in(in_memory) } else { tempfile::tempdir() };
+        let directory = directory.expect("a directory");
+        witness.set_directory(directory.path());
         let disks = BROKERS.map(|broker_id| {
             (broker_id, Arc::new(FailingDisk::new(witness.clone(), fork(&mut setup.random), setup.bug)))
         });
@@ -138,8 +142,15 @@ impl Site {
             sound_disk: Arc::new(FailingDisk::new(witness.clone(), Random::default(), None)),
             disks: disks.into(),
             setup,
-            directory: directory.expect("a directory"),
+            directory,
+            witness: witness.clone(),
+            process_seeds: Mutex::new(Random::new(mix(seed))),
         }
+    }
+
+    /// The seed of a new process's runtime. It has a stream of its own, so that the faults do not depend on the number of starts.
+    pub(crate) fn next_process_seed(&self) -> u64 {
+        self.process_seeds.lock().next_u64()
     }
 
     pub(crate) fn file_system(&self, node_id: BrokerId) -> Arc<FaultyFileSystem<FailingDisk>> {

@@ -115,11 +115,16 @@ fn one_seed() {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    replays(7, How { is_told: true, ..How::default() });
+    replays(7, How::default());
 }
 
 fn replays(seed: u64, how: How) {
-    let [first, second] = [0, 1].map(|_| run(seed, how).expect("ends well"));
+    is_exact(|| run(seed, How { is_told: true, ..how }).expect("ends well"));
+}
+
+/// Compares the traces of two runs. They run at the same time, so that each disturbs whatever the other shares with the test process.
+fn is_exact(run: impl Fn() -> Vec<String> + Sync) {
+    let [first, second] = thread::scope(|scope| [0, 1].map(|_| scope.spawn(&run)).map(|it| it.join().unwrap()));
     let parted = first.iter().zip(&second).position(|(first, second)| first != second);
     if let Some(line) = parted {
         let from = line.saturating_sub(10);

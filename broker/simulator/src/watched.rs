@@ -1,4 +1,4 @@
-//! A value that tasks can wait on. Unlike `tokio::sync::watch`, which wakes its waiters in a random order, it lets a seed replay.
+//! A value that tasks can wait on. It wakes them in the order in which they began to wait.
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;

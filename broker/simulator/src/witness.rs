@@ -2,10 +2,13 @@
 
 use std::{
     fmt::Display,
+    panic::Location,
+    path::Path,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     time::Duration,
 };
 
+use kedge_protocol::split_mix::mix;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::oracle::{Checked, Oracle, Place};
@@ -25,6 +28,11 @@ struct Seen {
     oracle: Oracle,
     problem: Option<String>,
     trace: Vec<String>,
+    /// Where the nodes' files are. The trace leaves it out, because it differs from run to run.
+    directory: Option<String>,
+    poll_count: u64,
+    /// A hash of when each task was polled, and of where it was spawned.
+    schedule_hash: u64,
     /// Acknowledged under acks=all since the last look: partition, last offset.
     acknowledged: Vec<(Place, i64)>,
 }
@@ -45,7 +53,29 @@ impl Witness {
     pub(crate) fn tell(&self, line: impl Display) {
         let mut seen = self.seen();
         let line = format!("{:6} {line}", seen.now.as_millis());
+        let line = match &seen.directory {
+            Some(directory) => line.replace(directory, "$SITE"),
+            None => line,
+        };
         seen.trace.push(line);
+    }
+
+    pub(crate) fn set_directory(&self, directory: &Path) {
+        self.seen().directory = Some(directory.display().to_string());
+    }
+
+    /// A process polls a task that was spawned at this place.
+    pub(crate) fn polls(&self, spawned_at: &Location<'_>) {
+        let mut seen = self.seen();
+        let parts = [seen.now.as_millis() as u64, spawned_at.line().into(), spawned_at.column().into()];
+        seen.poll_count += 1;
+        seen.schedule_hash = parts.into_iter().fold(seen.schedule_hash, |hash, part| mix(hash ^ part));
+    }
+
+    /// With this line, the traces of two runs differ if their tasks ran in another order, even if nothing came of it.
+    pub(crate) fn tell_schedule(&self) {
+        let Seen { poll_count, schedule_hash, .. } = *self.seen();
+        self.tell(format_args!("{poll_count} polls of tasks, whose order has the hash {schedule_hash:016x}"));
     }
 
     /// Reports to the oracle.

@@ -23,7 +23,11 @@ use tracing::{
     Dispatch,
     subscriber::{DefaultGuard, NoSubscriber},
 };
-use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{
+    filter::{LevelFilter, Targets},
+    layer::SubscriberExt,
+    util::SubscriberInitExt,
+};
 
 use crate::{
     broker::{self, Status},
@@ -161,6 +165,7 @@ pub(crate) fn run(seed: u64, how: How) -> Result<Vec<String>, Box<Failure>> {
         let world = World::new(seed, how, witness.clone());
         if how.has_cleanup { world.live_with_cleanup() } else { world.live() }
     });
+    witness.tell_schedule();
     let trace = witness.take_trace();
     ended.map(|()| trace.clone()).map_err(|problem| Box::new(Failure { seed, how, problem, trace }))
 }
@@ -173,7 +178,9 @@ pub(crate) fn capture_log(witness: &Arc<Witness>) -> DefaultGuard {
     static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::default()));
     LazyLock::force(&SECOND);
     let log = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
-    log.with_writer(move || Lines(lines.clone())).finish().set_default()
+    // At INFO, openraft prints the machine's time, which differs from run to run.
+    let levels = Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
+    log.with_writer(move || Lines(lines.clone())).finish().with(levels).set_default()
 }
 
 struct Lines(Arc<Witness>);
@@ -265,7 +272,7 @@ impl World {
             bug: how.seam_bug,
             random: fork(&mut apart),
         };
-        let site = Arc::new(Site::new(fork(&mut random), setup, &witness));
+        let site = Arc::new(Site::new(seed, fork(&mut random), setup, &witness));
         let metadata = if how.is_on_zookeeper {
             Metadata::ZooKeeper(Ensemble::new(witness.clone(), apart))
         } else {
@@ -277,10 +284,10 @@ impl World {
             random,
             now: Duration::ZERO,
             _watchdog: Watchdog::start(format!("seed {seed} with {how:?}"), witness.clone()),
+            clients: Process::start(&site, Duration::ZERO),
             witness,
             site,
             metadata,
-            clients: Process::start(Duration::ZERO),
             brokers: BTreeMap::new(),
             ends: BTreeMap::new(),
             committed: BTreeMap::new(),

@@ -63,7 +63,7 @@ struct State {
 impl Ensemble {
     pub(crate) fn new(witness: Arc<Witness>, random: Random) -> Ensemble {
         let cluster = ModelCluster::new(true);
-        // The first broker would draw an id that no seed replays.
+        // The controllers are formatted with the same ID.
         let named = [Op::create("/cluster", ""), Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id(CLUSTER_ID))];
         cluster.outside_write(&named).expect("the tree is empty");
         let state = State {
@@ -172,6 +172,6 @@ impl Ensemble {
                 Ending::Failed => reported.exit(Exit::StorageLost),
             }
         };
-        (Process::start_with(now, live), status)
+        (Process::start_with(site, now, live), status)
     }
 }

@@ -32,6 +32,7 @@
 //!                                                                       └──▶ image, Observed ─▶ controller, local broker
 //! ```
 
+mod blocking;
 mod check_quorum;
 mod codec;
 pub mod config;

@@ -8,6 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use crate::{
+    blocking,
     codec::CodecError,
     core::Core,
     crash_points::CrashPoints,
@@ -182,7 +183,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let shared = self.shared.clone();
         let begun = self.begun.take().unwrap_or_else(|| self.shared.core().begin_snapshot());
         let building = self.shared.building.clone().lock_owned().await;
-        let built = tokio::task::spawn_blocking(move || {
+        let built = blocking::spawn(move || {
             let _building = building;
             let (image, point) = begun?;
             shared.core().check_open()?;

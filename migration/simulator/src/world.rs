@@ -225,7 +225,11 @@ impl World {
             seed,
             random: Random::new(seed),
             now: 0,
-            runtime: tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime"),
+            runtime: tokio::runtime::Builder::new_current_thread()
+                .enable_time()
+                .rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_be_bytes()))
+                .build()
+                .expect("a runtime"),
             settings,
             zookeeper,
             seen: RefCell::new(Seen { zxid: 0, raw: Tree::new(), image: log.image.clone() }),

@@ -2,9 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    future::poll_fn,
     io,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    pin::Pin,
+    sync::{Arc, Weak},
+    task::Poll,
     time::Duration,
 };
 
@@ -38,7 +41,7 @@ pub struct MemoryNetwork(Arc<Shared>);
 
 struct Shared {
     nodes: Mutex<Nodes>,
-    /// Wakes those that wait for a link in order. A `watch` channel would wake them at random, and no seed would replay.
+    /// Wakes those that wait for a link in order.
     mended: Notify,
     delay: Mutex<Delay>,
 }
@@ -46,7 +49,7 @@ struct Shared {
 #[derive(Default)]
 struct Nodes {
     listeners: BTreeMap<SocketAddr, mpsc::Sender<(Stream, SocketAddr)>>,
-    connections: Vec<(Link, AbortHandle)>,
+    connections: Vec<Connection>,
     /// Links over which nothing arrives.
     cut: BTreeSet<Link>,
     /// Links over which no connection can be opened.
@@ -54,6 +57,16 @@ struct Nodes {
     /// A connection opens only if the link back is not cut.
     has_handshakes: bool,
     ports_used: u16,
+}
+
+/// Moves a connection's bytes in both directions. Dropping it closes both ends.
+type Carrier = Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>;
+
+struct Connection {
+    link: Link,
+    /// Polls the carrier, in the runtime of the node that has connected.
+    task: AbortHandle,
+    carrier: Weak<Carrier>,
 }
 
 impl std::fmt::Debug for MemoryNetwork {
@@ -102,8 +115,8 @@ impl MemoryNetwork {
 
     /// Resets the connections that one node has opened to another. What was on its way is lost.
     pub fn reset(&self, from: IpAddr, to: IpAddr) {
-        for (_, connection) in self.nodes().connections.iter().filter(|(link, _)| *link == (from, to)) {
-            connection.abort();
+        for connection in self.nodes().connections.iter().filter(|connection| connection.link == (from, to)) {
+            connection.task.abort();
         }
     }
 
@@ -122,9 +135,18 @@ impl MemoryNetwork {
     pub fn close(&self, node: IpAddr) {
         let mut nodes = self.nodes();
         nodes.listeners.retain(|address, _| address.ip() != node);
-        for (_, connection) in nodes.connections.iter().filter(|((from, to), _)| *from == node || *to == node) {
-            connection.abort();
+        for connection in
+            nodes.connections.iter().filter(|Connection { link: (from, to), .. }| *from == node || *to == node)
+        {
+            connection.task.abort();
         }
+        let own = nodes.connections.iter().filter(|connection| connection.link.0 == node);
+        let carriers: Vec<_> = own.filter_map(|connection| connection.carrier.upgrade()).collect();
+        // A carrier that is being polled takes this lock while it holds its own.
+        drop(nodes);
+        // The node's runtime would drop them in an order that depends on task IDs, which all runtimes of the test process share.
+        // The peers would then wake in an order that no seed replays.
+        carriers.iter().for_each(|carrier| *carrier.lock() = None);
     }
 
     /// Makes a new connection wait for both directions, as TCP's handshake does. Otherwise a node that receives nothing can still
@@ -193,13 +215,18 @@ impl Connector for MemoryConnector {
         let listener = nodes.listeners.get(&address).ok_or(io::ErrorKind::ConnectionRefused)?;
         listener.try_send((Stream::Memory(far), own)).map_err(|_| io::ErrorKind::ConnectionRefused)?;
         let network = self.network.clone();
-        let carried = tokio::spawn(async move {
+        let carry = async move {
             let ((from_near, to_near), (from_far, to_far)) = (split(near_end), split(far_end));
             // One end that is gone ends the other.
             let _ = tokio::try_join!(network.carry(there, from_near, to_far), network.carry(back, from_far, to_near));
-        });
-        nodes.connections.retain(|(_, connection)| !connection.is_finished());
-        nodes.connections.push((there, carried.abort_handle()));
+        };
+        let polled: Arc<Carrier> = Arc::new(Mutex::new(Some(Box::pin(carry))));
+        let carrier = Arc::downgrade(&polled);
+        let task = tokio::spawn(poll_fn(move |context| {
+            polled.lock().as_mut().map_or(Poll::Ready(()), |carry| carry.as_mut().poll(context))
+        }));
+        nodes.connections.retain(|connection| !connection.task.is_finished());
+        nodes.connections.push(Connection { link: there, task: task.abort_handle(), carrier });
         Ok(Stream::Memory(near).into())
     }
 }

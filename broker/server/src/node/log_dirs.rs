@@ -7,7 +7,6 @@ use std::{
 
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem as _, LogError, MetaProperties, OsFileSystem};
-use kedge_net::random::random_uuid;
 use kedge_protocol::Uuid;
 use tracing::{info, warn};
 
@@ -15,7 +14,11 @@ use crate::{settings, startup_error::StartupError};
 
 /// Formats the directories of a node that has no partitions yet, with the cluster ID `wanted`, or else the stored or a new one. A formatted
 /// directory is left unchanged, and must belong to `wanted` if that is given.
-pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Result<(), StartupError> {
+pub(crate) fn format_if_new(
+    config: &KafkaConfig,
+    wanted: Option<&str>,
+    new_id: fn() -> Uuid,
+) -> Result<(), StartupError> {
     let dirs = settings::all_dirs(config);
     let mut stored = None;
     for dir in &dirs {
@@ -33,7 +36,7 @@ pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Resul
     if dirs.iter().any(|dir| holds_logs(dir)) {
         return Ok(());
     }
-    let cluster_id = wanted.map(str::to_owned).or(stored).unwrap_or_else(|| random_uuid().to_string());
+    let cluster_id = wanted.map(str::to_owned).or(stored).unwrap_or_else(|| new_id().to_string());
     for dir in dirs {
         if matches!(MetaProperties::read(&OsFileSystem, &dir), Ok(Some(_))) {
             continue;
@@ -44,7 +47,7 @@ pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Resul
             format_version: 1,
             cluster_id: Some(cluster_id.clone()),
             node_id: Some(config.node_id),
-            directory_id: Some(random_uuid()),
+            directory_id: Some(new_id()),
         };
         properties.write(&OsFileSystem, &dir)?;
         info!(cluster_id, "[Storage] formatted {}", dir.display());
@@ -125,6 +128,8 @@ pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
 
 #[cfg(test)]
 mod tests {
+    use kedge_net::random::random_uuid;
+
     use super::*;
 
     /// Directories that have lost their `meta.properties` must not become a new cluster on top of the old records.
@@ -136,20 +141,20 @@ mod tests {
         let config =
             KafkaConfig { node_id: 1, log_dirs: log_dirs.to_vec(), metadata_log_dir, ..KafkaConfig::for_test() };
         std::fs::create_dir_all(log_dirs[1].join("orders-0")).unwrap();
-        format_if_new(&config, None).unwrap();
+        format_if_new(&config, None, random_uuid).unwrap();
         assert!(!log_dirs[0].exists());
         let refused = |config| cluster_id(config).unwrap_err().to_string();
         assert!(refused(&config).contains("Restore the file"), "{}", refused(&config));
         std::fs::remove_dir(log_dirs[1].join("orders-0")).unwrap();
         assert!(refused(&config).contains("is not formatted: run kedge storage format"), "{}", refused(&config));
         std::fs::create_dir_all(log_dirs[1].join("lost+found")).unwrap();
-        format_if_new(&config, None).unwrap();
+        format_if_new(&config, None, random_uuid).unwrap();
         let formatted = cluster_id(&config).unwrap();
 
         // A container volume that is left over from another cluster.
-        let told = format_if_new(&config, Some("ours")).unwrap_err().to_string();
+        let told = format_if_new(&config, Some("ours"), random_uuid).unwrap_err().to_string();
         assert!(told.contains(&formatted) && told.contains("CLUSTER_ID is ours"), "{told}");
-        format_if_new(&config, Some(&formatted)).unwrap();
+        format_if_new(&config, Some(&formatted), random_uuid).unwrap();
 
         // A disk that is not mounted, and one whose file is lost.
         std::fs::remove_file(log_dirs[1].join("meta.properties")).unwrap();

@@ -25,7 +25,10 @@ use super::{
 };
 use crate::{
     metadata_source::switch::LogWitness,
-    node::log_dirs::{holds_logs, meta_properties},
+    node::{
+        Environment,
+        log_dirs::{holds_logs, meta_properties},
+    },
     security::node_keys::ZooKeeperKeys,
     settings,
     startup_error::StartupError,
@@ -69,7 +72,7 @@ pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
         session.close().await;
         drawn
     };
-    let drawn = wait_for_zookeeper(&connect, connection_timeout(config), draw).await;
+    let drawn = wait_for_zookeeper(&connect, connection_timeout(config), &Environment::of_process(), draw).await;
     let drawn = drawn.map_err(|problem| ConfigError::new("broker.id", problem))?;
     let generated = config.reserved_broker_max_id().unwrap_or_default().saturating_add(drawn);
     info!("broker.id is not set; using the generated ID {generated}");
@@ -81,9 +84,17 @@ pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
 pub(super) async fn wait_for_zookeeper<T, F: Future<Output = Result<T, MemberError>>>(
     connect: &str,
     time_limit: Duration,
+    environment: &Environment,
     ask: impl Fn() -> F,
 ) -> Result<T, String> {
-    wait_for(connect, time_limit, ask, || causes(connect)).await
+    let causes = || async {
+        match environment.zookeeper {
+            // It has no servers to probe, and a simulation cannot replay a name lookup.
+            Some(_) => "the ensemble is a model".to_owned(),
+            None => causes(connect).await,
+        }
+    };
+    wait_for(connect, time_limit, ask, causes).await
 }
 
 async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Output = String>>(

@@ -8,7 +8,6 @@ use std::{collections::VecDeque, path::PathBuf, time::Duration};
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_log::MetaProperties;
 use kedge_metadata_store::Member;
-use kedge_net::random::random_uuid;
 use kedge_protocol::Uuid;
 use kedge_zookeeper::{
     zk::{Zk, ZkConnector},
@@ -19,7 +18,10 @@ use tracing::warn;
 
 use super::boot::{connection_timeout, wait_for_zookeeper};
 use crate::{
-    node::log_dirs::{holds_logs, meta_properties},
+    node::{
+        Environment,
+        log_dirs::{holds_logs, meta_properties},
+    },
     startup_error::StartupError,
 };
 
@@ -126,10 +128,12 @@ pub(super) async fn cluster_id(
     member: &dyn Member,
     disk: &OnDisk,
     root: &dyn ZkConnector,
+    environment: &Environment,
 ) -> Result<String, ConfigError> {
-    let proposed = disk.may_begin_a_cluster().then(|| random_uuid().to_string());
+    let proposed = disk.may_begin_a_cluster().then(|| (environment.new_id)().to_string());
     let ask = || member.cluster_id(proposed.as_deref());
-    let in_tree = wait_for_zookeeper(connect, connection_timeout(config), ask).await.map_err(|problem| {
+    let answer = wait_for_zookeeper(connect, connection_timeout(config), environment, ask).await;
+    let in_tree = answer.map_err(|problem| {
         let hint = match disk.cluster_id() {
             Some(_) => "",
             None => {
@@ -202,9 +206,16 @@ mod tests {
     async fn joins(config: &KafkaConfig, tree: &ModelCluster) -> Result<String, String> {
         let member = ZooKeeperMember::open(Arc::new(tree.connector(1)));
         let disk = OnDisk::read(config).map_err(|problem| problem.to_string())?;
-        cluster_id(config, config.zookeeper_connect.as_deref().unwrap(), &member, &disk, &tree.connector(9))
-            .await
-            .map_err(|refused| refused.to_string())
+        cluster_id(
+            config,
+            config.zookeeper_connect.as_deref().unwrap(),
+            &member,
+            &disk,
+            &tree.connector(9),
+            &Environment::of_process(),
+        )
+        .await
+        .map_err(|refused| refused.to_string())
     }
 
     #[test]

@@ -254,7 +254,7 @@ impl Found {
             _ => {
                 let connect = address.get();
                 let root = Ensemble { connect: cluster::hosts_of(&connect).to_owned(), ..keys.place.tree.clone() };
-                cluster::cluster_id(config, &connect, &*member, &disk, &root).await?
+                cluster::cluster_id(config, &connect, &*member, &disk, &root, &common.environment).await?
             }
         };
         let logs = Arc::new(open_logs(config, common).await?);

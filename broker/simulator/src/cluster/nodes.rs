@@ -84,7 +84,7 @@ impl Controller {
         let environment = ensemble.environment(node_id, site, None, &status);
         let config = controller_config(node_id, site);
         let (started, reported) = (node.clone(), status.clone());
-        let process = Process::start_with(Duration::ZERO, async move {
+        let process = Process::start_with(site, Duration::ZERO, async move {
             match startup::start_in(environment, config, &ControllerThreads::current()).await {
                 Ok(node) => _ = started.set(node),
                 Err(problem) => reported.exit(Exit::StartFailed(problem.to_string())),

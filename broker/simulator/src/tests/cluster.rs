@@ -6,7 +6,7 @@ use std::io::Write;
 
 use kedge_metadata_store::planted::PlantedBug;
 
-use super::{SEEDS, seed_count};
+use super::{SEEDS, is_exact, seed_count};
 use crate::cluster::{Problem, Scenario, run};
 
 const QUORUM_SEED: u64 = 4;
@@ -42,6 +42,15 @@ fn is_found(scenario: Scenario, bug: PlantedBug, first_seed: u64, is_symptom: fn
     // Written directly, because the test harness hides what a passing test prints.
     let line = format!("{bug:?} was found by {failure}\n");
     std::io::stderr().write_all(line.as_bytes()).expect("stderr is writable");
+}
+
+#[test]
+fn a_seed_replays_with_real_controllers() {
+    let others = [Scenario::QuorumPartitions, Scenario::RollbackWithPartitions];
+    let more = (0..seed_count(0, 4)).flat_map(|seed| others.map(|scenario| (seed, scenario)));
+    for (seed, scenario) in more.chain([(RESTART_SEED, Scenario::RollbackWithRestarts)]) {
+        is_exact(|| run(seed, scenario, None, true).unwrap_or_else(|failure| panic!("{failure}")));
+    }
 }
 
 #[test]

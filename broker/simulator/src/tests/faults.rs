@@ -41,6 +41,15 @@ fn a_seed_replays_its_partitions_and_file_faults() {
 }
 
 #[test]
+fn a_seed_replays_in_zookeeper_mode() {
+    let with_all_faults = How { has_partitions: true, has_file_faults: true, ..with_cleanup() };
+    for seed in 0..seed_count(1, 8) {
+        replays(seed, How { has_transactions: true, ..on_zookeeper() });
+        replays(seed, with_all_faults);
+    }
+}
+
+#[test]
 fn transactions_survive_partitions_and_file_faults() {
     for is_on_zookeeper in [false, true] {
         let how = How { has_transactions: true, has_partitions: true, is_on_zookeeper, ..with_file_faults() };

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::{Committed, PassiveVoter, State};
 use crate::{
+    blocking,
     core::invalid,
     handover_calls::announce_seal,
     limits::SNAPSHOT_SIZE_BYTES_MAX,
@@ -143,7 +144,7 @@ impl PassiveVoter {
             last_snapshot = Instant::now();
             let Committed { image, point } = self.committed();
             let snapshot_id = point.snapshot_id();
-            let encoded = tokio::task::spawn_blocking(move || snapshot::checkpoint_bytes(&image, &point)).await;
+            let encoded = blocking::spawn(move || snapshot::checkpoint_bytes(&image, &point)).await;
             let add = |state: &mut State| state.log.add_snapshot(snapshot_id, &encoded?.map_err(invalid)?);
             if self.update(add).is_none() {
                 return;

@@ -117,8 +117,10 @@ fn one_seed() {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    let (first, second) = (run(7, None), run(7, None));
-    assert_eq!(first.expect("ends well"), second.expect("ends well"));
+    for run in [run as Run, run_with_partitions, run_with_apache_brokers, run_with_undo] {
+        let [first, second] = [0, 1].map(|_| run(7, None).expect("ends well"));
+        assert_eq!(first, second);
+    }
 }
 
 #[track_caller]

@@ -10,7 +10,7 @@ use kedge_raft::crash_points::HANDOVER_NAMES;
 use tokio::time::{sleep, timeout};
 
 use super::mixed::{Mixed, is_passive};
-use crate::support::{Counts, simulate};
+use crate::support::simulation::{Counts, replays, simulate};
 
 const STEPS: usize = 120;
 
@@ -110,4 +110,9 @@ async fn run(seed: u64) -> Counts {
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
     simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "write"], run);
+}
+
+#[test]
+fn the_same_seed_is_the_same_run() {
+    replays("KEDGE_HANDOVER_SEEDS", run);
 }

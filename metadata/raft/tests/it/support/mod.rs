@@ -1,7 +1,9 @@
 //! Voters of one process on real directories.
 #![allow(unreachable_pub, reason = "shared by the test modules")]
 
-use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc, time::Duration};
+pub mod simulation;
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Image, Record, records::*};
 use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
@@ -224,7 +226,7 @@ pub fn read_kept(node: &RaftNode, from: i64) -> Vec<u8> {
     }
 }
 
-/// None if the log start has passed the reader. Snapshots are finished on another thread, even while the test's clock is paused, and
+/// None if the log start has passed the reader. In a runtime with several threads, snapshots are finished on another thread, and
 /// that thread deletes the segments that the retention no longer covers.
 fn read_unless_deleted(node: &RaftNode, from: i64) -> Option<Vec<u8>> {
     let log = node.metadata_log();
@@ -251,34 +253,6 @@ pub async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T> + Sen
         }
         assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
-
-/// The seeds of a simulation: those in this environment variable, or a few.
-fn seeds(variable: &str) -> Range<u64> {
-    let Ok(seeds) = std::env::var(variable) else {
-        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
-    };
-    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
-    first.parse().unwrap()..end.parse().unwrap()
-}
-
-/// How often each kind of step of a simulation has succeeded.
-pub type Counts = BTreeMap<&'static str, usize>;
-
-/// Runs a simulation for each seed on a paused clock, and checks that each `expected` step succeeded in some run.
-pub fn simulate(seeds_variable: &str, expected: &[&str], run: impl AsyncFn(u64) -> Counts) {
-    let mut totals = Counts::new();
-    for seed in seeds(seeds_variable) {
-        eprintln!("seed {seed}");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        for (what, count) in runtime.block_on(run(seed)) {
-            *totals.entry(what).or_default() += count;
-        }
-    }
-    eprintln!("{totals:?}");
-    for what in expected {
-        assert!(totals.get(*what) > Some(&0), "no {what} succeeded: {totals:?}");
     }
 }
 

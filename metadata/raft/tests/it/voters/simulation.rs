@@ -1,6 +1,6 @@
 //! Five controllers under an operator who adds and removes voters at any time, with kills, lost disks, partitions and lost responses.
 //!
-//! `KEDGE_VOTERS_SEEDS=100..200` runs other seeds. A seed decides the commands and the faults, but not the order in which tasks run.
+//! `KEDGE_VOTERS_SEEDS=100..200` runs other seeds.
 
 use std::time::Duration;
 
@@ -9,7 +9,10 @@ use kedge_metadata_store::voter_change::VoterChange;
 use tokio::{task::JoinSet, time::sleep};
 
 use super::quorum::{CHANGE_TIMEOUT, NODE_IDS, Quorum};
-use crate::support::{Counts, eventually, simulate};
+use crate::support::{
+    eventually,
+    simulation::{Counts, replays, simulate},
+};
 
 const STEPS: usize = 100;
 
@@ -128,4 +131,9 @@ async fn run(seed: u64) -> Counts {
 #[test]
 fn no_order_of_voter_changes_and_faults_loses_an_acknowledged_change() {
     simulate("KEDGE_VOTERS_SEEDS", &["add", "remove", "remove the leader", "lost disk", "write"], run);
+}
+
+#[test]
+fn the_same_seed_is_the_same_run() {
+    replays("KEDGE_VOTERS_SEEDS", run);
 }

@@ -192,6 +192,9 @@ pub trait Member: Send + Sync {
     /// The overrides of all brokers, read fresh. A znode that cannot be decoded is logged and left out.
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError>;
 
+    /// The names of all topics that are not marked for deletion, read fresh.
+    async fn topic_names(&self) -> Result<BTreeSet<String>, MemberError>;
+
     /// The ids of those of these topics that there are, for a controller of before Kafka 2.8, which names none. Every Kedge finds the same.
     async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
 

@@ -253,6 +253,18 @@ impl Member for ZooKeeperMember {
         Ok(records)
     }
 
+    async fn topic_names(&self) -> Result<BTreeSet<String>, MemberError> {
+        self.in_session(|zk| async move {
+            zk.sync().await?;
+            let mut names: BTreeSet<String> = zk.children(znodes::TOPICS, false).await?.into_iter().collect();
+            for deleted in zk.children(znodes::DELETE_TOPICS, false).await? {
+                names.remove(&deleted);
+            }
+            Ok(names)
+        })
+        .await
+    }
+
     async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         self.in_session(|zk| async move {
             zk.sync().await?;

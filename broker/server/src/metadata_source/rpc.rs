@@ -8,9 +8,14 @@ mod configs;
 mod convert;
 mod look_up;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use async_trait::async_trait;
+use kedge_controller_shell::push::plan::TYPE_FULL;
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Image, Record, TopicIdPartition,
     diff::{DiffScope, diff},
@@ -68,6 +73,31 @@ pub trait HostedReplicas: Send + Sync {
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode>;
 }
 
+/// The topics that a controller has listed in its UpdateMetadata requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ListedTopics {
+    /// There may be others.
+    Some(BTreeSet<String>),
+    /// A request has said that it lists all, or the broker has switched to the metadata log.
+    All,
+}
+
+impl ListedTopics {
+    /// Whether each of these topics was listed.
+    pub fn includes(&self, names: &BTreeSet<String>) -> bool {
+        match self {
+            ListedTopics::Some(listed) => names.is_subset(listed),
+            ListedTopics::All => true,
+        }
+    }
+
+    fn add(&mut self, names: impl Iterator<Item = String>) {
+        if let ListedTopics::Some(listed) = self {
+            listed.extend(names);
+        }
+    }
+}
+
 /// Records for the publisher, and who waits for them.
 struct Delivery {
     events: Vec<SourceEvent>,
@@ -91,6 +121,8 @@ struct Shared {
     tree: Option<Arc<dyn TopicsInTree>>,
     deliveries: mpsc::Sender<Delivery>,
     state: Mutex<State>,
+    /// See [`RpcInlet::listed_topics`].
+    listed: watch::Sender<ListedTopics>,
 }
 
 /// Where requests of the controller come in. It outlives its sources: handlers hold one inlet, whatever the broker follows.
@@ -196,7 +228,18 @@ impl RpcInlet {
             .take_in(sender, count, true, look_up, |upserts, roles, own| {
                 convert::update_metadata(upserts, roles, own, request, &topics)
             })
-            .await
+            .await?;
+        if request.r#type == TYPE_FULL {
+            shared.listed.send_replace(ListedTopics::All);
+        } else if shared.listed.receiver_count() > 0 {
+            shared.listed.send_modify(|listed| listed.add(topics.into_iter().map(|topic| topic.topic_name)));
+        }
+        Ok(())
+    }
+
+    /// Follows the topics that are listed from now on, each once its UpdateMetadata has been applied.
+    pub fn listed_topics(&self) -> watch::Receiver<ListedTopics> {
+        self.shared().listed.subscribe()
     }
 
     /// StopReplica: which replicas to stop now that the image knows, or the code that refuses the request.
@@ -410,7 +453,9 @@ impl RpcSource {
             has_caught_up,
             is_stopped: false,
         };
-        let shared = Arc::new(Shared { broker_id, link, tree, deliveries: sender, state: Mutex::new(state) });
+        let listed =
+            watch::Sender::new(if has_caught_up { ListedTopics::All } else { ListedTopics::Some(BTreeSet::new()) });
+        let shared = Arc::new(Shared { broker_id, link, tree, deliveries: sender, state: Mutex::new(state), listed });
         RpcSource { shared, deliveries, queued: VecDeque::new(), delivered: None }
     }
 
@@ -441,6 +486,7 @@ impl MetadataSource for RpcSource {
     async fn stop(self: Box<Self>) -> SourceStamp {
         let mut state = self.shared.lock();
         state.is_stopped = true;
+        self.shared.listed.send_replace(ListedTopics::All);
         // What was delivered last has been applied by whoever stops the source; the rest is dropped, and answered as stale.
         state.stamp()
     }

@@ -4,6 +4,7 @@
 //! - `boot` chooses its metadata source, and `source_file` stores that choice.
 //! - `address` knows which ZooKeeper it uses, and `tree` opens and closes that connection.
 //! - `admission` performs its first registration. `session` manages its ZooKeeper sessions, and decides when it may campaign.
+//! - `first_topics` keeps clients waiting until the controller has listed the topics.
 //! - `node` answers the node API: it describes the node, accepts the migration settings and takes the controller role in a rollback.
 //! - `added_controller` runs a voter in the same process, `role_commands` adds and removes it, `voter_directory` has its files, and
 //!   `discovery` finds such a quorum at startup.
@@ -16,6 +17,7 @@ mod boot;
 mod cluster;
 mod discovery;
 mod finalized_log;
+mod first_topics;
 mod former;
 mod node;
 mod role_commands;
@@ -300,6 +302,18 @@ impl Found {
         })
     }
 
+    /// See [`first_topics`]. The first image from the metadata log has all topics.
+    fn when_topics_are_known(&self, inlet: &RpcInlet, loaded: watch::Receiver<bool>) -> watch::Receiver<bool> {
+        if self.authority == Authority::KRaft {
+            return loaded;
+        }
+        let member = self.member.clone();
+        first_topics::when_known(loaded, inlet.listed_topics(), move || {
+            let member = member.clone();
+            async move { member.topic_names().await }
+        })
+    }
+
     /// Starts this broker's ZooKeeper-mode controller, which becomes active when it wins the election.
     fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
         let feedback = Arc::new(DeletionFeedback::default());
@@ -549,7 +563,7 @@ pub(crate) async fn start(
     }
     // Serve before registering: the controller's first requests follow at once, and a rollback may need this broker to take over.
     let mut listeners = Vec::new();
-    let is_listed = when_listed(&services, loaded.clone());
+    let is_listed = when_listed(&services, found.when_topics_are_known(&inlet, loaded.clone()));
     for (listener, socket) in sockets {
         let mut table = api::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();

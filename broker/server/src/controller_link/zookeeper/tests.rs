@@ -94,6 +94,9 @@ impl Member for FakeMember {
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
         Ok(Vec::new())
     }
+    async fn topic_names(&self) -> Result<std::collections::BTreeSet<String>, MemberError> {
+        unreachable!("no broker starts")
+    }
     async fn topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         unreachable!("these controllers name ids")
     }

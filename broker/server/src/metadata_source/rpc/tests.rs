@@ -467,3 +467,18 @@ async fn a_recreated_topic_gets_its_own_configs_and_a_late_notice_does_not_undo_
         assert_eq!(retention(&image).as_deref(), Some("-1"));
     }
 }
+
+#[tokio::test]
+async fn only_update_metadata_lists_topics_and_only_a_full_one_lists_all() {
+    let (inlet, _image) = start(&empty());
+    let listed = inlet.listed_topics();
+    let with_topics = update_metadata(told(1, 0, 0, &[1]), &[1]);
+    let only_brokers = UpdateMetadataRequest { topic_states: Default::default(), ..with_topics.clone() };
+    inlet.update_metadata(&only_brokers).await.unwrap();
+    inlet.leader_and_isr(&leader_and_isr(role(0, 0))).await.unwrap();
+    assert_eq!(*listed.borrow(), ListedTopics::Some([].into()));
+    inlet.update_metadata(&with_topics).await.unwrap();
+    assert_eq!(*listed.borrow(), ListedTopics::Some(["orders".to_owned()].into()));
+    inlet.update_metadata(&UpdateMetadataRequest { r#type: TYPE_FULL, ..with_topics }).await.unwrap();
+    assert_eq!(*listed.borrow(), ListedTopics::All);
+}

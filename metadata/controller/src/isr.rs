@@ -156,10 +156,17 @@ fn alter_one(
         TopicReference::Id(_) => (ErrorCode::INELIGIBLE_REPLICA, ErrorCode::NEW_LEADER_ELECTED),
         TopicReference::Name(_) => (ErrorCode::OPERATION_NOT_ATTEMPTED, ErrorCode::FENCED_LEADER_EPOCH),
     };
-    if !change.new_isr.iter().all(|(member, broker_epoch)| is_eligible(context.image, *member, *broker_epoch)) {
-        return Err(ineligible);
-    }
     let at = TopicIdPartition { topic_id: topic.topic_id, partition_id: change.partition_id };
+    // The controller of Apache Kafka 2.7 to 3.2 refuses no replica, and leaders before 3.1 cannot handle a refusal: they keep the change
+    // pending until the next leader epoch, and propose no other one. So only new members are checked, and a refusal begins a new epoch.
+    let may_be_old =
+        matches!(named, TopicReference::Name(_)) && context.image.dialect.authority == Authority::ZooKeeper;
+    let mut checked = change.new_isr.iter().filter(|(member, _)| !(may_be_old && partition.isr.contains(member)));
+    if !checked.all(|(member, broker_epoch)| is_eligible(context.image, *member, *broker_epoch)) {
+        let record =
+            partition.leader_epoch_bump(at.topic_id, at.partition_id).filter(|_| may_be_old).ok_or(ineligible)?;
+        return Ok(Altered { record: Some(record), state: Err(ErrorCode::FENCED_LEADER_EPOCH) });
+    }
     let record =
         PartitionChange::new(context.image, at, partition).asked_by_leader(isr, change.leader_recovery_state).build();
     let Some(record) = record else {

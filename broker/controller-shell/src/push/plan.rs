@@ -295,7 +295,12 @@ impl Changed<'_> {
             return if was_replica { Role::Leave } else { Role::Unchanged };
         }
         let leaves_isr = before.isr.contains(&broker_id) && !self.after.isr.contains(&broker_id);
-        if broker.in_controlled_shutdown && leaves_isr && before.leader != broker_id {
+        // With the new epoch it would fetch again, and an old leader's attempt to add it to the ISR would raise the epoch again.
+        let stays_out = !pusher.is_kraft_controller
+            && was_replica
+            && !self.after.isr.contains(&broker_id)
+            && before.leader_epoch != self.after.leader_epoch;
+        if broker.in_controlled_shutdown && (leaves_isr || stays_out) && before.leader != broker_id {
             return Role::Stop;
         }
         // A quorum changes the partition epoch without the leader epoch, and a leader with an old one cannot change its ISR.

@@ -153,6 +153,36 @@ fn members_must_be_alive_and_versions_0_and_1_say_it_otherwise() {
 }
 
 #[test]
+fn an_old_leader_on_zookeeper_gets_a_new_epoch_instead_of_an_error_that_it_cannot_handle() {
+    let mut it = fixture(Cluster::zookeeper_with([1, 2, 3]));
+    let mut request = it.request(&[1, 2, 3]);
+    let registration = it.cluster.image.cluster.brokers.get_mut(&3).expect("registered");
+    std::sync::Arc::make_mut(registration).in_controlled_shutdown = true;
+    let mut answer = |request: &AlterPartitionRequest| {
+        let decision = it.cluster.quietly(|context, _| alter_partition(context, request));
+        let partition = &it.cluster.image.topics.by_id[&it.topic_id].partitions[&0];
+        assert_eq!((partition.leader, &partition.isr[..]), (1, &[1, 2][..]));
+        (decision.response.expect("known")[0].result.clone(), partition.leader_epoch)
+    };
+    assert_eq!(answer(&request), (Err(ErrorCode::INELIGIBLE_REPLICA), 5));
+    request.topics[0].topic = TopicReference::Name("t".to_owned());
+    assert_eq!(answer(&request), (Err(ErrorCode::FENCED_LEADER_EPOCH), 6));
+}
+
+#[test]
+fn an_old_leader_that_is_shutting_down_can_add_its_successor_to_the_isr() {
+    let mut it = fixture(Cluster::zookeeper_with([1, 2, 3]));
+    it.cluster.set_partition("t", 0, |it| it.isr = vec![1]);
+    let mut request = it.request(&[1, 2]);
+    request.topics[0].topic = TopicReference::Name("t".to_owned());
+    let registration = it.cluster.image.cluster.brokers.get_mut(&1).expect("registered");
+    std::sync::Arc::make_mut(registration).in_controlled_shutdown = true;
+    it.cluster.quietly(|context, _| alter_partition(context, &request));
+    let partition = &it.cluster.image.topics.by_id[&it.topic_id].partitions[&0];
+    assert_eq!((partition.leader, &partition.isr[..]), (2, &[1, 2][..]));
+}
+
+#[test]
 fn broker_epochs_of_members_count_in_kraft_only_and_unknown_ones_never() {
     let mut kraft = fixture(Cluster::kraft_with([1, 2, 3]));
     let mut request = kraft.request(&[1, 2, 3]);

@@ -242,6 +242,21 @@ fn controlled_shutdown_of_a_follower() {
 }
 
 #[test]
+fn a_broker_that_is_shutting_down_outside_the_isr_gets_no_role_in_a_new_epoch() {
+    let leaves = BrokerRegistrationChangeRecord {
+        broker_id: 2,
+        broker_epoch: 102,
+        in_controlled_shutdown: 1,
+        ..Default::default()
+    };
+    let new_epoch = || MetadataRecord::PartitionChange(change(Some(1), &[1])).into();
+    let before =
+        two_brokers().with_records([MetadataRecord::BrokerRegistrationChange(leaves).into(), new_epoch()]).unwrap();
+    let text = planned(&before, &[new_epoch()]);
+    assert_eq!((text.matches("LeaderAndIsr").count(), text.matches("StopReplica").count()), (1, 1), "{text}");
+}
+
+#[test]
 fn topic_deletion() {
     let before = two_brokers();
     let queued = Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: ORDERS });

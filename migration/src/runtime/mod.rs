@@ -284,9 +284,10 @@ impl MigrationRuntime {
                 self.worker.kraft_epoch = term.kraft_epoch;
                 let now = self.now();
                 self.board.lock().monitor = Monitor::new(&term.image, self.monotonic_now());
+                // What this process saw of the brokers in an earlier term may be long out of date.
+                self.board.lock().fleet(&Fleet::default());
                 self.board.lock().is_active = true;
                 self.board.lock().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
-                // What this process saw of the brokers in an earlier term may be long out of date.
                 self.tell(Event::Fleet(Fleet::default())).await;
                 self.tell(Event::Elected { kraft_epoch: term.kraft_epoch, loaded }).await;
                 self.fleet_timer.reset_immediately();

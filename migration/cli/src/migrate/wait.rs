@@ -72,20 +72,24 @@ impl Target {
         status.state_without_hold() == self.arrived
             && (!self.awaits_controller || status.rollback_pending.is_empty())
             && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
-            && self.zookeeper_not_ready(status).is_none()
+            && self.still_missing(status).is_none()
     }
 
-    /// Why ZooKeeper is not ready for a rollback yet, if this target waits for that.
-    fn zookeeper_not_ready(&self, status: &MigrationStatus) -> Option<String> {
-        if !self.awaits_znodes || status.state_without_hold() != self.arrived {
+    /// What this target still waits for in its state, as far as the progress line does not show it.
+    fn still_missing(&self, status: &MigrationStatus) -> Option<String> {
+        if status.state_without_hold() != self.arrived {
+            return None;
+        }
+        // A controller that has just become active has not asked the brokers yet. Any condition on them would hold.
+        if status.brokers.is_empty() && (self.follows_quorum.is_some() || self.awaits_znodes) {
+            return Some("the brokers are not known yet".to_owned());
+        }
+        if !self.awaits_znodes {
             return None;
         }
         // While a lost ZooKeeper is replaced, the state stays `dual`, and so does not show when that is complete.
         if status.mirror_lag.is_none() {
             return Some("the metadata is being written to ZooKeeper".to_owned());
-        }
-        if status.brokers.is_empty() {
-            return Some("the brokers are not known yet".to_owned());
         }
         let missing = status.brokers.iter().filter(|(_, broker)| {
             broker.is_alive && !broker.is_kraft_only && (!broker.has_ephemeral || broker.lacks_zookeeper_registration)
@@ -111,7 +115,7 @@ pub(super) async fn follow(
     loop {
         let status = controllers.find_active().await?.status;
         let mut line = progress_line(&status);
-        line.extend(target.zookeeper_not_ready(&status).map(|reason| format!(" · waiting: {reason}")));
+        line.extend(target.still_missing(&status).map(|reason| format!(" · waiting: {reason}")));
         if line != last_line {
             write!(out, "{}", view::wrapped(&format!("{}  ", view::time_of_day(SystemClock.now_ms())), &line))?;
             out.flush()?;
@@ -176,17 +180,27 @@ mod tests {
     use crate::migrate::tests::status;
 
     #[test]
+    fn a_command_is_not_complete_while_a_new_active_controller_knows_no_broker() {
+        for (target, state) in [(Target::START, "dual"), (Target::ROLLBACK, "prepared"), (Target::UNDO, "dual")] {
+            let mut status = status(state);
+            status.brokers.clear();
+            assert!(!target.is_reached(&status), "{target:?}");
+            assert_eq!(target.still_missing(&status).unwrap(), "the brokers are not known yet");
+        }
+    }
+
+    #[test]
     fn an_undo_ends_when_zookeeper_has_the_metadata_and_the_brokers() {
         let mut status = status("dual");
         status.mirror_lag = None;
         assert!(!Target::UNDO.is_reached(&status));
-        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "the metadata is being written to ZooKeeper");
+        assert_eq!(Target::UNDO.still_missing(&status).unwrap(), "the metadata is being written to ZooKeeper");
 
         status.mirror_lag = Some(0);
         assert!(Target::UNDO.is_reached(&status));
 
         status.brokers.get_mut(&2).unwrap().has_ephemeral = false;
         assert!(!Target::UNDO.is_reached(&status));
-        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "not yet registered in ZooKeeper: broker 2");
+        assert_eq!(Target::UNDO.still_missing(&status).unwrap(), "not yet registered in ZooKeeper: broker 2");
     }
 }

@@ -414,8 +414,8 @@ codes! {
     pub BROKERS_NOT_REACHED 711 Block, "brokers that the command cannot reach",
         "kedge migrate start sends the migration settings to each broker itself. The migration would wait for a broker \
          that does not have them.",
-        "Run the command on a host that can reach the brokers, with a --command-config for one of their listeners. If \
-         a broker is down, start it or exclude it with --without-broker ID.";
+        "Run the brokers' version of kedge on a host that can reach them, with a --command-config for one of their \
+         listeners. If a broker is down, start it or exclude it with --without-broker ID.";
     pub HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
         "An Apache Kafka 4 controller cannot use ZooKeeper, so it can neither dual-write nor roll back.",
         "Complete the migration with kedge migrate finalize.";

@@ -16,6 +16,7 @@ use kedge_migration::{
     rollback::RollbackCommand,
     state::MigrationState,
 };
+use kedge_net::node_api::KEDGE_VERSION;
 use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 
@@ -181,7 +182,10 @@ pub(super) fn unreached_brokers(
     let has_settings = |id: &BrokerId| status.brokers.get(id).is_some_and(|it| it.is_armed || it.is_registered);
     let needy =
         brokers.iter().filter(|(id, asked)| asked.apache.is_none() && !excluded.contains(id) && !has_settings(id));
-    let places = needy.filter_map(|(id, asked)| Some(format!("broker {id} ({})", asked.answer.as_ref().err()?)));
+    let places = needy.filter(|(_, asked)| !asked.is_ours()).map(|(id, asked)| match &asked.answer {
+        Ok(node) => format!("broker {id} (it runs Kedge {}, and this command is {KEDGE_VERSION})", node.kedge_version),
+        Err(why) => format!("broker {id} ({why})"),
+    });
     Some(ProblemView::new(codes::BROKERS_NOT_REACHED, places)).filter(|problem| problem.count > 0)
 }
 

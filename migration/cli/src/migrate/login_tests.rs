@@ -3,12 +3,12 @@
 use std::{future::ready, path::Path, sync::Arc};
 
 use clap::{CommandFactory, Parser};
-use kedge_migration::node_api::{NoAnswer, NodeReply, NodeRequest};
+use kedge_migration::node_api::{NoAnswer, NodeDescription, NodeReply, NodeRequest};
 use kedge_net::{
     connection::SaslListener,
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
-    node_api,
+    node_api::{self, KEDGE_VERSION},
 };
 use kedge_security::sasl::{jaas, plain::PlainUsers, server::Verifier};
 use tokio::{net::TcpListener, time::timeout};
@@ -153,4 +153,15 @@ fn start_needs_to_reach_only_the_brokers_without_the_settings() {
     assert_eq!(problem.code, "KM711");
     assert_eq!(problem.places, ["broker 2 (connection refused)", "broker 4 (connection refused)"]);
     assert!(command::unreached_brokers(&brokers, &status, &[2, 3, 4]).is_none());
+}
+
+#[test]
+fn start_is_refused_if_it_would_not_send_the_settings_to_another_version() {
+    let asked = |node| AskedBroker { way: None, answer: Ok(Box::new(node)), apache: None };
+    let older = NodeDescription { kedge_version: "0.1.0".to_owned(), ..kedge_inspect::sample::kedge(2) };
+    let brokers = [(1, asked(kedge_inspect::sample::kedge(1))), (2, asked(older))].into();
+    let mut status = status("prepared");
+    status.brokers.clear();
+    let problem = command::unreached_brokers(&brokers, &status, &[]).unwrap();
+    assert_eq!(problem.places, [format!("broker 2 (it runs Kedge 0.1.0, and this command is {KEDGE_VERSION})")]);
 }

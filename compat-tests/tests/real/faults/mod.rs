@@ -4,7 +4,6 @@ mod chaos;
 mod controller_failover;
 mod damaged_logs;
 mod kill_matrix;
-mod kraft_kills;
 mod link_failures;
 #[cfg(feature = "long")]
 mod long_chaos;

@@ -1,4 +1,4 @@
-//! `kedge migrate undo` on real processes. CI undoes a finalization in `live.rs`, `runbook.rs` and `packaging/released.rs`.
+//! `kedge migrate undo` on real processes. CI undoes a finalization in `runbook.rs` and `packaging/released.rs`.
 
 use std::collections::BTreeSet;
 

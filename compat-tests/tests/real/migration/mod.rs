@@ -23,6 +23,8 @@ mod long_offline;
 #[cfg(feature = "long")]
 mod long_rehearsal;
 #[cfg(feature = "long")]
+mod long_secured_routes;
+#[cfg(feature = "long")]
 mod long_tiered_storage;
 #[cfg(feature = "long")]
 mod long_undo;
@@ -35,7 +37,6 @@ mod offline;
 mod plan;
 mod preflight;
 mod runbook;
-mod secured_routes;
 mod wrong_zookeeper;
 mod zk_with_apache_controller;
 mod zk_with_kedge_controller;

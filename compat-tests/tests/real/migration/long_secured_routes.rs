@@ -1,8 +1,9 @@
-//! The options of the cluster builder in combination: each live route with its own security between the nodes, and two log directories.
+//! Secured clusters that the runs of `cargo xtask chaos` do not have: SASL without TLS, and an Apache Kafka broker beside Kedge.
 
 use kedge_harness::{
     builder::{ClusterBuilder, Route},
     cluster::Shape,
+    node::Program,
     secured::Security,
     topics::create_in_sync,
 };
@@ -15,9 +16,9 @@ fn assert_replicates(bootstrap: &str, topic: &str) {
     create_in_sync(bootstrap, topic, (4, 2), &[]);
 }
 
-fn migrates(route: Route, security: Security) {
+fn migrates(route: Route) {
     let site = TestSite::new("secured_routes").unwrap();
-    let subject = ClusterBuilder::new(&site, route, SHAPE).security(security).log_dirs(2).prepare();
+    let subject = ClusterBuilder::new(&site, route, SHAPE).security(Security::SaslPlaintext).log_dirs(2).prepare();
     assert_replicates(&subject.cluster.bootstrap(), "before");
     if route == Route::Combined {
         subject.add_voters().success().unwrap();
@@ -30,28 +31,13 @@ fn migrates(route: Route, security: Security) {
 }
 
 #[test]
-fn separate_controllers_with_sasl_and_tls() {
-    migrates(Route::Separate, Security::SaslSsl);
+fn both_routes_with_sasl_and_no_tls() {
+    migrates(Route::Separate);
+    migrates(Route::Combined);
 }
 
-#[test]
-fn controllers_on_the_brokers_with_client_certificates() {
-    migrates(Route::Combined, Security::Ssl);
-}
-
-#[cfg(feature = "long")]
-#[test]
-fn the_other_protocols_on_both_routes() {
-    migrates(Route::Separate, Security::Ssl);
-    migrates(Route::Separate, Security::SaslPlaintext);
-    migrates(Route::Combined, Security::SaslSsl);
-    migrates(Route::Combined, Security::SaslPlaintext);
-}
-
-#[cfg(feature = "long")]
 #[test]
 fn an_apache_kafka_broker_beside_kedge_in_kraft_mode() {
-    use kedge_harness::node::Program;
     let site = TestSite::new("secured_routes").unwrap();
     let apache = Program::Apache(kedge_real_parts::ClassPath::Kafka3_9_2);
     let builder = ClusterBuilder::new(&site, Route::KRaft, SHAPE).program([2], apache);

@@ -4,7 +4,7 @@
 #   scripts/test.sh                what CI runs: style, fast tests, then the tests on real ZooKeeper and real Apache Kafka
 #   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
 #   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
-#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache or scale (see docs/HACKING.md)
+#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache, scale, chaos-kedge or chaos-apache
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
 #   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
 #
@@ -28,19 +28,23 @@ case "$#:${1:-}" in
     *) usage ;;
 esac
 # The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
-faults='test(/^\w+::(power_loss|link_failures|chaos|combined|kill_matrix|long_(apache_in_dual|changing_voters|chaos|deleted_topics|network_faults|undo))::/)'
+chaos_kedge='test(/::chaos::|::long_chaos::kedge_brokers::/)'
+chaos_apache='test(::long_chaos::apache_brokers::)'
+faults='test(/^\w+::(power_loss|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|network_faults|undo))::|::long_chaos::\w+$/)'
 versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
 apache='test(clients::apache_tests::)'
 scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal)::/)'
 case "$part" in
     all | fast) filter='all()' ;;
     faults | versions | apache | scale) filter=${!part} ;;
-    real) filter="not ($faults | $versions | $apache | $scale)" ;;
+    chaos-kedge) filter=$chaos_kedge ;;
+    chaos-apache) filter=$chaos_apache ;;
+    real) filter="not ($faults | $versions | $apache | $scale | $chaos_kedge | $chaos_apache)" ;;
     *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
 if [ -n "${KEDGE_LONG:-}" ]; then
-    real_feature=real-parts,long kedge_profile=release nextest_profile=long minutes=240
+    real_feature=real-parts,long kedge_profile=release nextest_profile=long minutes=360
 else
     real_feature=real-parts kedge_profile=release-test nextest_profile=default minutes=85
 fi
@@ -63,6 +67,7 @@ class_archives="$target_dir/debug/examples/class_archives"
 real_tests=(env "KEDGE_BIN=$target_dir/$kedge_profile/kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
 
 runs_part() { [ "$part" = all ] || [ "$part" = "$1" ]; }
+needs_last_release() { [ -n "${KEDGE_LONG:-}" ] && { runs_part chaos-kedge || runs_part chaos-apache; }; }
 
 style_and_fast_tests() {
     stage clippy cargo clippy --workspace --exclude kedge-codec-differential --all-targets --features "$clippy_features" -- -D warnings
@@ -76,15 +81,17 @@ case "$mode" in
     setup)
         kedge_setup_tests
         setup_nextest
+        if needs_last_release; then setup_last_release; fi
         bash scripts/lint.sh --setup
         ;;
     real)
         kedge_setup_tests
         setup_nextest
+        if needs_last_release; then setup_last_release; fi
         cargo build "${selection[@]}" --bin kedge --test real --example class_archives
         "${build_kedge[@]}"
         "$class_archives"
-        exec "${real_tests[@]}" "$@"
+        exec "${real_tests[@]}" --ignore-default-filter "$@"
         ;;
     fast)
         stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
@@ -109,6 +116,7 @@ case "$mode" in
         fi
         if [ "$part" != fast ]; then
             stage class-archives "$class_archives"
+            if needs_last_release; then stage last-release bash -c 'set -euo pipefail; source scripts/lib/setup.sh; setup_last_release'; fi
             # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.
             if runs_part versions; then
                 stage zookeeper-contract cargo test "${selection[@]}" --test real -- real_ensemble:: --test-threads=1

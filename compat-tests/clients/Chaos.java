@@ -1,18 +1,17 @@
 import java.io.BufferedReader;
+import java.io.FileInputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
-import java.util.Queue;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -22,10 +21,7 @@ import java.util.concurrent.Semaphore;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.admin.AlterConfigOp;
-import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
-import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -36,45 +32,40 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.errors.InvalidReplicaAssignmentException;
+import org.apache.kafka.common.errors.AuthenticationException;
+import org.apache.kafka.common.errors.AuthorizationException;
 import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.errors.TimeoutException;
-import org.apache.kafka.common.errors.TopicExistsException;
-import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The clients of `cargo xtask chaos` that Load.java lacks: transactional producers, a consumer group, offset commits and admin writes.
+ * The Java clients of `cargo xtask chaos`: a producer and a consumer with default settings, transactional producers, a consumer group, offset
+ * commits, and a {@link MetadataWriter}.
  *
- * <p>Arguments: `BOOTSTRAP HISTORY_FILE SEED ISOLATION_LEVEL PARTITIONS TRANSACTIONAL_TOPIC OTHER_TOPIC`.
+ * <p>Arguments: `CLIENT_FILE HISTORY_FILE SEED ISOLATION_LEVEL PARTITIONS TRANSACTIONAL_TOPIC OTHER_TOPIC BROKERS HAS_AUTHORIZER REUSES_NAMES`.
+ * The client file has `bootstrap.servers` and the security settings.
  *
- * <p>Commands on standard input: `pause` and `resume` for the admin writes, and `finish`, which stops all clients, reads every partition and
- * committed offset, and exits. Each command is echoed as `done COMMAND` on standard output.
+ * <p>Commands on standard input: `pause` and `resume` for the metadata writes, and `finish`, which stops the writers, and reads every partition
+ * and committed offset. Each command is echoed as `done COMMAND` on standard output.
  *
- * <p>The history has Load.java's `acked`, `read` and `failed` lines, and these. OUTCOME is `acknowledged`, `refused` or `unknown`.
+ * <p>The history has Load.java's `acked`, `read` and `failed` lines, those of the metadata writer, and these. OUTCOME is `acknowledged`, `refused`
+ * or `unknown`.
  *
  * <pre>
  * transaction PRODUCER FIRST_SEQUENCE RECORDS OUTCOME    of its commit; the last line about a transaction counts
  * commit GROUP TOPIC PARTITION OFFSET OUTCOME
- * topic TOPIC MAX_MESSAGE_BYTES|deleted OUTCOME
+ * group GROUP read PRODUCER SEQUENCE TOPIC PARTITION OFFSET    of a consumer with default settings
  * final read PRODUCER SEQUENCE TOPIC PARTITION OFFSET
  * final offset GROUP TOPIC PARTITION OFFSET
  * </pre>
  */
 public final class Chaos {
     private static final String GROUP = "readers";
-    private static final String LIMIT_KEY = "max.message.bytes";
-    private static final int FIRST_LIMIT = 10_001;
-    /** Few, so that names are used again soon after their deletion. */
-    private static final int TOPICS_IN_USE = 4;
-    private static final int ABANDONED_TOPICS_KEPT = 8;
-    /** Errors that say that an admin write had no effect. */
-    private static final Set<Class<?>> REFUSALS =
-            Set.of(TopicExistsException.class, UnknownTopicOrPartitionException.class, InvalidReplicaAssignmentException.class);
+    private static final String DEFAULTS = "java-defaults";
+    private static final int RECORDS_PER_SECOND = 10;
 
-    private final String bootstrap;
+    private final Properties login = new Properties();
     private final FileOutputStream history;
     private final String isolationLevel;
     private final int partitionsPerTopic;
@@ -91,7 +82,9 @@ public final class Chaos {
     }
 
     private Chaos(String[] args) throws IOException {
-        bootstrap = args[0];
+        try (InputStream file = new FileInputStream(args[0])) {
+            login.load(file);
+        }
         history = new FileOutputStream(args[1], true);
         isolationLevel = args[3];
         partitionsPerTopic = Integer.parseInt(args[4]);
@@ -102,18 +95,22 @@ public final class Chaos {
     }
 
     public static void main(String[] args) throws Exception {
-        new Chaos(args).run(Long.parseUnsignedLong(args[2]));
+        MetadataWriter.Options options =
+                new MetadataWriter.Options(Integer.parseInt(args[7]), Boolean.parseBoolean(args[8]), Boolean.parseBoolean(args[9]));
+        new Chaos(args).run(Long.parseUnsignedLong(args[2]), options);
     }
 
-    private void run(long seed) throws Exception {
+    private void run(long seed, MetadataWriter.Options options) throws Exception {
         List<Thread> writers = List.of(
                 start("transactional-0", () -> writeTransactions("transactional-0", new Random(seed))),
                 start("transactional-1", () -> writeTransactions("transactional-1", new Random(seed + 1))),
                 start("offsets", this::commitToNewGroups),
-                start("admin", () -> writeTopics(new Random(seed + 2))));
+                start("admin", () -> writeMetadata(new Random(seed + 2), options)),
+                start("default-producer", this::produceWithDefaults));
+        start("default-consumer", this::consumeWithDefaults);
         List<Thread> members = List.of(start("member-0", () -> consume("member-0")), start("member-1", () -> consume("member-1")));
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String command; isWriting && (command = commands.readLine()) != null; ) {
+        for (String command; (command = commands.readLine()) != null; ) {
             switch (command) {
                 case "pause" -> adminTurn.acquire();
                 case "resume" -> adminTurn.release();
@@ -138,7 +135,7 @@ public final class Chaos {
         return thread;
     }
 
-    private synchronized void report(Object... fields) {
+    synchronized void report(Object... fields) {
         String line = Stream.of(fields).map(String::valueOf).collect(Collectors.joining(" ", "", "\n"));
         try {
             history.write(line.getBytes(StandardCharsets.UTF_8));
@@ -148,16 +145,58 @@ public final class Chaos {
     }
 
     /** For the log, in the time zone of the brokers' logs. */
-    private static void note(String text) {
+    static void note(String text) {
         System.err.println(java.time.Instant.now() + " " + Thread.currentThread().getName() + ": " + text);
     }
 
-    private Properties properties(String clientId) {
+    /** The workload's user has every permission in every state, so a refusal ends its client, which fails the run. */
+    static void throwIfDenied(Throwable error) {
+        for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+            if (cause instanceof AuthenticationException || cause instanceof AuthorizationException) throw (KafkaException) cause;
+        }
+    }
+
+    private Properties defaults() {
         Properties properties = new Properties();
-        properties.put("bootstrap.servers", bootstrap);
+        properties.putAll(login);
+        return properties;
+    }
+
+    private Properties properties(String clientId) {
+        Properties properties = defaults();
         properties.put("client.id", clientId);
         properties.put("metadata.max.age.ms", "5000");
         return properties;
+    }
+
+    private void produceWithDefaults() throws InterruptedException {
+        try (KafkaProducer<String, String> producer = new KafkaProducer<>(defaults(), new StringSerializer(), new StringSerializer())) {
+            for (long next = 0; isWriting; next++) {
+                long sequence = next;
+                // Without a key, it would stay on one partition for a whole run.
+                producer.send(new ProducerRecord<>(topics.get(1), String.valueOf(sequence), DEFAULTS + ":" + sequence), (place, error) -> {
+                    if (error == null) reportAcknowledged(DEFAULTS, sequence, place);
+                    else report("failed", DEFAULTS, sequence, error.toString().replace('\n', ' '));
+                });
+                Thread.sleep(1000 / RECORDS_PER_SECOND);
+            }
+        }
+    }
+
+    private void reportAcknowledged(String producer, long sequence, RecordMetadata place) {
+        long now = System.currentTimeMillis();
+        report("acked", producer, sequence, place.topic(), place.partition(), place.offset(), (now - place.timestamp()) * 1000, now);
+    }
+
+    /** It reads until the process ends. */
+    private void consumeWithDefaults() {
+        Properties properties = defaults();
+        properties.put("group.id", DEFAULTS);
+        properties.put("auto.offset.reset", "earliest");
+        try (KafkaConsumer<String, String> consumer = new KafkaConsumer<>(properties, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of(topics.get(1)));
+            while (true) poll(consumer, "group " + DEFAULTS + " read");
+        }
     }
 
     /**
@@ -178,6 +217,7 @@ public final class Chaos {
                     writeTransaction(producer, name, sequence - count, count, random.nextInt(4) > 0);
                 }
             } catch (KafkaException | ExecutionException error) {
+                throwIfDenied(error);
                 // A transaction may fail during a fault. The next producer with this id ends it.
                 note("starts again after " + error + ", caused by " + error.getCause());
                 Thread.sleep(200);
@@ -206,11 +246,7 @@ public final class Chaos {
         report("transaction", name, first, count, "unknown");
         producer.commitTransaction();
         report("transaction", name, first, count, "acknowledged");
-        for (int index = 0; index < count; index++) {
-            RecordMetadata place = places.get(index);
-            long now = System.currentTimeMillis();
-            report("acked", name, first + index, place.topic(), place.partition(), place.offset(), (now - place.timestamp()) * 1000, now);
-        }
+        for (int index = 0; index < count; index++) reportAcknowledged(name, first + index, places.get(index));
     }
 
     private KafkaConsumer<String, String> consumer(Properties properties) {
@@ -280,6 +316,7 @@ public final class Chaos {
                 try {
                     admin.alterConsumerGroupOffsets(group, Map.of(partition, new OffsetAndMetadata(number))).all().get();
                 } catch (ExecutionException error) {
+                    throwIfDenied(error);
                     outcome = "unknown";
                 }
                 report("commit", group, partition.topic(), partition.partition(), number, outcome);
@@ -288,66 +325,23 @@ public final class Chaos {
         }
     }
 
-    /** A write with an unknown outcome may take effect at any time, so its topic is abandoned: the only later write is a deletion. */
-    private void writeTopics(Random random) throws InterruptedException {
+    private void writeMetadata(Random random, MetadataWriter.Options options) throws InterruptedException {
         Properties properties = impatient("admin");
         // After a retry, a refusal could be the result of the first attempt's success.
         properties.put("retries", "0");
-        List<String> inUse = new ArrayList<>();
-        Set<String> existing = ConcurrentHashMap.newKeySet();
-        Queue<String> abandoned = new ArrayDeque<>();
         try (Admin admin = Admin.create(properties)) {
-            for (int limit = FIRST_LIMIT; isWriting; limit++) {
-                if (inUse.size() < TOPICS_IN_USE) inUse.add("admin-" + limit);
-                String topic = inUse.get(random.nextInt(inUse.size()));
-                boolean deletes = existing.contains(topic) && random.nextInt(3) == 0;
+            MetadataWriter writer = new MetadataWriter(this, admin, random, options);
+            while (isWriting) {
+                boolean isKnown;
                 adminTurn.acquire();
-                String outcome = deletes ? delete(admin, topic)
-                        : existing.contains(topic) ? configure(admin, topic, limit) : create(admin, topic, limit, random);
-                if (outcome.equals("unknown")) {
-                    inUse.remove(topic);
-                    abandoned.add(topic);
-                } else if (outcome.equals("acknowledged")) {
-                    if (deletes) existing.remove(topic); else existing.add(topic);
-                    if (abandoned.size() > ABANDONED_TOPICS_KEPT) delete(admin, abandoned.remove());
+                try {
+                    isKnown = writer.writeNext();
+                } finally {
+                    adminTurn.release();
                 }
-                adminTurn.release();
-                Thread.sleep(outcome.equals("unknown") ? 1000 : 300);
+                Thread.sleep(isKnown ? 100 : 500);
             }
         }
-    }
-
-    /** With two replicas, one broker knows the topic without hosting it. */
-    private String create(Admin admin, String topic, int limit, Random random) throws InterruptedException {
-        List<Integer> brokers = new ArrayList<>(List.of(1, 2, 3));
-        Collections.shuffle(brokers, random);
-        List<Integer> replicas = brokers.subList(0, 2 + random.nextInt(2));
-        NewTopic request = new NewTopic(topic, Map.of(0, replicas)).configs(Map.of(LIMIT_KEY, String.valueOf(limit)));
-        return await("create on " + replicas, topic, limit, admin.createTopics(List.of(request)).all());
-    }
-
-    private String configure(Admin admin, String topic, int limit) throws InterruptedException {
-        ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
-        AlterConfigOp change = new AlterConfigOp(new ConfigEntry(LIMIT_KEY, String.valueOf(limit)), AlterConfigOp.OpType.SET);
-        return await("configure", topic, limit, admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all());
-    }
-
-    private String delete(Admin admin, String topic) throws InterruptedException {
-        return await("delete", topic, "deleted", admin.deleteTopics(List.of(topic)).all());
-    }
-
-    private String await(String action, String topic, Object state, Future<Void> write) throws InterruptedException {
-        String outcome = "acknowledged";
-        String cause = "";
-        try {
-            write.get();
-        } catch (ExecutionException error) {
-            outcome = REFUSALS.contains(error.getCause().getClass()) ? "refused" : "unknown";
-            cause = ": " + error.getCause() + ", caused by " + error.getCause().getCause();
-        }
-        note(action + " " + topic + " " + state + " " + outcome + cause);
-        report("topic", topic, state, outcome);
-        return outcome;
     }
 
     /** Consumers have to reach the high watermarks, so a transaction that stays open keeps this from ending. */

@@ -1,22 +1,27 @@
-//! A migration on real processes under random faults. `cargo xtask chaos` runs it.
+//! A migration on real processes under faults and operator errors. `cargo xtask chaos` runs it.
 
 use std::{process::ExitCode, time::Duration};
 
-use clap::Parser;
-use kedge_compat_tests::chaos::schedule::Schedule;
-use kedge_harness::chaos::Plant;
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser};
+use kedge_compat_tests::chaos::{scenario::Scenario, schedule::Schedule, set};
+use kedge_harness::{chaos::Plant, network::NoNamespaces};
 use kedge_real_parts::TestSite;
 
-/// Migrates a cluster forward, back and to its end under partitions, pauses, kills, power losses and rolling restarts, and checks
-/// what its clients saw. It needs root, for network namespaces and loop devices. Exit code 0 only if every check has passed
+const ABOUT: &str = "Takes a cluster along one route to KRaft, under faults and operator errors, and checks what its clients saw. \
+    It needs root, for network namespaces and loop devices. The exit code is 0 only if every check has passed";
+
 #[derive(Parser)]
 #[command(name = "cargo xtask chaos")]
 struct Arguments {
-    /// Decides the faults, their targets and their times
-    #[arg(long, value_name = "N")]
-    seed: u64,
-    /// The planned duration, which slow recoveries lengthen. A replay needs the same value
-    #[arg(long, value_name = "M", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=1440))]
+    /// Decides the faults, their targets and their times, and each value of the scenario that no flag gives
+    #[arg(long, value_name = "N", required_unless_present = "run")]
+    seed: Option<u64>,
+    /// Takes the seed and the scenario from this row of compat-tests/src/chaos/set.txt
+    #[arg(long, value_name = "N", conflicts_with_all = ["seed", "minutes", "Scenario"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=set::size() as u64))]
+    run: Option<u64>,
+    /// Adds rounds, so that they take about this long. A replay needs the same value
+    #[arg(long, value_name = "M", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=1440))]
     minutes: u32,
     /// Also does this damage, so that the run has to fail
     #[arg(long, value_name = "DAMAGE")]
@@ -26,14 +31,33 @@ struct Arguments {
     dry_run: bool,
 }
 
+/// The arguments, and an optional flag for each dimension of a scenario.
+fn command() -> clap::Command {
+    let command = Scenario::augment_args(Arguments::command().next_help_heading("Scenario"));
+    let optional = Scenario::dimensions()
+        .into_iter()
+        .fold(command, |it, dimension| it.mut_arg(dimension.id, |flag| flag.required(false)));
+    optional.about(ABOUT).long_about(None)
+}
+
+fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
+    let Some(seed) = arguments.seed else { return arguments.run.and_then(set::run).expect("clap has checked it") };
+    let given = |id: &str| Some(matches.get_raw(id)?.next()?.to_string_lossy().into_owned());
+    match Scenario::choose(seed, given) {
+        Ok(scenario) => Schedule::new(scenario, seed, Duration::from_secs(60) * arguments.minutes),
+        Err(error) => command().error(clap::error::ErrorKind::ArgumentConflict, error).exit(),
+    }
+}
+
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let schedule = Schedule::new(arguments.seed, Duration::from_secs(60) * arguments.minutes);
+    let matches = command().get_matches();
+    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let schedule = schedule(&arguments, &matches);
     println!("{schedule}");
     if arguments.dry_run {
         return ExitCode::SUCCESS;
     }
-    let site = TestSite::new(&format!("chaos-{}", arguments.seed)).unwrap();
+    let site = TestSite::new(&format!("chaos-{}", schedule.seed)).unwrap();
     match kedge_harness::chaos::run(&site, &schedule, arguments.plant) {
         Ok(summary) if summary.anomalies.is_empty() => {
             print!("\n{summary}");
@@ -44,7 +68,7 @@ fn main() -> ExitCode {
             println!("\n{summary}The logs and the history are in {}", site.directory().display());
             ExitCode::FAILURE
         }
-        Err(kedge_harness::chaos::NoLinkFaults(reason)) => {
+        Err(NoNamespaces(reason)) => {
             eprintln!("This machine does not permit network namespaces with nftables: {reason}");
             ExitCode::FAILURE
         }

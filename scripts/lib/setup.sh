@@ -10,6 +10,7 @@
 #   image-packages/  Debian's packages for the container image
 #   guest/         Debian's kernel, for the test of the kernel's TLS
 #   prometheus/    Debian's Prometheus, for the test of the alert rules. Only with KEDGE_LONG=1
+#   last-release/  the last release of Kedge, built from this repository's history. Only for the chaos runs
 #   nextest-VERSION/  cargo-nextest, which runs the real-process tests
 #   venv/          the Python clients of scripts/parts/requirements.txt
 # Every step is skipped when its result is there and its input has not changed, so a warm run takes under a second and
@@ -20,6 +21,7 @@ export KEDGE_CACHE
 KEDGE_PARTS_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/../parts" && pwd)"
 # What the feature `kerberos` is built with.
 KEDGE_KERBEROS_BUILD=(libkrb5-dev libclang-dev pkg-config)
+KEDGE_LAST_RELEASE=8c4999a
 KEDGE_NEXTEST_VERSION=0.9.132
 KEDGE_NEXTEST="${KEDGE_NEXTEST:-$KEDGE_CACHE/nextest-$KEDGE_NEXTEST_VERSION/bin/cargo-nextest}"
 
@@ -182,6 +184,24 @@ setup_nextest() (
         || setup_fail "cargo-nextest cannot be installed (log: $log); install it yourself and set KEDGE_NEXTEST to its path"
 )
 
+# Builds the last release, from which some chaos runs upgrade.
+setup_last_release() (
+    local target="$KEDGE_CACHE/last-release" log="$KEDGE_CACHE/last-release.log"
+    setup_lock || exit
+    if grep -qsx "$KEDGE_LAST_RELEASE" "$target/commit"; then exit 0; fi
+
+    setup_say "building Kedge $KEDGE_LAST_RELEASE, which takes a few minutes"
+    rm -rf "$target" && mkdir -p "$target/source"
+    git -C "$KEDGE_PARTS_DIR/../.." archive "$KEDGE_LAST_RELEASE" | tar -x -C "$target/source" \
+        || { setup_fail "commit $KEDGE_LAST_RELEASE is not in this clone: run git fetch --unshallow"; exit; }
+    # Without optimization, which the small load of a chaos run does not need.
+    setup_logged "$log" env -u CARGO_TARGET_DIR -C "$target/source" CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off \
+        CARGO_PROFILE_RELEASE_DEBUG=false cargo install --locked --path broker/server --root "$target" \
+        || { setup_fail "Kedge $KEDGE_LAST_RELEASE cannot be built (log: $log)"; exit; }
+    rm -rf "$target/source"
+    echo "$KEDGE_LAST_RELEASE" >"$target/commit"
+)
+
 # What scripts/demo.sh uses: ZooKeeper, Apache Kafka's Java client and tools, and librdkafka. The arguments name further class paths.
 kedge_setup_demo() (
     local name
@@ -207,6 +227,8 @@ kedge_setup_tests() (
     # Disks that lose power, and links that fail.
     [ -x /sbin/mkfs.ext4 ] || packages+=(e2fsprogs)
     command -v nft >/dev/null || packages+=(nftables)
+    # Clocks that step.
+    packages+=(libfaketime)
     # The dashboard, and the signature of a report.
     command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
     command -v ssh-keygen >/dev/null || packages+=(openssh-client)

@@ -13,6 +13,8 @@ use std::{
 use kedge_compat_tests::apache_tests::{ExpectedFailures, TestResult, Verdict, qualified};
 use kedge_real_parts::{ClassPath, HostNetwork, KedgeProcess, ManagedProcess, Parts, TestSite};
 
+use crate::network::NoNamespaces;
+
 const BUILD_DEADLINE: Duration = Duration::from_secs(120);
 const RUN_DEADLINE: Duration = Duration::from_secs(2 * 60 * 60);
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../apache-tests/java");
@@ -47,10 +49,6 @@ pub struct Run<'a> {
     /// A test continues after a failed assertion, so that its file shows all of them.
     pub keep_going: bool,
 }
-
-/// This machine does not permit network namespaces, for this reason.
-#[derive(Debug)]
-pub struct NoNamespaces(pub String);
 
 impl Run<'_> {
     /// Most tests spend their time waiting, so this many JVMs keep two cores busy.
@@ -113,12 +111,12 @@ impl Run<'_> {
         compile.args(["-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none"]);
         compile.args(["-cp", &jars, "-d"]).arg(&classes);
         compile.args(fs::read_dir(Path::new(SOURCES).join("kedge")).unwrap().map(|file| file.unwrap().path()));
-        succeed(site, "javac", compile);
+        site.run("javac", compile, BUILD_DEADLINE).unwrap().success().unwrap();
 
         let mut patch = Command::new(parts.java());
         patch.args(JVM_FLAGS).args(["-cp", &class_path, "kedge.Patcher"]).arg(&classes);
         patch.arg(if self.against_apache { "apache" } else { "kedge" });
-        succeed(site, "patcher", patch);
+        site.run("patcher", patch, BUILD_DEADLINE).unwrap().success().unwrap();
         class_path
     }
 }
@@ -133,11 +131,6 @@ fn runner(class_path: &str, plan: &Path, temporary: &Path) -> Command {
     command.arg(format!("-Djava.io.tmpdir={}", temporary.display())).arg(format!("-Dkedge.plan={}", plan.display()));
     command.args(["-cp", class_path, "kedge.Runner"]).current_dir(temporary);
     command
-}
-
-fn succeed(site: &TestSite, name: &str, command: Command) {
-    let status = ManagedProcess::spawn(site, name, command).unwrap().wait_for_exit(BUILD_DEADLINE).unwrap();
-    assert!(status.success(), "{name} ended with {status}");
 }
 
 fn read_results(output: &Path) -> Vec<TestResult> {

@@ -63,7 +63,7 @@ pub struct ClusterBuilder<'a> {
 pub struct Unstarted {
     pub zookeeper: Option<ZooKeeperEnsemble>,
     pub brokers: Vec<KafkaConfig>,
-    controllers: Vec<KafkaConfig>,
+    pub controllers: Vec<KafkaConfig>,
     site: TestSite,
     programs: BTreeMap<i32, Program>,
     connect: String,
@@ -240,6 +240,7 @@ impl<'a> ClusterBuilder<'a> {
             config = security.secure_broker(config, !voters.is_empty());
         }
         config = (self.change_broker)(config);
+        // Also for a caller that starts the broker itself, or again.
         match self.programs.get(&broker_id) {
             Some(Program::Apache(version)) => config.with_version(*version),
             _ => config,

@@ -23,6 +23,21 @@ pub struct Described {
     pub observer_ids: Vec<i32>,
 }
 
+impl Described {
+    pub(crate) fn parse(status: &str) -> Described {
+        let field = |name: &str| -> Value {
+            serde_json::from_str(status.lines().find_map(|line| line.strip_prefix(name)).unwrap()).unwrap()
+        };
+        let id = |value: &Value| value.as_i64().unwrap() as i32;
+        let voter = |voter: &Value| (id(&voter["id"]), voter["directoryId"].as_str().unwrap_or_default().to_owned());
+        Described {
+            leader_id: id(&field("LeaderId:")),
+            voters: field("CurrentVoters:").as_array().unwrap().iter().map(voter).collect(),
+            observer_ids: field("CurrentObservers:").as_array().unwrap().iter().map(|it| id(&it["id"])).collect(),
+        }
+    }
+}
+
 pub struct DynamicQuorum {
     pub site: TestSite,
     /// Every controller that the test may start, without `controller.quorum.voters`.
@@ -90,17 +105,7 @@ impl DynamicQuorum {
     /// Waits for a leader.
     pub fn describe(&self) -> Described {
         let describe = || self.run(Tool::Kedge, &self.controllers(), &["describe", "--status"]).success().ok();
-        let status = wait_for("the quorum has a leader", describe);
-        let field = |name: &str| -> Value {
-            serde_json::from_str(status.lines().find_map(|line| line.strip_prefix(name)).unwrap()).unwrap()
-        };
-        let id = |value: &Value| value.as_i64().unwrap() as i32;
-        let voter = |voter: &Value| (id(&voter["id"]), voter["directoryId"].as_str().unwrap_or_default().to_owned());
-        Described {
-            leader_id: id(&field("LeaderId:")),
-            voters: field("CurrentVoters:").as_array().unwrap().iter().map(voter).collect(),
-            observer_ids: field("CurrentObservers:").as_array().unwrap().iter().map(|it| id(&it["id"])).collect(),
-        }
+        Described::parse(&wait_for("the quorum has a leader", describe))
     }
 
     pub fn try_add(&self, id: i32, tool: Tool, target: &[String; 2]) -> ToolOutput {

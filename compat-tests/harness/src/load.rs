@@ -243,6 +243,11 @@ impl Load {
         self.producers.clear();
     }
 
+    /// The processes of the producers.
+    pub(crate) fn producer_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
+        self.producers.iter_mut().map(|producer| &mut producer.process)
+    }
+
     /// Starts each producer again, under a new name.
     pub fn start_producers_again(&mut self) {
         for (library, rate) in self.producer_plans.clone() {

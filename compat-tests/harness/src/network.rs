@@ -8,11 +8,18 @@ use super::cluster::{FIRST_CONTROLLER_ID, Shape, node_id};
 
 /// The nodes that a [`Network`] has hosts for.
 pub const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-/// Hosts are identified by node ID. These two IDs are for the hosts without a Kafka node.
+/// Hosts are identified by node ID. Negative IDs are for the hosts without a Kafka node.
 pub const CLIENTS: i32 = -1;
 pub const ZOOKEEPER: i32 = -2;
+/// The hosts of an ensemble of three.
+pub const ZOOKEEPER_SERVERS: [i32; 3] = [ZOOKEEPER, -3, -4];
 pub const BROKERS: [i32; 3] = [1, 2, 3];
 pub const VOTERS: [i32; 3] = [FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + 1, FIRST_CONTROLLER_ID + 2];
+/// A controller that joins a dynamic quorum.
+pub const NEW_VOTER: i32 = FIRST_CONTROLLER_ID + 3;
+
+/// Why this machine cannot run a test in network namespaces.
+pub struct NoNamespaces(pub String);
 
 pub struct Network {
     pub hosts: HostNetwork,
@@ -21,7 +28,7 @@ pub struct Network {
 
 impl Network {
     pub fn create(name: &str) -> Network {
-        let ids = [&[CLIENTS, ZOOKEEPER][..], &BROKERS, &VOTERS].concat();
+        let ids = [&[CLIENTS, NEW_VOTER][..], &ZOOKEEPER_SERVERS, &BROKERS, &VOTERS].concat();
         let names: Vec<String> = ids.iter().map(|id| format!("host{id}")).collect();
         let hosts: Vec<_> =
             names.iter().zip(1..).map(|(name, n)| (name.as_str(), Ipv4Addr::new(192, 168, 56, n))).collect();
@@ -30,6 +37,11 @@ impl Network {
 
     pub fn host(&self, id: i32) -> Host {
         self.hosts.host(self.ids.iter().position(|it| *it == id).unwrap())
+    }
+
+    /// The addresses of all hosts.
+    pub fn addresses(&self) -> Vec<Ipv4Addr> {
+        self.ids.iter().map(|id| self.host(*id).address()).collect()
     }
 
     /// Moves a node from the loopback address to its host.

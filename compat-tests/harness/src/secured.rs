@@ -24,10 +24,9 @@ openssl req -x509 $EC -days 30 -subj /CN=ca -addext keyUsage=keyCertSign -keyout
 "$KEYTOOL" -importcert -noprompt -alias ca -file ca.pem -keystore trust.jks -storetype JKS -storepass $STORE
 "#;
 
-/// Signs a certificate. The arguments are name, subject and days. Kafka 2.0's Java client checks the host name from a reverse lookup.
+/// Signs a certificate. The arguments are name, subject, days and alternative names.
 const SIGNED: &str = r#"
-case $1 in node) hosts=IP:127.0.0.1,DNS:localhost;; *) hosts=DNS:$1.example;; esac
-printf 'subjectAltName=%s\nauthorityKeyIdentifier=keyid\n' $hosts > $1.names
+printf 'subjectAltName=%s\nauthorityKeyIdentifier=keyid\n' $4 > $1.names
 openssl req $EC -subj "$2" -keyout $1.key -out $1.csr
 openssl x509 -req -in $1.csr -CA ca.pem -CAkey ca.key -days $3 -extfile $1.names -out $1.crt
 cat $1.key $1.crt ca.pem > $1.pem
@@ -87,10 +86,9 @@ impl Login<'_> {
     }
 }
 
-/// The protocol between the nodes of a secured cluster. With SASL, they authenticate with PLAIN.
+/// The protocol between the nodes of a secured cluster. They authenticate with PLAIN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Security {
-    Ssl,
     SaslPlaintext,
     SaslSsl,
 }
@@ -110,7 +108,6 @@ impl NodeSecurity {
 
     fn protocol(&self) -> &'static str {
         match self.security {
-            Security::Ssl => "SSL",
             Security::SaslPlaintext => "SASL_PLAINTEXT",
             Security::SaslSsl => "SASL_SSL",
         }
@@ -145,24 +142,17 @@ impl NodeSecurity {
             };
             config = config.with(name_key, listener);
             let key = |key: &str| format!("listener.name.{}.{key}", listener.to_lowercase());
-            config = match self.security {
-                Security::Ssl => config.with("ssl.client.auth", "required"),
-                _ => (config.with(mechanism_key, "PLAIN").with(&key("sasl.enabled.mechanisms"), "PLAIN")).with(
-                    &key("plain.sasl.jaas.config"),
-                    format!(r#"{PLAIN} {} user_node="planted-hare";"#, Self::LOGIN),
-                ),
-            };
+            config = (config.with(mechanism_key, "PLAIN").with(&key("sasl.enabled.mechanisms"), "PLAIN"))
+                .with(&key("plain.sasl.jaas.config"), format!(r#"{PLAIN} {} user_node="planted-hare";"#, Self::LOGIN));
         }
         config
     }
 
     /// The properties of a command that connects as a node does.
     pub(crate) fn client_file(&self) -> String {
-        let mut client = self.stores().with("security.protocol", self.protocol());
-        if self.security != Security::Ssl {
-            client =
-                client.with("sasl.mechanism", "PLAIN").with("sasl.jaas.config", format!("{PLAIN} {};", Self::LOGIN));
-        }
+        let client = (self.stores().with("security.protocol", self.protocol()))
+            .with("sasl.mechanism", "PLAIN")
+            .with("sasl.jaas.config", format!("{PLAIN} {};", Self::LOGIN));
         self.credentials.write("client.properties", client)
     }
 }
@@ -206,7 +196,15 @@ impl Credentials {
 
     /// Creates `NAME.key`, `NAME.crt`, `NAME.pem` and `NAME.p12`. The certificate of `node` is for localhost, any other for `NAME.example`.
     pub fn sign(&self, name: &str, subject: &str, days: i32) {
-        self.shell(SIGNED, &[name, subject, &days.to_string()]);
+        // Kafka 2.0's Java client checks the host name from a reverse lookup.
+        let hosts =
+            if name == "node" { "IP:127.0.0.1,DNS:localhost".to_owned() } else { format!("DNS:{name}.example") };
+        self.sign_for(&hosts, name, subject, days);
+    }
+
+    /// As [`Self::sign`], with these alternative names in OpenSSL's format.
+    pub fn sign_for(&self, hosts: &str, name: &str, subject: &str, days: i32) {
+        self.shell(SIGNED, &[name, subject, &days.to_string(), hosts]);
     }
 
     fn trust(&self) -> Properties {

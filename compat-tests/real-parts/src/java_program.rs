@@ -1,4 +1,4 @@
-//! Java programs of the tests' own: one source file each, compiled once per test against Kafka's class path.
+//! Java programs of the tests' own: compiled once per test against Kafka's class path.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,8 @@ impl JavaProgram {
         let mut command = Command::new(parts.javac()?);
         let class_path = parts.class_path(ClassPath::Kafka3_9_2)?;
         command.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &class_path, "-d"]);
-        command.arg(&classes).arg(source);
+        // The program may use the classes of other source files beside it.
+        command.arg(&classes).arg("-sourcepath").arg(source.with_file_name("")).arg(source);
         tool::run_to_end(site, "javac", command, "", COMPILE_DEADLINE)?.success()?;
         let main_class = source.file_stem().unwrap_or(source.as_os_str()).to_string_lossy().into_owned();
         Ok(JavaProgram { site: site.clone(), main_class, classes })

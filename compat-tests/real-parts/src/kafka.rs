@@ -221,6 +221,11 @@ impl KafkaConfig {
         &self.properties
     }
 
+    /// Whether a node is started with the same properties under both configurations.
+    pub fn has_same_file(&self, other: &KafkaConfig) -> bool {
+        self.file == other.file && self.properties == other.properties
+    }
+
     /// The host that it runs on.
     pub fn host(&self) -> &Host {
         &self.host
@@ -307,13 +312,17 @@ impl KafkaConfig {
         Ok(KafkaNode { config: self, process })
     }
 
-    fn spawn(&self) -> Result<ManagedProcess, PartsError> {
+    /// As [`Self::start_without_waiting`], for a caller that needs only the process.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn spawn(&self) -> Result<ManagedProcess, PartsError> {
         let log4j = self.directory.join("log4j.properties");
         std::fs::write(&log4j, format!("{SERVER_LOG4J}{}", self.loggers))
             .map_err(PartsError::io(log4j.display().to_string()))?;
         let heap = if self.as_shipped { SHIPPED_HEAP_MEBIBYTES } else { HEAP_MEBIBYTES };
         let mut flags = vec![format!("-Xms{heap}m"), format!("-Xmx{heap}m"), log4j_flag(&log4j)];
-        let options = self.site.variables().remove("KAFKA_OPTS").unwrap_or_default();
+        let options = self.site.variable("KAFKA_OPTS").unwrap_or_default();
         flags.extend(options.split_whitespace().map(str::to_owned));
         let mut command =
             if self.as_shipped { shipped_command(self.version, &flags)? } else { java_command(self.version, &flags)? };
@@ -322,7 +331,7 @@ impl KafkaConfig {
     }
 
     /// What a ready node prints; the words differ between the modes.
-    fn started_words(&self) -> String {
+    pub fn started_words(&self) -> String {
         match self.properties.get("process.roles") {
             Some(_) => "Kafka Server started".to_owned(),
             None if self.is_kraft_file => "Kafka Server started".to_owned(),

@@ -208,6 +208,11 @@ impl ManagedProcess {
         }
     }
 
+    /// Sends SIGINT, as Ctrl-C does.
+    pub fn interrupt(&mut self) {
+        self.signal(Signal::INT);
+    }
+
     /// Sends SIGSTOP: it keeps its memory, connections and sessions, and answers nobody.
     pub fn pause(&mut self) {
         self.signal(Signal::STOP);

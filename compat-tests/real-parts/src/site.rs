@@ -62,6 +62,11 @@ impl TestSite {
         self.0.variables.lock().insert(name.to_owned(), value.to_owned());
     }
 
+    /// The value that [`Self::set_variable`] has set.
+    pub fn variable(&self, name: &str) -> Option<String> {
+        self.0.variables.lock().get(name).cloned()
+    }
+
     pub(crate) fn variables(&self) -> BTreeMap<String, String> {
         self.0.variables.lock().clone()
     }

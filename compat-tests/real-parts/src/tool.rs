@@ -21,6 +21,14 @@ pub struct ToolOutput {
 }
 
 impl TestSite {
+    /// Runs a command to its end. `tool` names it in errors, and in the site's directory.
+    ///
+    /// # Errors
+    /// [`PartsError`] if it cannot be started or does not end in time.
+    pub fn run(&self, tool: &str, command: Command, deadline: Duration) -> Result<ToolOutput, PartsError> {
+        run_to_end(self, tool, command, "", deadline)
+    }
+
     /// Runs a script of `sh` in the site's directory.
     ///
     /// # Errors

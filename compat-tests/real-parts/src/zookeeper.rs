@@ -144,9 +144,23 @@ impl ZooKeeperEnsemble {
         jaas: &str,
         extra: &Properties,
     ) -> Result<ZooKeeperEnsemble, PartsError> {
+        ZooKeeperEnsemble::start_with_logins_on(site, &[Host::loopback()], version, jaas, extra)
+    }
+
+    /// As [`Self::start_with_logins`], with a server on each of the hosts.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn start_with_logins_on(
+        site: &TestSite,
+        hosts: &[Host],
+        version: ZooKeeperVersion,
+        jaas: &str,
+        extra: &Properties,
+    ) -> Result<ZooKeeperEnsemble, PartsError> {
         let provider = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
         let extra = Properties::new().with("authProvider.sasl", provider).merged(extra);
-        let mut servers = configure(site, &[Host::loopback()], version, &extra)?;
+        let mut servers = configure(site, hosts, version, &extra)?;
         for server in &mut servers {
             let path = server.directory.join("jaas.conf");
             std::fs::write(&path, jaas).map_err(PartsError::io(path.display().to_string()))?;
@@ -240,10 +254,17 @@ impl ZooKeeperEnsemble {
     /// # Errors
     /// As [`Self::start`]. Without a quorum of other servers it does not serve: use [`Self::restart_all`].
     pub fn restart_server(&mut self, server_index: usize) -> Result<(), PartsError> {
+        self.respawn_server(server_index)?;
+        self.servers[server_index].wait_until_serving(READY_DEADLINE)
+    }
+
+    /// As [`Self::restart_server`], without waiting.
+    ///
+    /// # Errors
+    /// [`PartsError`] if it cannot be started.
+    pub fn respawn_server(&mut self, server_index: usize) -> Result<(), PartsError> {
         self.kill_server(server_index);
-        let server = &mut self.servers[server_index];
-        server.start(&self.site)?;
-        server.wait_until_serving(READY_DEADLINE)
+        self.servers[server_index].start(&self.site)
     }
 
     /// Starts every server that is down, together, and waits until all serve.

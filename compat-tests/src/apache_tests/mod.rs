@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 pub use expected::{ExpectedFailures, Kind};
 
-/// The table of the last complete run, which `docs/compatibility.md` shows.
+/// The counts that `docs/compatibility.md` shows. A complete run that passes records them.
 pub const RECORDED_COUNTS: &str = include_str!("../../apache-tests/counts.md");
 const CLASSES: &str = include_str!("../../apache-tests/classes.txt");
 

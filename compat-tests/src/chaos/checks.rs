@@ -10,32 +10,32 @@ use std::{
 
 use kedge_protocol::ErrorCode;
 
-use super::history::{GroupPartition, History, Outcome};
-use crate::oracle::{self, Fault, RecordName};
+use super::history::{GroupPartition, History, NOT_IDEMPOTENT_PRODUCER, Outcome};
+use crate::oracle::{self, Fault, Observation, RecordName};
 
 /// Something that must not happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Anomaly {
     /// The final log differs from what was acknowledged, or from what the group read earlier.
     InLog(Fault),
-    /// What the consumer group read differs from what was acknowledged.
-    InGroup(Fault),
+    /// What this consumer group read differs from what was acknowledged.
+    InGroup(String, Fault),
     /// A `read_committed` consumer got a record whose transaction was never committed.
     AbortedRead(RecordName),
     /// The log has only a part of the transaction that begins with this record.
     TornTransaction(RecordName),
     /// The committed offset, and those that the history allows.
     WrongOffset(GroupPartition, Option<i64>, Vec<Option<i64>>),
-    /// A broker shows a state of a topic that the history does not allow.
-    WrongTopic {
+    /// A broker shows a state of a topic, an ACL, a user or a quota that the history does not allow.
+    WrongMetadata {
         /// The broker.
         broker_id: i32,
-        /// The topic.
-        topic: String,
-        /// Its `max.message.bytes`, or `None` if the broker does not list it.
-        found: Option<usize>,
+        /// Its name in the history.
+        resource: String,
+        /// Its state, or `None` if the broker does not show it.
+        found: Option<String>,
         /// The same for each state that it may be in.
-        allowed: Vec<Option<usize>>,
+        allowed: Vec<Option<String>>,
     },
     /// Brokers show different states of this topic.
     BrokersDisagree(String),
@@ -49,6 +49,14 @@ pub enum Anomaly {
     NodeFailed(String),
     /// A client gave up.
     ClientFailed(String),
+    /// This topic ID or producer ID was issued more than once.
+    IdUsedTwice(String),
+    /// A fault that must go unnoticed has caused an election for this partition.
+    Disturbed(String),
+    /// Clients could not write while a node was down, although `safe-to-restart` had approved its restart.
+    Outage(String),
+    /// A command crashed, did what it had to refuse, or did not do what it had to.
+    CommandFailed(String),
 }
 
 /// A partition as a broker shows it.
@@ -56,6 +64,8 @@ pub enum Anomaly {
 pub struct PartitionView {
     /// The leader's id, or −1.
     pub leader: i32,
+    /// Rises with each election.
+    pub leader_epoch: i32,
     /// The preferred leader is first.
     pub replicas: Vec<i32>,
     /// In-sync replicas.
@@ -78,6 +88,19 @@ pub struct BrokerView {
     pub brokers: BTreeSet<i32>,
     /// By name.
     pub topics: BTreeMap<String, TopicView>,
+    /// The state of each ACL, user and quota, by its name in the history.
+    pub security: BTreeMap<String, String>,
+}
+
+impl BrokerView {
+    /// The state of a resource as `clients/MetadataWriter.java` reports it, or `None` if the broker does not show the resource.
+    fn state(&self, resource: &str) -> Option<String> {
+        let Some(topic) = resource.strip_prefix("topic/") else { return self.security.get(resource).cloned() };
+        let TopicView { max_message_bytes, partitions } = self.topics.get(topic)?;
+        let replicas = partitions.get(&0).into_iter().flat_map(|first| &first.replicas);
+        let replicas = replicas.map(i32::to_string).collect::<Vec<_>>().join("+");
+        Some(format!("limit={max_message_bytes},partitions={},replicas={replicas}", partitions.len()))
+    }
 }
 
 /// The view of every broker, by its id.
@@ -96,13 +119,40 @@ pub struct Probe {
 
 /// No record that was acknowledged or read is lost, duplicated, moved or reordered in the final log.
 pub fn records_in_log(history: &History) -> Vec<Anomaly> {
-    let known = [&history.acknowledged[..], &history.read_by_group].concat();
-    oracle::judge(&known, &history.final_log).faults.into_iter().map(Anomaly::InLog).collect()
+    let mut known = [&history.acknowledged[..], &history.read_by_group].concat();
+    known.extend(history.read_with_defaults.values().flatten().cloned());
+    judge(&known, &history.final_log).map(Anomaly::InLog).collect()
 }
 
-/// The group has read every acknowledged record at its offset. It may have read one again after a rebalance.
+/// The `read_committed` group has read every acknowledged record at its offset. It may have read one again after a rebalance.
 pub fn records_in_group(history: &History) -> Vec<Anomaly> {
-    oracle::judge(&history.acknowledged, &history.read_by_group).faults.into_iter().map(Anomaly::InGroup).collect()
+    let faults = judge(&history.acknowledged, &history.read_by_group);
+    faults.map(|fault| Anomaly::InGroup("readers".to_owned(), fault)).collect()
+}
+
+/// The same for each group with default settings, which reads only this topic.
+pub fn records_in_default_groups(history: &History, topic: &str) -> Vec<Anomaly> {
+    let acknowledged: Vec<Observation> =
+        history.acknowledged.iter().filter(|it| *it.place.topic == *topic).cloned().collect();
+    let mut anomalies = Vec::new();
+    for (group, read) in &history.read_with_defaults {
+        anomalies.extend(judge(&acknowledged, read).map(|fault| Anomaly::InGroup(group.clone(), fault)));
+    }
+    anomalies
+}
+
+/// The oracle's faults, without those that a producer accepts if it is not idempotent.
+fn judge(known: &[Observation], read: &[Observation]) -> impl Iterator<Item = Fault> + use<> {
+    oracle::judge(known, read).faults.into_iter().filter(|fault| match fault {
+        Fault::Duplicated(record, _) | Fault::Reordered(record, _) => record.producer != NOT_IDEMPOTENT_PRODUCER,
+        _ => true,
+    })
+}
+
+/// No ID occurs twice. `kind` names them in the anomaly.
+pub fn unique_ids<T: Ord + fmt::Display>(kind: &str, ids: &[T]) -> Vec<Anomaly> {
+    let mut seen = BTreeSet::new();
+    ids.iter().filter(|id| !seen.insert(*id)).map(|id| Anomaly::IdUsedTwice(format!("{kind} {id}"))).collect()
 }
 
 /// No aborted record was read, and the final log has each transaction whole or not at all.
@@ -141,27 +191,33 @@ pub fn committed_offsets(history: &History) -> Vec<Anomaly> {
     keys.into_iter().filter_map(check).collect()
 }
 
-/// Every broker shows each topic as its last acknowledged write left it. A write whose outcome is unknown may take effect at any
-/// time, so the client avoids such a topic from then on. No write may be in flight while the views are taken.
+/// Every broker shows each resource as its last acknowledged write left it. A write whose outcome is unknown may take effect at any
+/// time, so the client avoids such a resource from then on. No write may be in flight while the views are taken.
 pub fn metadata_writes(history: &History, views: &Views) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
-    for (topic, writes) in &history.topic_writes {
-        let states = |outcome| writes.iter().filter(move |it| it.outcome == outcome).map(|it| it.max_message_bytes);
+    for (resource, writes) in &history.metadata_writes {
+        let states = |outcome| writes.iter().filter(move |it| it.outcome == outcome).map(|it| it.state.clone());
         let mut allowed = vec![states(Outcome::Acknowledged).next_back().flatten()];
         allowed.extend(states(Outcome::Unknown));
         for (&broker_id, view) in views {
-            let found = view.topics.get(topic).map(|it| it.max_message_bytes);
+            let found = view.state(resource);
             if !allowed.contains(&found) {
-                anomalies.push(Anomaly::WrongTopic {
-                    broker_id,
-                    topic: topic.clone(),
-                    found,
-                    allowed: allowed.clone(),
-                });
+                let resource = resource.clone();
+                anomalies.push(Anomaly::WrongMetadata { broker_id, resource, found, allowed: allowed.clone() });
             }
         }
     }
     anomalies
+}
+
+/// No partition of these topics has had an election between the two views.
+pub fn undisturbed(before: &BrokerView, after: &BrokerView, topics: &[&str]) -> Vec<Anomaly> {
+    let epochs = |view: &BrokerView| -> BTreeSet<(String, i32)> {
+        let topics = view.topics.iter().filter(|(topic, _)| topics.contains(&topic.as_str()));
+        let partitions = topics.flat_map(|(topic, view)| view.partitions.iter().map(move |it| (topic, it)));
+        partitions.map(|(topic, (index, it))| (format!("{topic}-{index}"), it.leader_epoch)).collect()
+    };
+    epochs(before).difference(&epochs(after)).map(|(partition, _)| Anomaly::Disturbed(partition.clone())).collect()
 }
 
 /// All brokers show the same topics, with the same config, leaders and replicas.
@@ -224,17 +280,16 @@ impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Anomaly::InLog(fault) => write!(f, "in the final log, {fault}"),
-            Anomaly::InGroup(fault) => write!(f, "in what the group read, {fault}"),
+            Anomaly::InGroup(group, fault) => write!(f, "in what group {group} read, {fault}"),
             Anomaly::AbortedRead(record) => write!(f, "aborted read: {record}"),
             Anomaly::TornTransaction(first) => write!(f, "only a part of the transaction of {first} is in the log"),
             Anomaly::WrongOffset((group, topic, partition), found, allowed) => {
                 write!(f, "group {group} has the offset {found:?} for {topic}-{partition}, not one of {allowed:?}")
             }
-            Anomaly::WrongTopic { broker_id, topic, found, allowed } => {
-                let state =
-                    |limit: &Option<usize>| limit.map_or("absent".to_owned(), |it| format!("max.message.bytes={it}"));
+            Anomaly::WrongMetadata { broker_id, resource, found, allowed } => {
+                let state = |state: &Option<String>| state.clone().unwrap_or_else(|| "absent".to_owned());
                 let allowed = allowed.iter().map(state).collect::<Vec<_>>().join(" or ");
-                write!(f, "broker {broker_id} shows topic {topic} as {}, not as {allowed}", state(found))
+                write!(f, "broker {broker_id} shows {resource} as {}, not as {allowed}", state(found))
             }
             Anomaly::BrokersDisagree(topic) => write!(f, "the brokers disagree about topic {topic}"),
             Anomaly::ConfigNotInForce(Probe { topic, at_limit, above_limit }) => {
@@ -244,6 +299,10 @@ impl fmt::Display for Anomaly {
             Anomaly::NotRecovered(what) => write!(f, "not recovered: {what}"),
             Anomaly::NodeFailed(what) => write!(f, "{what}"),
             Anomaly::ClientFailed(what) => write!(f, "a client failed: {what}"),
+            Anomaly::IdUsedTwice(id) => write!(f, "{id} was issued twice"),
+            Anomaly::Disturbed(partition) => write!(f, "a step of a clock caused an election for {partition}"),
+            Anomaly::Outage(what) => write!(f, "an approved restart caused an outage: {what}"),
+            Anomaly::CommandFailed(what) => write!(f, "a command failed: {what}"),
         }
     }
 }

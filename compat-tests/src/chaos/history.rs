@@ -39,22 +39,29 @@ pub struct Commit {
     pub outcome: Outcome,
 }
 
-/// The creation, configuration or deletion of a topic.
+/// A change of a topic, an ACL, a user or a quota.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicWrite {
-    /// The topic's `max.message.bytes` afterwards, which no other write sets. `None` for a deletion.
-    pub max_message_bytes: Option<usize>,
+pub struct MetadataWrite {
+    /// Such as `grow-topic`.
+    pub operation: String,
+    /// The resource's state afterwards, or `None` if the write removes it.
+    pub state: Option<String>,
     /// What the client heard.
     pub outcome: Outcome,
 }
 
+/// The producer of `clients/default_clients.py`. It is not idempotent, so it may duplicate and reorder its records.
+pub const NOT_IDEMPOTENT_PRODUCER: &str = "librdkafka-defaults";
+
 /// Everything that the checks need from the clients. Lists are in the order of the reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// Records of idempotent producers and of committed transactions.
+    /// The records of the producers, and of committed transactions.
     pub acknowledged: Vec<Observation>,
-    /// What the consumer group read during the run.
+    /// What the `read_committed` group read from all topics during the run.
     pub read_by_group: Vec<Observation>,
+    /// What each group with default settings read from the topic without transactions.
+    pub read_with_defaults: BTreeMap<String, Vec<Observation>>,
     /// What a consumer read from the beginning of every partition after the run.
     pub final_log: Vec<Observation>,
     /// By their first record.
@@ -63,8 +70,10 @@ pub struct History {
     pub commits: BTreeMap<GroupPartition, Vec<Commit>>,
     /// The committed offsets after the run.
     pub final_offsets: BTreeMap<GroupPartition, i64>,
-    /// By topic.
-    pub topic_writes: BTreeMap<String, Vec<TopicWrite>>,
+    /// By resource, such as `topic/orders` or `quota/alice`.
+    pub metadata_writes: BTreeMap<String, Vec<MetadataWrite>>,
+    /// The ID of each topic whose creation was acknowledged.
+    pub topic_ids: Vec<String>,
     /// Errors that a client could not continue after.
     pub failures: Vec<String>,
 }
@@ -96,18 +105,20 @@ impl History {
                 let commit = Commit { offset: offset.parse().ok()?, outcome: parse_outcome(outcome)? };
                 self.commits.entry(key(group, topic, partition)?).or_default().push(commit);
             }
-            ["topic", topic, state, outcome] => {
-                let max_message_bytes = if state == "deleted" { None } else { Some(state.parse().ok()?) };
-                let write = TopicWrite { max_message_bytes, outcome: parse_outcome(outcome)? };
-                self.topic_writes.entry(topic.to_owned()).or_default().push(write);
+            ["write", operation, resource, state, outcome] => {
+                let state = (state != "absent").then(|| state.to_owned());
+                let write = MetadataWrite { operation: operation.to_owned(), state, outcome: parse_outcome(outcome)? };
+                self.metadata_writes.entry(resource.to_owned()).or_default().push(write);
+            }
+            ["topic-id", id] => self.topic_ids.push(id.to_owned()),
+            ["group", group, ref read @ ..] => {
+                let observation = parse_read(read)?;
+                self.read_with_defaults.entry(group.to_owned()).or_default().push(observation);
             }
             ["final", "offset", group, topic, partition, offset] => {
                 self.final_offsets.insert(key(group, topic, partition)?, offset.parse().ok()?);
             }
-            ["final", ..] => match reports::parse(line.strip_prefix("final ")?)? {
-                Report::Read(observation) => self.final_log.push(observation),
-                _ => return None,
-            },
+            ["final", ref read @ ..] => self.final_log.push(parse_read(read)?),
             _ => match reports::parse(line)? {
                 Report::Acknowledged(observation, _) => self.acknowledged.push(observation),
                 Report::Read(observation) => self.read_by_group.push(observation),
@@ -135,9 +146,20 @@ impl History {
         }
         let commits = self.commits.values().flatten().filter(|commit| commit.outcome == Outcome::Acknowledged);
         counters.insert("offset commits".to_owned(), commits.count());
-        let writes = self.topic_writes.values().flatten().filter(|write| write.outcome == Outcome::Acknowledged);
-        counters.insert("metadata writes".to_owned(), writes.count());
+        for (group, read) in &self.read_with_defaults {
+            counters.insert(format!("reads of group {group}"), read.len());
+        }
+        for write in self.metadata_writes.values().flatten().filter(|write| write.outcome == Outcome::Acknowledged) {
+            *counters.entry(format!("writes that {}", write.operation)).or_default() += 1;
+        }
         counters
+    }
+}
+
+fn parse_read(fields: &[&str]) -> Option<Observation> {
+    match reports::parse(&fields.join(" "))? {
+        Report::Read(observation) => Some(observation),
+        _ => None,
     }
 }
 
@@ -165,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_line_that_is_no_report_is_an_error() {
-        for line in ["", "final", "commit g t 0 5", "commit g t 0 5 perhaps", "topic t x unknown", "final failed p 1"] {
+        for line in ["", "final", "commit g t 0 5", "commit g t 0 5 perhaps", "write set-quota q 1", "final failed p 1"]
+        {
             assert_eq!(History::default().add(line), Err(UnknownLine(line.to_owned())));
         }
     }

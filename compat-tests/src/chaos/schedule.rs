@@ -1,29 +1,33 @@
-//! The faults and migration orders of a run, as a function of seed and duration.
+//! The tasks of a run, as a function of its scenario, seed and duration.
 //!
-//! A run is a sequence of rounds. Each begins on a healthy cluster, injects up to three overlapping faults, and ends them all.
+//! Each task begins on a healthy cluster. Most are rounds, which run one command under up to three overlapping faults, and end them all.
 //! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. A power loss is
-//! combined only with a kill or pause of one other Kedge node, so one in-sync replica stays healthy and in contact with the controllers.
+//! combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy.
 
 mod draw;
+mod procedure;
 #[cfg(test)]
 mod tests;
 
 use std::{fmt, time::Duration};
 
-/// The time that is planned for a round. The next one starts later if the cluster has not recovered by then.
-pub const ROUND_TIME: Duration = Duration::from_secs(17);
-/// The number of brokers, and of KRaft controllers.
-pub const NODES_PER_ROLE: usize = 3;
+use super::{
+    command::Command,
+    scenario::{self, Mistake, Scenario},
+};
+
+/// About how long a round and its recovery take.
+const ROUND_TIME: Duration = Duration::from_secs(17);
 
 /// A node by its role when the round starts, so that a replay hits the same roles whoever has won the elections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
-    /// Broker 0 is the controller of a cluster on ZooKeeper.
+    /// Broker 0 leads the quorum if the voters run on the brokers. Otherwise it is the controller of a cluster on ZooKeeper.
     Broker(usize),
-    /// Controller 0 is the quorum's leader.
+    /// A node that is only a controller. Controller 0 leads the quorum if one of them does.
     Controller(usize),
-    /// The only ZooKeeper server.
-    ZooKeeper,
+    /// Server 0 leads the ensemble.
+    ZooKeeper(usize),
 }
 
 /// How the links between a node and its peers fail.
@@ -33,27 +37,16 @@ pub enum Cut {
     Drop,
     /// All connections are reset.
     Reset,
-    /// The peers cannot reach the node's port. Its own connections work.
+    /// The peers cannot reach the node's listeners. Its own connections work.
     Inbound,
-    /// The node cannot reach the peers' ports. Their connections work.
+    /// The node cannot reach the peers' listeners. Their connections work.
     Outbound,
 }
 
-/// An order of `kedge migrate`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
-    /// From ZooKeeper to `dual`.
-    Start,
-    /// From `dual` to ZooKeeper.
-    Rollback,
-    /// From `dual` to `final`.
-    Finalize,
-}
-
-/// What a step does.
+/// What a step of a round does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Breaks the links between a node and these peers. Clients reach every broker throughout.
+    /// Breaks the links between a node and these peers. Clients and commands reach every node throughout.
     Partition(Cut, Node, Vec<Node>),
     /// Restores all links.
     Heal,
@@ -63,16 +56,20 @@ pub enum Action {
     Resume(Node),
     /// SIGKILL.
     Kill(Node),
-    /// SIGKILL, and the broker's disk loses what was not synced.
+    /// SIGKILL, and the broker's disks lose what was not synced.
     CutPower(Node),
     /// Starts a node that was killed.
     Start(Node),
     /// A step of a rolling restart: SIGTERM, a new process, and a wait until it is ready.
     Restart(Node),
-    /// Stops ZooKeeper for good, after `finalize`.
-    StopZooKeeper,
-    /// Gives the order, and repeats it until it is carried out.
-    Order(Order),
+    /// Sets the node's wall clock this far ahead of the others. Zero steps it back again.
+    SetClock(Node, Duration),
+    /// Starts the brokers of a converted cluster.
+    StartBrokers,
+    /// Runs the command, with this mistake, and repeats it until it is carried out.
+    Run(Command, Option<Mistake>),
+    /// Waits until a Kedge node logs this text. The times of the later steps count from then.
+    WaitForLog(&'static str),
 }
 
 /// An action and its time.
@@ -84,21 +81,124 @@ pub struct Step {
     pub action: Action,
 }
 
-/// The steps of each round, ordered by time.
+/// What a planned restart changes. Each node is stopped when `kedge migrate safe-to-restart` approves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restart {
+    /// Kedge replaces Apache Kafka on the brokers, with the same files.
+    BrokersToKedge,
+    /// The Apache Kafka brokers get the migration settings.
+    MigrationMode,
+    /// The brokers get their files from `kedge migrate config`. Apache Kafka brokers also go to version 4.4.
+    KRaftMode,
+    /// The brokers return to the program and the file that they had before [`Self::KRaftMode`].
+    BeforeKRaftMode,
+    /// The nodes that run the last release get the binary under test.
+    NewRelease,
+    /// The released voter, or the only one, goes to Apache Kafka 4.4.
+    VoterToApache,
+    /// That voter returns to Kedge.
+    VoterToKedge,
+    /// Nothing changes, and a voter whose restart is refused is left alone.
+    ApprovedVoters,
+}
+
+/// What a task does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// Steps, ordered by time.
+    Round(Vec<Step>),
+    /// See [`Restart`].
+    Restart(Restart),
+    /// Makes each node the active controller that has not been it yet.
+    RotateController,
+    /// Runs commands that have to be refused.
+    OutOfOrder(Vec<Command>),
+    /// Starts a node with its previous file or program for a moment, and then correctly. The number chooses the node.
+    StartPrevious(Mistake, usize),
+    /// Stops all brokers, for an offline conversion.
+    StopBrokers,
+    /// Starts them again, after a conversion was cancelled.
+    StartOldBrokers,
+    /// Stops ZooKeeper for good.
+    StopZooKeeper,
+    /// Gives every node `controller.quorum.bootstrap.servers`, and starts a new controller as an observer.
+    StartNewController,
+}
+
+/// Where the cluster is on its route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// On ZooKeeper, without a quorum.
+    ZooKeeper,
+    /// The migration state `prepared`.
+    Prepared,
+    /// The migration state `dual`.
+    Dual,
+    /// The migration state `final`.
+    Final,
+    /// The brokers are down.
+    Stopped,
+    /// In KRaft mode, after an offline conversion.
+    Converted,
+    /// A voter is released, and still runs Kedge.
+    Released,
+    /// One voter runs Apache Kafka, and Kedge leads.
+    ApacheFollows,
+    /// One voter runs Apache Kafka and leads, and the others are passive.
+    ApacheLeads,
+    /// The only voter runs Apache Kafka.
+    ApacheAlone,
+}
+
+/// A piece of work, and the state in which the cluster has to recover from it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Task {
+    /// What is done.
+    pub work: Work,
+    /// The state afterwards.
+    pub state: State,
+}
+
+/// See the module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
+    /// Decides the cluster.
+    pub scenario: Scenario,
     /// Also decides what the clients write.
     pub seed: u64,
-    /// Round `n` starts at `n` × [`ROUND_TIME`] at the earliest.
-    pub rounds: Vec<Vec<Step>>,
+    /// In their order.
+    pub tasks: Vec<Task>,
 }
 
 impl Schedule {
-    /// As many rounds as fit, but at least the four in which the migration starts, is rolled back, starts again and is finalized.
-    /// Seven rounds (two minutes) have every kind of fault.
-    pub fn new(seed: u64, duration: Duration) -> Schedule {
-        let n_rounds = (duration.as_secs() / ROUND_TIME.as_secs()).max(4);
-        Schedule { seed, rounds: draw::rounds(seed, n_rounds as usize) }
+    /// The scenario's procedure, with further rounds if its own take less than `duration`.
+    pub fn new(scenario: Scenario, seed: u64, duration: Duration) -> Schedule {
+        let is_round = |task: &&Task| matches!(task.work, Work::Round(_));
+        let n_needed = procedure::tasks(scenario, seed, 0).iter().filter(is_round).count();
+        let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
+        Schedule { scenario, seed, tasks: procedure::tasks(scenario, seed, n_wanted.saturating_sub(n_needed)) }
+    }
+}
+
+impl State {
+    /// The state in which a run begins.
+    pub fn first(scenario: &Scenario) -> State {
+        if scenario.has_separate_controllers() { State::Prepared } else { State::ZooKeeper }
+    }
+
+    /// Whether a broker is the active controller.
+    pub fn is_on_zookeeper(self) -> bool {
+        matches!(self, State::ZooKeeper | State::Prepared)
+    }
+
+    /// Its name in `kedge migrate status`, if it is a state of the migration.
+    pub fn of_migration(self) -> Option<&'static str> {
+        match self {
+            State::Prepared => Some("prepared"),
+            State::Dual => Some("dual"),
+            State::Final => Some("final"),
+            _ => None,
+        }
     }
 }
 
@@ -113,30 +213,33 @@ impl Action {
             Action::Kill(_) => Some("kills"),
             Action::CutPower(_) => Some("power losses"),
             Action::Restart(_) => Some("restarts with a controlled shutdown"),
-            Action::Order(Order::Start) => Some("migration starts"),
-            Action::Order(Order::Rollback) => Some("migration rollbacks"),
-            Action::Order(Order::Finalize) => Some("migration finalizations"),
-            Action::Heal | Action::Resume(_) | Action::Start(_) | Action::StopZooKeeper => None,
+            Action::SetClock(..) => Some("steps of a wall clock"),
+            Action::Run(command, _) => Some(command.words()),
+            Action::Heal | Action::Resume(_) | Action::Start(_) | Action::StartBrokers | Action::WaitForLog(_) => None,
         }
     }
 }
 
 impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const LETTERS: [char; NODES_PER_ROLE] = ['A', 'B', 'C'];
-        match self {
-            Node::Broker(index) => write!(f, "broker {}", LETTERS[*index]),
-            Node::Controller(index) => write!(f, "controller {}", LETTERS[*index]),
-            Node::ZooKeeper => write!(f, "ZooKeeper"),
-        }
+        let (role, index) = match self {
+            Node::Broker(index) => ("broker", index),
+            Node::Controller(index) => ("controller", index),
+            Node::ZooKeeper(index) => ("ZooKeeper", index),
+        };
+        write!(f, "{role} {}", char::from(b'A' + *index as u8))
     }
+}
+
+fn list(items: &[impl ToString]) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Partition(cut, node, peers) => {
-                let peers = peers.iter().map(Node::to_string).collect::<Vec<_>>().join(", ");
+                let peers = list(peers);
                 match cut {
                     Cut::Drop => write!(f, "drop packets between {node} and {peers}"),
                     Cut::Reset => write!(f, "reset connections between {node} and {peers}"),
@@ -151,27 +254,46 @@ impl fmt::Display for Action {
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
             Action::Start(node) => write!(f, "start {node}"),
             Action::Restart(node) => write!(f, "restart {node}"),
-            Action::StopZooKeeper => write!(f, "stop ZooKeeper for good"),
-            Action::Order(Order::Start) => write!(f, "migrate start"),
-            Action::Order(Order::Rollback) => write!(f, "migrate rollback"),
-            Action::Order(Order::Finalize) => write!(f, "migrate finalize"),
+            Action::SetClock(node, ahead) => write!(f, "set the clock of {node} to +{} s", ahead.as_secs()),
+            Action::StartBrokers => write!(f, "start the brokers"),
+            Action::Run(command, None) => write!(f, "{command}"),
+            Action::Run(command, Some(mistake)) => write!(f, "{command} ({})", scenario::name(mistake)),
+            Action::WaitForLog(text) => write!(f, "wait until a node logs \"{text}\""),
+        }
+    }
+}
+
+impl fmt::Display for Work {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Work::Round(_) => write!(f, "round"),
+            Work::Restart(Restart::BrokersToKedge) => write!(f, "restart the brokers on Kedge"),
+            Work::Restart(Restart::MigrationMode) => write!(f, "restart the brokers in migration mode"),
+            Work::Restart(Restart::KRaftMode) => write!(f, "restart the brokers in KRaft mode"),
+            Work::Restart(Restart::BeforeKRaftMode) => write!(f, "restart the brokers with their ZooKeeper-mode files"),
+            Work::Restart(Restart::NewRelease) => write!(f, "upgrade the Kedge nodes"),
+            Work::Restart(Restart::VoterToApache) => write!(f, "restart a voter on Apache Kafka"),
+            Work::Restart(Restart::VoterToKedge) => write!(f, "restart that voter on Kedge"),
+            Work::Restart(Restart::ApprovedVoters) => write!(f, "restart each voter that safe-to-restart approves"),
+            Work::RotateController => write!(f, "make each node the active controller"),
+            Work::OutOfOrder(commands) => write!(f, "run out of order: {}", list(commands)),
+            Work::StartPrevious(mistake, _) => write!(f, "start a node by mistake ({})", scenario::name(mistake)),
+            Work::StopBrokers => write!(f, "stop the brokers"),
+            Work::StartOldBrokers => write!(f, "start the brokers on ZooKeeper again"),
+            Work::StopZooKeeper => write!(f, "stop ZooKeeper for good"),
+            Work::StartNewController => write!(f, "start a new controller"),
         }
     }
 }
 
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "Seed {}. At the start of a round, broker A is the ZooKeeper-mode controller", self.seed)?;
-        writeln!(f, "and controller A leads the quorum.")?;
-        for (index, steps) in (0..).zip(&self.rounds) {
-            writeln!(
-                f,
-                "round {}, at {} s or when the cluster has recovered",
-                index + 1,
-                (ROUND_TIME * index).as_secs()
-            )?;
-            for step in steps {
-                writeln!(f, "  +{:>6.3} s  {}", step.at.as_secs_f64(), step.action)?;
+        writeln!(f, "--seed={} {}", self.seed, self.scenario)?;
+        writeln!(f, "At the start of a round, the node A of each role is its active controller or leader.")?;
+        for (number, Task { work, state }) in (1..).zip(&self.tasks) {
+            writeln!(f, "{number}. {work}; then {state:?}")?;
+            if let Work::Round(steps) = work {
+                steps.iter().try_for_each(|it| writeln!(f, "  +{:>6.3} s  {}", it.at.as_secs_f64(), it.action))?;
             }
         }
         Ok(())

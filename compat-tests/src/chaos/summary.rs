@@ -10,17 +10,22 @@ const ANOMALIES_SHOWN_PER_KIND: usize = 10;
 /// See the module.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Faults and migration orders, by [`super::schedule::Action::kind`].
+    /// Faults, commands and mistakes, by their kind.
     pub injected: BTreeMap<&'static str, usize>,
     /// How many of what the checks have looked at.
     pub checked: BTreeMap<&'static str, usize>,
-    /// For each round that recovered, how long that took after its last fault had ended.
+    /// For each task that recovered, how long that took after its last fault had ended.
     pub recovery_times: Vec<Duration>,
     /// The run has passed if there are none.
     pub anomalies: Vec<Anomaly>,
 }
 
 impl Summary {
+    /// Adds one to [`Self::injected`].
+    pub fn count_injected(&mut self, kind: &'static str) {
+        *self.injected.entry(kind).or_default() += 1;
+    }
+
     /// Adds to [`Self::checked`].
     pub fn count_checked(&mut self, what: &'static str, count: usize) {
         *self.checked.entry(what).or_default() += count;

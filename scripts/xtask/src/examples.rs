@@ -6,8 +6,7 @@ use std::process::Command;
 
 /// The set-up of the tests without nextest, which none of these programs uses.
 const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests";
-const BUILD_KEDGE: &[&str] =
-    &["build", "--release", "--package", "kedge-server", "--bin", "kedge", "--features", "kerberos"];
+const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
 const RUN_EXAMPLE: &[&str] =
     &["run", "--quiet", "--package", "kedge-compat-tests", "--features", "kedge-compat-tests/real-parts", "--example"];
 
@@ -20,12 +19,14 @@ pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<
     if arguments.iter().filter_map(|it| it.to_str()).any(needs_no_kedge) {
         return succeed(&mut run);
     }
-    let with_old_releases = (example == "compat").then_some(("KEDGE_LONG", "1"));
-    succeed(Command::new("bash").args(["-c", SET_UP]).current_dir(root).envs(with_old_releases))?;
+    let with_old_releases = matches!(example, "compat" | "chaos").then_some(("KEDGE_LONG", "1"));
+    let set_up = if example == "chaos" { format!("{SET_UP}; setup_last_release") } else { SET_UP.to_owned() };
+    succeed(Command::new("bash").args(["-c", &set_up]).current_dir(root).envs(with_old_releases))?;
     let kedge = match std::env::var_os("KEDGE_BIN") {
         Some(kedge) => kedge.into(),
         None => {
-            succeed(Command::new(&cargo).args(BUILD_KEDGE).current_dir(root))?;
+            let features = (example == "apache_tests").then_some("--features=kerberos");
+            succeed(Command::new(&cargo).args(BUILD_KEDGE).args(features).current_dir(root))?;
             let this = std::env::current_exe().map_err(|error| format!("the path of xtask: {error}"))?;
             // This one lies in target/debug.
             this.ancestors().nth(2).unwrap_or(root).join("release/kedge")

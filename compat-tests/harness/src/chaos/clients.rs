@@ -1,4 +1,5 @@
-//! The clients of a chaos run: one idempotent librdkafka producer, one idempotent Java producer, and the clients in `clients/Chaos.java`.
+//! The workload of a run: the Java clients of `clients/Chaos.java`, the librdkafka clients of `clients/default_clients.py`, an idempotent
+//! librdkafka producer, and requests for producer IDs.
 
 use std::{
     io::Write,
@@ -7,86 +8,120 @@ use std::{
 };
 
 use kedge_compat_tests::{
-    chaos::{checks::Anomaly, history::History},
+    chaos::{
+        checks::Anomaly,
+        history::{History, NOT_IDEMPOTENT_PRODUCER},
+    },
     reports::ReportFollower,
 };
-use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess};
+use kedge_protocol::messages::InitProducerIdRequest;
+use kedge_real_parts::{ClassPath, JavaProgram, ManagedProcess, Python};
+use serde_json::json;
 
-use super::Plant;
+use super::{Checked, Plant, nodes::Nodes, security::Secrets};
 use crate::{
     SOON,
-    cluster::Cluster,
+    background::Background,
     load::{Library, Load, client_source},
     recovery::{PARTITIONS, TOPIC},
-    topics::create_in_sync,
-    wait_for,
+    topics::{create_in_sync, create_on_brokers},
+    wait_for, wire,
 };
 
-/// The topic of the transactional producers. The idempotent ones write to [`TOPIC`].
+/// The topic of the transactional producers. The others write to [`TOPIC`].
 pub(super) const TRANSACTIONAL_TOPIC: &str = "payments";
+/// The topic to which the checks write during a restart.
+pub(super) const PROBE_TOPIC: &str = "probes";
 /// A topic that no client changes, so that its config has to survive the whole run.
 pub(super) const UNCHANGED_TOPIC: &str = "unchanged";
 const UNCHANGED_LIMIT: &str = "10000";
-/// The rate of each idempotent producer.
-const RECORDS_PER_SECOND: u32 = 20;
-/// Segments roll about once a minute, so that some power losses coincide with a roll.
-const SEGMENT_BYTES: &str = "30000";
-/// One counter for each of the four producers, one for each partition that the group reads, and one each for commits and metadata writes.
-const PROGRESS_COUNTERS: usize = 4 + 2 * PARTITIONS as usize + 2;
+/// The rate of the idempotent librdkafka producer.
+const RECORDS_PER_SECOND: u32 = 10;
+/// Segments roll often, so that some power losses coincide with a roll. Apache Kafka 4 would reject a small `segment.bytes`.
+const SEGMENT_MS: &str = "20000";
+/// The counters of [`History::progress`] without an authorizer: five producers, each partition that the `read_committed` group reads,
+/// two other groups, the offset commits, and seven kinds of metadata writes.
+const PROGRESS_COUNTERS: usize = 5 + 2 * PARTITIONS as usize + 2 + 1 + 7;
+const PRODUCER_ID_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Clients {
-    producers: Load,
+    idempotent_producer: Load,
     process: ManagedProcess,
     commands: ChildStdin,
-    follower: ReportFollower,
+    librdkafka: ManagedProcess,
+    /// Its producer runs until this is closed.
+    librdkafka_input: Option<ChildStdin>,
+    producer_ids: Option<Background<Vec<i64>>>,
+    followers: [ReportFollower; 2],
     history: History,
 }
 
 impl Clients {
     /// Creates the topics, and returns when every client has had a success.
-    pub(super) fn start(cluster: &Cluster, host: &Host, seed: u64, plant: Option<Plant>) -> Clients {
-        let site = &cluster.site;
-        let bootstrap = cluster.bootstrap();
-        for topic in [TOPIC, TRANSACTIONAL_TOPIC] {
-            create_in_sync(&bootstrap, topic, (PARTITIONS, 3), &[("segment.bytes", SEGMENT_BYTES)]);
-        }
-        create_in_sync(&bootstrap, UNCHANGED_TOPIC, (1, 3), &[("max.message.bytes", UNCHANGED_LIMIT)]);
-        let mut history = History::default();
-        history.add(&format!("topic {UNCHANGED_TOPIC} {UNCHANGED_LIMIT} acknowledged")).unwrap();
+    pub(super) fn start(nodes: &Nodes, seed: u64, plant: Option<Plant>) -> Clients {
+        let history = create_topics(nodes);
+        let (site, host, bootstrap) = (&nodes.commands.site, &nodes.commands.host, &nodes.commands.bootstrap);
+        let files = ["java.history", "librdkafka.history"].map(|name| site.directory().join(name));
 
-        let mut producers = Load::new(site, &bootstrap, &[TOPIC.to_owned()]).on(host);
-        producers.add_producer(Library::Librdkafka, RECORDS_PER_SECOND);
-        producers.add_producer(Library::Java, RECORDS_PER_SECOND);
-        let file = site.directory().join("history");
+        let mut settings = nodes.secrets.as_ref().map_or_else(|| json!({}), Secrets::of_librdkafka);
+        let mut idempotent_producer = Load::new(site, bootstrap, &[TOPIC.to_owned()]).on(host).with_settings(&settings);
+        idempotent_producer.add_producer(Library::Librdkafka, RECORDS_PER_SECOND);
+        settings["bootstrap.servers"] = bootstrap.as_str().into();
+        let arguments = [&settings.to_string(), files[1].to_str().unwrap(), TOPIC, NOT_IDEMPOTENT_PRODUCER];
+        let command = host.command(Python::command(&client_source("default_clients.py"), arguments).unwrap());
+        let (librdkafka, librdkafka_input) =
+            ManagedProcess::spawn_with_input(site, NOT_IDEMPOTENT_PRODUCER, command).unwrap();
+
+        let client_file = site.directory().join("app.properties");
+        let login = nodes.secrets.as_ref().map(|secrets| secrets.client("app")).unwrap_or_default();
+        login.with("bootstrap.servers", bootstrap).write(&client_file).unwrap();
         let isolation_level = if plant == Some(Plant::AbortedReads) { "read_uncommitted" } else { "read_committed" };
+        let has_authorizer = nodes.secrets.is_some();
         let arguments = [
-            &bootstrap,
-            file.to_str().unwrap(),
+            client_file.to_str().unwrap(),
+            files[0].to_str().unwrap(),
             &seed.to_string(),
             isolation_level,
             &PARTITIONS.to_string(),
             TRANSACTIONAL_TOPIC,
             TOPIC,
+            &nodes.scenario.brokers.to_string(),
+            &has_authorizer.to_string(),
+            // On ZooKeeper, Apache Kafka can keep a log of a deleted topic, and then refuses a new topic of that name.
+            &(!nodes.scenario.begins_on_apache()).to_string(),
         ];
         let program = JavaProgram::compile(site, &client_source("Chaos.java")).unwrap();
         let command = host.command(program.command(ClassPath::Kafka3_9_2, arguments).unwrap());
         let (process, commands) = ManagedProcess::spawn_with_input(site, "clients", command).unwrap();
 
-        let mut clients = Clients { producers, process, commands, follower: ReportFollower::new(&file), history };
+        let mut clients = Clients {
+            idempotent_producer,
+            process,
+            commands,
+            librdkafka,
+            librdkafka_input: Some(librdkafka_input),
+            producer_ids: Some(keep_taking_producer_ids(nodes.bootstrap())),
+            followers: files.map(|file| ReportFollower::new(&file)),
+            history,
+        };
         wait_for("success of every client", || {
             let progress = clients.history().progress();
             let n_rising = progress.values().filter(|count| **count > 0).count();
-            if n_rising == PROGRESS_COUNTERS { Ok(()) } else { Err(format!("{progress:?}")) }
+            if n_rising == PROGRESS_COUNTERS + usize::from(has_authorizer) {
+                Ok(())
+            } else {
+                Err(format!("{progress:?}"))
+            }
         });
         clients
     }
 
     /// Everything that the clients have reported until now.
     pub(super) fn history(&mut self) -> &History {
-        let (acknowledged, failures) = self.producers.take_reports();
+        let (acknowledged, failures) = self.idempotent_producer.take_reports();
         self.history.acknowledged.extend(acknowledged);
         self.history.failures.extend(failures);
-        for line in self.follower.lines() {
+        for line in self.followers.iter_mut().flat_map(ReportFollower::lines) {
             self.history.add(&line).unwrap();
         }
         &self.history
@@ -96,25 +131,60 @@ impl Clients {
     pub(super) fn without_metadata_writes<T>(
         &mut self,
         deadline: Instant,
-        inspect: impl FnOnce(&History) -> Result<T, Vec<Anomaly>>,
-    ) -> Result<T, Vec<Anomaly>> {
-        self.command("pause", deadline.saturating_duration_since(Instant::now())).map_err(|anomaly| vec![anomaly])?;
+        inspect: impl FnOnce(&History) -> Checked<T>,
+    ) -> Checked<T> {
+        self.command("pause", deadline.saturating_duration_since(Instant::now()))?;
         let result = inspect(self.history());
-        self.command("resume", SOON).map_err(|anomaly| vec![anomaly])?;
+        self.command("resume", SOON)?;
         result
     }
 
-    /// Stops the clients, and completes the history with the final log and the final offsets.
-    pub(super) fn finish(&mut self) -> Result<(), Anomaly> {
-        self.producers.kill_producers();
+    pub(super) fn librdkafka_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
+        self.idempotent_producer.producer_processes().chain([&mut self.librdkafka])
+    }
+
+    /// Stops asking for producer IDs, and returns those that were issued.
+    pub(super) fn take_producer_ids(&mut self) -> Vec<i64> {
+        self.producer_ids.take().map(Background::stop).unwrap_or_default()
+    }
+
+    /// Stops the writers, and completes the history with the final log and the final offsets.
+    pub(super) fn finish(&mut self) -> Checked<()> {
+        self.idempotent_producer.kill_producers();
+        self.librdkafka_input = None;
+        let flushed = self.librdkafka.wait_for_log_line(&["flushed"], 2 * SOON);
+        flushed.map_err(|error| vec![Anomaly::ClientFailed(error.to_string())])?;
         self.command("finish", SOON)
     }
 
-    fn command(&mut self, command: &str, timeout: Duration) -> Result<(), Anomaly> {
-        let failed = |error: &dyn std::error::Error| Anomaly::ClientFailed(format!("{command}: {error}"));
+    fn command(&mut self, command: &str, timeout: Duration) -> Checked<()> {
+        let failed = |error: &dyn std::error::Error| vec![Anomaly::ClientFailed(format!("{command}: {error}"))];
         let mark = self.process.log_mark();
         writeln!(self.commands, "{command}").map_err(|error| failed(&error))?;
         let echo = self.process.wait_for_log_line_after(mark, &[&format!("done {command}")], timeout);
         echo.map(drop).map_err(|error| failed(&error))
     }
+}
+
+/// Returns a history in which [`UNCHANGED_TOPIC`] was created.
+fn create_topics(nodes: &Nodes) -> History {
+    let (bootstrap, broker_ids) = (nodes.bootstrap(), nodes.broker_ids());
+    for topic in [TOPIC, TRANSACTIONAL_TOPIC, PROBE_TOPIC] {
+        create_in_sync(&bootstrap, topic, (PARTITIONS, broker_ids.len() as i16), &[("segment.ms", SEGMENT_MS)]);
+    }
+    create_on_brokers(&bootstrap, UNCHANGED_TOPIC, &broker_ids, &[("max.message.bytes", UNCHANGED_LIMIT)]);
+    let replicas = broker_ids.iter().map(i32::to_string).collect::<Vec<_>>().join("+");
+    let state = format!("limit={UNCHANGED_LIMIT},partitions=1,replicas={replicas}");
+    let mut history = History::default();
+    history.add(&format!("write create-topic topic/{UNCHANGED_TOPIC} {state} acknowledged")).unwrap();
+    history
+}
+
+/// Brokers issue the IDs of a block in order. If two get the same block, the IDs that this collects from them overlap.
+fn keep_taking_producer_ids(bootstrap: String) -> Background<Vec<i64>> {
+    let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+    Background::repeat(PRODUCER_ID_PAUSE, Vec::new(), move |ids| {
+        let answers = bootstrap.split(',').flat_map(|broker| wire::call(broker, 2, &request, Duration::from_secs(1)));
+        ids.extend(answers.filter(|answer| answer.error_code == 0).map(|answer| answer.producer_id));
+    })
 }

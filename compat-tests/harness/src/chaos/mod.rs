@@ -1,91 +1,123 @@
-//! Runs a fault schedule on real processes, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
+//! Carries a schedule out on real processes, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
 //!
-//! After each round the cluster has to recover fully, and its metadata is checked. Records, offsets and replicas are checked at the
-//! end. The first round with an anomaly ends the schedule, because the next one needs a healthy cluster.
+//! After each task the cluster has to recover fully, and its metadata is checked. Records, offsets and replicas are checked at the
+//! end. The first task with an anomaly ends the schedule, because the next one needs a healthy cluster.
+//!
+//! | Modules | Their part |
+//! |---|---|
+//! | `setup`, `security`, `nodes`, `server`, `clock` | The cluster and its faults |
+//! | `commands`, `operator`, `restarts`, `elections` | What the operator does |
+//! | `clients` | The workload |
+//! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
 mod clients;
+mod clock;
+mod commands;
+mod elections;
 mod inspect;
 mod nodes;
 mod operator;
 mod plant;
+mod restarts;
+mod security;
+mod server;
+mod setup;
+mod status;
 mod verdict;
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::Write,
     thread::sleep,
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{
-    checks::Anomaly,
-    schedule::{Action, ROUND_TIME, Schedule, Step},
-    summary::Summary,
+use kedge_compat_tests::{
+    chaos::{
+        checks::Anomaly,
+        command::Command,
+        schedule::{Action, Schedule, State, Step, Task, Work},
+        summary::Summary,
+    },
+    reports::ReportFollower,
 };
 use kedge_real_parts::TestSite;
 
 use crate::{
-    background::Background,
-    conductor::Way,
-    network::{CLIENTS, Network},
+    SOON,
+    network::{CLIENTS, Network, NoNamespaces},
     recorder::now_ms,
 };
 use clients::Clients;
 use nodes::Nodes;
+use operator::Operator;
 pub use plant::Plant;
+use server::{Program, Setup};
 
-/// Why this machine cannot break links between network namespaces.
-pub struct NoLinkFaults(pub String);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A state of the migration can last only a few milliseconds.
+const LOG_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// A result, or what the checks have found instead.
+type Checked<T> = Result<T, Vec<Anomaly>>;
 
 /// Starts a cluster and its clients, carries the schedule out, and checks the result.
-pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result<Summary, NoLinkFaults> {
+pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result<Summary, NoNamespaces> {
     let name = site.directory().file_name().unwrap().to_string_lossy();
     let network = Network::create(&name);
     if let Some(reason) = network.hosts.link_faults_refused() {
-        return Err(NoLinkFaults(reason));
+        return Err(NoNamespaces(reason));
     }
-    let nodes = Nodes::start(site, &network);
-    let host = network.host(CLIENTS);
+    log(site, &schedule.to_string());
     // Only the clients' host reaches the nodes. Threads that this one starts are on that host too.
-    let summary = host.run(|| {
-        nodes.conductor.arm_brokers();
-        let clients = Clients::start(nodes.cluster(), &host, schedule.seed, plant);
-        let log = File::create(site.log_file("chaos")).unwrap();
-        Run { nodes, clients, last_order: Way::Back, summary: Summary::default(), log }.carry_out(schedule, plant)
+    let summary = network.host(CLIENTS).run(|| match Nodes::start(site, &network, schedule.scenario) {
+        Ok(nodes) => Run::new(nodes, schedule, plant).carry_out(schedule, plant),
+        Err(anomalies) => Summary { anomalies, ..Summary::default() },
     });
-    Ok(summary.unwrap())
+    let summary = summary.unwrap();
+    log(site, &summary.to_string());
+    Ok(summary)
 }
 
 struct Run<'a> {
     nodes: Nodes<'a>,
     clients: Clients,
-    /// The last migration command. It starts as `Back`, because a cluster that has not migrated is in the same state as after a rollback.
-    last_order: Way,
+    /// The state that the cluster is in, or has to reach in the current task.
+    state: State,
+    /// From a round's command until the cluster has recovered.
+    operator: Option<Operator>,
+    /// The nodes that were the active controller when the cluster had recovered, and whether that was in ZooKeeper mode.
+    active_controllers: BTreeSet<(bool, i32)>,
     summary: Summary,
-    log: File,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    fn new(nodes: Nodes<'a>, schedule: &Schedule, plant: Option<Plant>) -> Run<'a> {
+        Run {
+            clients: Clients::start(&nodes, schedule.seed, plant),
+            nodes,
+            state: State::first(&schedule.scenario),
+            operator: None,
+            active_controllers: BTreeSet::new(),
+            summary: Summary::default(),
+        }
+    }
+
     fn carry_out(mut self, schedule: &Schedule, plant: Option<Plant>) -> Summary {
-        let result = self.run_rounds(schedule, plant);
+        let result = self.run_tasks(schedule, plant);
+        self.stop_operator();
         self.summary.anomalies.extend(result.err().into_iter().flatten());
         self.say("the clients stop, and read every partition and committed offset");
         self.check_at_the_end();
-        write!(self.log, "{}", self.summary).unwrap();
         self.summary
     }
 
-    fn run_rounds(&mut self, schedule: &Schedule, plant: Option<Plant>) -> Result<(), Vec<Anomaly>> {
+    fn run_tasks(&mut self, schedule: &Schedule, plant: Option<Plant>) -> Checked<()> {
         self.wait_for_recovery()?;
-        let mut planned_start = Instant::now();
-        for (number, steps) in (1..).zip(&schedule.rounds) {
-            sleep_until(planned_start);
-            let roles = self.nodes.assign_roles();
-            self.say(&format!("round {number} of {}: {roles}", schedule.rounds.len()));
-            let recovery_time = self.run_round(steps)?;
-            self.say(&format!("recovered in {:.1} s", recovery_time.as_secs_f64()));
-            self.summary.recovery_times.push(recovery_time);
-            planned_start += ROUND_TIME;
+        for (number, task) in (1..).zip(&schedule.tasks) {
+            self.say(&format!("task {number} of {}: {}", schedule.tasks.len(), task.work));
+            self.run_task(task, schedule.seed.wrapping_add(number))?;
         }
         if let Some(plant) = plant {
             self.say(&format!("planted: {plant:?}"));
@@ -95,40 +127,140 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Returns how long the recovery took.
-    fn run_round(&mut self, steps: &[Step]) -> Result<Duration, Vec<Anomaly>> {
-        let began = Instant::now();
-        let mut operator = None;
+    fn run_task(&mut self, Task { work, state }: &Task, seed: u64) -> Checked<()> {
+        let state_before = std::mem::replace(&mut self.state, *state);
+        match work {
+            Work::Round(steps) => return self.run_round(steps, state_before, seed),
+            Work::RotateController => return self.rotate_controller(),
+            Work::Restart(restart) => self.restart(*restart)?,
+            Work::OutOfOrder(commands) => commands.iter().try_for_each(|command| self.run_out_of_order(*command))?,
+            Work::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
+            Work::StopBrokers => self.stop_brokers()?,
+            Work::StartOldBrokers => self.start_old_brokers()?,
+            Work::StopZooKeeper => self.nodes.zookeeper.stop_all().unwrap(),
+            Work::StartNewController => {
+                self.nodes.commands.voter_to_remove = self.nodes.active_controller(*state).map_err(not_recovered)?;
+                self.nodes.start_new_controller()?;
+            }
+        }
+        self.wait_for_recovery()
+    }
+
+    fn run_round(&mut self, steps: &[Step], state_before: State, seed: u64) -> Checked<()> {
+        let roles = self.nodes.assign_roles(state_before);
+        self.say(&format!("  {roles}"));
+        let is_harmless = !steps.is_empty() && steps.iter().all(|step| matches!(step.action, Action::SetClock(..)));
+        let view_before = is_harmless.then(|| self.first_view()).transpose()?;
+        let mut logs = self.follow_logs();
+        let mut began = Instant::now();
+        let mut command = None;
         for Step { at, action } in steps {
-            sleep_until(began + *at);
+            sleep((began + *at).saturating_duration_since(Instant::now()));
             self.say(&format!("  {action}"));
-            if let Action::Order(order) = action {
-                self.last_order = operator::way(*order);
-                operator = Some(operator::keep_ordering(&self.nodes.conductor, self.last_order));
+            if let Some(kind) = self.nodes.apply(action)? {
+                self.summary.count_injected(kind);
             }
-            if let Some(kind) = self.nodes.apply(action) {
-                *self.summary.injected.entry(kind).or_default() += 1;
+            match *action {
+                Action::Run(run, mistake) => {
+                    command = Some(run);
+                    self.operator = Some(Operator::start(&self.nodes.commands, run, mistake, self.state, seed));
+                }
+                Action::WaitForLog(text) => {
+                    wait_for_log(&mut logs, text)?;
+                    began = Instant::now();
+                }
+                _ => {}
             }
         }
-        let recovery = self.wait_for_recovery();
-        for (at_ms, answer) in operator.map(Background::stop).unwrap_or_default() {
-            writeln!(self.log, "{}  answer to the order: {answer}", time_of_day(at_ms)).unwrap();
+        self.wait_for_recovery()?;
+        self.stop_operator();
+        if let Some(command) = command {
+            self.follow_conversion(command);
         }
-        recovery
+        view_before.map_or(Ok(()), |before| self.check_undisturbed(&before))
     }
 
-    fn say(&mut self, text: &str) {
-        let line = format!("{}  {text}", time_of_day(now_ms()));
-        println!("{line}");
-        writeln!(self.log, "{line}").unwrap();
+    fn stop_operator(&mut self) {
+        if let Some(operator) = self.operator.take() {
+            operator.stop();
+        }
+    }
+
+    /// The log of each node's Kedge processes, from now on.
+    fn follow_logs(&self) -> Vec<ReportFollower> {
+        let mut logs: Vec<_> =
+            self.nodes.servers.iter().map(|server| ReportFollower::new(&server.kedge_log())).collect();
+        logs.iter_mut().for_each(|log| drop(log.lines()));
+        logs
+    }
+
+    /// An offline conversion, or its cancellation, changes what the brokers are to be started with.
+    fn follow_conversion(&mut self, command: Command) {
+        let program = Program::first_kedge(&self.nodes.scenario);
+        for broker in self.nodes.brokers_mut() {
+            match command {
+                Command::Adopt => {
+                    let config = broker.config().clone().with_kraft_file(&broker.file("kraft.properties"));
+                    broker.change_setup(Setup { program, config });
+                }
+                Command::Cancel => broker.setup = broker.former.pop().unwrap(),
+                _ => {}
+            }
+        }
+    }
+
+    fn run_out_of_order(&mut self, command: Command) -> Checked<()> {
+        // An error, a refusal, or no answer. An invalid command line would test nothing.
+        const NOT_DONE: [i32; 3] = [1, 3, 4];
+        let commands = &self.nodes.commands;
+        commands.expect(&commands.calls(command)[0], &NOT_DONE)?;
+        self.summary.count_injected("commands out of order");
+        Ok(())
+    }
+
+    fn say(&self, text: &str) {
+        println!("{}", log(&self.nodes.commands.site, text));
     }
 }
 
-fn sleep_until(instant: Instant) {
-    sleep(instant.saturating_duration_since(Instant::now()));
+/// Adds a line to the run's log, and returns it.
+fn log(site: &TestSite, text: &str) -> String {
+    // In UTC, like the timestamps in the nodes' logs.
+    let ms = now_ms();
+    let line =
+        format!("{:02}:{:02}:{:02}.{:03}  {text}", ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60, ms % 1000);
+    let mut file = File::options().create(true).append(true).open(site.log_file("chaos")).unwrap();
+    file.write_all(format!("{line}\n").as_bytes()).unwrap();
+    line
 }
 
-/// In UTC, like the timestamps in the nodes' logs.
-fn time_of_day(ms: u64) -> String {
-    format!("{:02}:{:02}:{:02}.{:03}", ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60, ms % 1000)
+fn wait_for_log(logs: &mut [ReportFollower], text: &str) -> Checked<()> {
+    let deadline = Instant::now() + SOON;
+    while !logs.iter_mut().flat_map(ReportFollower::lines).any(|line| line.contains(text)) {
+        if Instant::now() >= deadline {
+            return Err(not_recovered(format!("no node has logged \"{text}\"")));
+        }
+        sleep(LOG_POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+/// Repeats `attempt` until it succeeds. The error is that of the first attempt that began after the deadline.
+fn poll<T, E>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+    loop {
+        let is_last = Instant::now() >= deadline;
+        let result = attempt();
+        if is_last || result.is_ok() {
+            return result;
+        }
+        sleep(POLL_INTERVAL);
+    }
+}
+
+fn require_none(anomalies: Vec<Anomaly>) -> Checked<()> {
+    if anomalies.is_empty() { Ok(()) } else { Err(anomalies) }
+}
+
+fn not_recovered(why: String) -> Vec<Anomaly> {
+    vec![Anomaly::NotRecovered(why)]
 }

@@ -3,172 +3,168 @@
 use std::collections::BTreeMap;
 
 use kedge_compat_tests::chaos::{
-    checks::Anomaly,
-    schedule::{Action, Cut, Node},
+    scenario::Scenario,
+    schedule::{Action, Cut, Node, State},
 };
-use kedge_real_parts::{Disk, LinkFault, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use kedge_real_parts::{KafkaConfig, LinkFault, ManagedProcess, ZooKeeperEnsemble};
 
+use super::{Checked, commands::Commands, security::Secrets, server::Server};
 use crate::{
-    Kedge,
-    builder::{ClusterBuilder, Route},
-    cluster::{Cluster, node_id},
-    conductor::Conductor,
-    disk::disk_or_skip,
-    migration::unarmed,
-    network::{BROKERS, Network, SHAPE, VOTERS, ZOOKEEPER},
+    network::{Network, ZOOKEEPER_SERVERS},
     shares::all_topics,
 };
 
-/// The settings with which `docs/durability.md` promises no loss, and timeouts that a fault of ten seconds exceeds.
-fn settings() -> Properties {
-    Properties::new()
-        .with("min.insync.replicas", 2)
-        .with("transaction.state.log.min.isr", 2)
-        .with("transaction.state.log.replication.factor", 3)
-        .with("transaction.state.log.num.partitions", 3)
-        .with("auto.create.topics.enable", false)
-        .with("zookeeper.session.timeout.ms", 6_000)
-        .with("broker.session.timeout.ms", 6_000)
-        .with("replica.lag.time.max.ms", 6_000)
-        .with("leader.imbalance.check.interval.seconds", 2)
-        // A broker that cannot reach ZooKeeper for this long at its start exits, as in Apache Kafka.
-        .with("zookeeper.connection.timeout.ms", 60_000)
-}
-
 pub(super) struct Nodes<'a> {
-    pub(super) conductor: Conductor,
+    pub(super) scenario: Scenario,
     pub(super) network: &'a Network,
-    /// By broker id. Empty where loop devices are not permitted.
-    disks: BTreeMap<i32, Disk>,
-    /// The indexes of the processes that are [`Node::Broker`] 0 and [`Node::Controller`] 0 in this round.
-    first_broker: usize,
-    first_controller: usize,
+    pub(super) zookeeper: ZooKeeperEnsemble,
+    /// The brokers, and then the nodes that are only controllers.
+    pub(super) servers: Vec<Server>,
+    /// Each broker's configuration with the migration settings.
+    pub(super) migration_configs: Vec<KafkaConfig>,
+    pub(super) commands: Commands,
+    pub(super) secrets: Option<Secrets>,
+    /// The ID of the host that has each role in this round.
+    pub(super) roles: BTreeMap<Node, i32>,
 }
 
 impl Nodes<'_> {
-    /// As in the runbook, the brokers' files say nothing about the quorum.
-    pub(super) fn start<'a>(site: &TestSite, network: &'a Network) -> Nodes<'a> {
-        let hosts = [network.host(ZOOKEEPER)];
-        let zookeeper =
-            ZooKeeperEnsemble::start_on(site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new()).unwrap();
-        let builder = ClusterBuilder::new(site, Route::Separate, SHAPE).zookeeper(zookeeper).properties(&settings());
-        let mut unstarted = builder.each_controller(|config| network.place(config)).configure();
-        let mut disks = BTreeMap::new();
-        for config in &mut unstarted.brokers {
-            disks.extend(disk_or_skip(site, config).map(|disk| (node_id(config), disk)));
-            *config = network.place(unarmed(config).without("listener.security.protocol.map"));
+    pub(super) fn brokers(&self) -> &[Server] {
+        &self.servers[..self.scenario.brokers]
+    }
+
+    pub(super) fn brokers_mut(&mut self) -> impl Iterator<Item = &mut Server> {
+        self.servers.iter_mut().filter(|server| server.is_broker())
+    }
+
+    pub(super) fn broker_ids(&self) -> Vec<i32> {
+        self.brokers().iter().map(|broker| broker.id).collect()
+    }
+
+    pub(super) fn server(&mut self, id: i32) -> &mut Server {
+        self.servers.iter_mut().find(|server| server.id == id).unwrap()
+    }
+
+    /// The brokers' plaintext listeners.
+    pub(super) fn bootstrap(&self) -> String {
+        self.brokers().iter().map(|broker| broker.config().bootstrap()).collect::<Vec<_>>().join(",")
+    }
+
+    /// The ID of the active controller of a cluster in this state.
+    pub(super) fn active_controller(&self, state: State) -> Result<i32, String> {
+        if state.is_on_zookeeper() {
+            return all_topics(&self.bootstrap()).map(|metadata| metadata.controller_id);
         }
-        let subject = unstarted.start().into();
-        Nodes { conductor: Conductor::new(subject), network, disks, first_broker: 0, first_controller: 0 }
+        self.commands.quorum().map(|quorum| quorum.leader_id)
     }
 
-    pub(super) fn cluster(&self) -> &Cluster {
-        &self.conductor.subject.cluster
-    }
-
-    /// Finds the active controllers, and returns a log line with the IDs that the schedule's nodes have in this round. In KRaft mode, a
-    /// Metadata response names an arbitrary broker as the controller.
-    pub(super) fn assign_roles(&mut self) -> String {
-        let controller_id = all_topics(&self.cluster().bootstrap()).map(|metadata| metadata.controller_id);
-        self.first_broker = BROKERS.iter().position(|id| Ok(*id) == controller_id).unwrap_or(0);
-        self.first_controller = self.conductor.active_index().unwrap_or(0);
-        let ids = |node: fn(usize) -> Node| [0, 1, 2].map(|index| self.id(node(index)));
-        format!("brokers A, B, C are {:?}, controllers A, B, C are {:?}", ids(Node::Broker), ids(Node::Controller))
+    /// Finds the leaders of a cluster in this state, and returns a log line with the IDs that the schedule's nodes have in this round.
+    pub(super) fn assign_roles(&mut self, state: State) -> String {
+        let has_quorum = !matches!(state, State::ZooKeeper | State::Stopped);
+        let quorum_leader = has_quorum.then(|| self.commands.quorum().ok()).flatten().map(|quorum| quorum.leader_id);
+        let on_zookeeper = state.is_on_zookeeper().then(|| self.active_controller(state).ok()).flatten();
+        let zookeeper_leader = self.zookeeper.leader_index().map(|index| ZOOKEEPER_SERVERS[index]);
+        let leaders = [quorum_leader, on_zookeeper, zookeeper_leader];
+        let controllers: Vec<i32> = self.servers[self.scenario.brokers..].iter().map(|server| server.id).collect();
+        let groups = [
+            (Node::Broker as fn(usize) -> Node, self.broker_ids()),
+            (Node::Controller, controllers),
+            (Node::ZooKeeper, ZOOKEEPER_SERVERS[..self.zookeeper.n_servers()].to_vec()),
+        ];
+        self.roles.clear();
+        for (role, mut ids) in groups {
+            let first = leaders.iter().flatten().find_map(|leader| ids.iter().position(|id| id == leader));
+            ids.rotate_left(first.unwrap_or(0));
+            self.roles.extend((0..).map(role).zip(ids));
+        }
+        let role =
+            |(node, id): (&Node, &i32)| format!("{node} is {}", zookeeper_index(*id).map_or(*id, |it| it as i32 + 1));
+        self.roles.iter().map(role).collect::<Vec<_>>().join(", ")
     }
 
     /// Applies an action, and returns the name under which the summary counts it.
-    pub(super) fn apply(&mut self, action: &Action) -> Option<&'static str> {
+    pub(super) fn apply(&mut self, action: &Action) -> Checked<Option<&'static str>> {
+        // A fault would hide that its target has exited.
+        self.supervise()?;
         match *action {
             Action::Partition(cut, node, ref peers) => peers.iter().for_each(|peer| self.break_link(cut, node, *peer)),
             Action::Heal => self.network.hosts.heal(),
             Action::Pause(node) => self.process(node).pause(),
             Action::Resume(node) => self.process(node).resume(),
-            Action::Kill(node) => self.process(node).kill_hard(),
+            Action::Kill(node) => match zookeeper_index(self.roles[&node]) {
+                Some(index) => self.zookeeper.kill_server(index),
+                None => self.server_of(node).kill(),
+            },
             Action::CutPower(node) => {
-                let id = self.id(node);
-                self.process(node).kill_hard();
-                match self.disks.get_mut(&id) {
-                    Some(disk) => disk.cut_power().unwrap(),
-                    None => return Action::Kill(node).kind(),
+                if !self.server_of(node).cut_power() {
+                    return Ok(Action::Kill(node).kind());
                 }
             }
-            Action::Start(Node::ZooKeeper) => self.zookeeper().restart_server(0).unwrap(),
-            Action::Start(node) => self.kedge(node).respawn(),
+            Action::Start(node) => match zookeeper_index(self.roles[&node]) {
+                Some(index) => self.zookeeper.respawn_server(index).unwrap(),
+                None => self.server_of(node).start(),
+            },
             Action::Restart(node) => {
-                self.kedge(node).stop();
-                self.kedge(node).restart();
+                let server = self.server_of(node);
+                // An operator stops a node only after it has started.
+                server.wait_until_started()?;
+                server.stop()?;
+                server.start();
+                server.wait_until_started()?;
             }
-            Action::StopZooKeeper => self.conductor.subject.stop_zookeeper(),
-            Action::Order(_) => {}
+            Action::SetClock(node, ahead) => {
+                if !self.server_of(node).set_clock(ahead) {
+                    return Ok(None);
+                }
+            }
+            Action::StartBrokers => self.brokers_mut().for_each(Server::start),
+            Action::Run(..) | Action::WaitForLog(_) => {}
         }
-        action.kind()
+        Ok(action.kind())
     }
 
-    /// An anomaly for each node that has exited. Between rounds, every node must be running.
-    pub(super) fn exits(&mut self) -> Vec<Anomaly> {
-        let Cluster { brokers, controllers, .. } = &mut self.conductor.subject.cluster;
-        let exit =
-            |node: &mut Kedge| Some(format!("{} ended with {}", node.config.name(), node.process.exit_status()?));
-        brokers.iter_mut().chain(controllers).filter_map(exit).map(Anomaly::NodeFailed).collect()
+    /// Fails if a node has exited that is meant to be running.
+    pub(super) fn supervise(&mut self) -> Checked<()> {
+        super::require_none(self.servers.iter_mut().filter_map(|server| server.supervise().err()).flatten().collect())
     }
 
     fn break_link(&self, cut: Cut, node: Node, peer: Node) {
-        let (node, peer, fault) = match cut {
-            Cut::Drop => (node, peer, LinkFault::Drop),
-            Cut::Reset => (node, peer, LinkFault::Reset),
-            Cut::Inbound => (node, peer, LinkFault::DropToPort(self.port(node))),
-            Cut::Outbound => (peer, node, LinkFault::DropToPort(self.port(peer))),
+        let (node, peer) = (self.roles[&node], self.roles[&peer]);
+        let block = |target, source| {
+            for port in self.ports(target) {
+                self.network.break_links(target, &[source], LinkFault::DropToPort(port));
+            }
         };
-        self.network.break_links(self.id(node), &[self.id(peer)], fault);
-    }
-
-    /// The node's index among the cluster's brokers or controllers.
-    fn index(&self, node: Node) -> usize {
-        match node {
-            Node::Broker(index) => (self.first_broker + index) % BROKERS.len(),
-            Node::Controller(index) => (self.first_controller + index) % VOTERS.len(),
-            Node::ZooKeeper => 0,
+        match cut {
+            Cut::Drop => self.network.break_links(node, &[peer], LinkFault::Drop),
+            Cut::Reset => self.network.break_links(node, &[peer], LinkFault::Reset),
+            Cut::Inbound => block(node, peer),
+            Cut::Outbound => block(peer, node),
         }
     }
 
-    fn id(&self, node: Node) -> i32 {
-        match node {
-            Node::Broker(_) => BROKERS[self.index(node)],
-            Node::Controller(_) => VOTERS[self.index(node)],
-            Node::ZooKeeper => ZOOKEEPER,
-        }
+    /// The ports of a host's listeners. For a ZooKeeper server, that is its client port.
+    fn ports(&self, id: i32) -> Vec<u16> {
+        let listeners =
+            self.servers.iter().filter(|it| it.id == id).flat_map(|it| it.config().properties().get("listeners"));
+        let mut addresses: Vec<String> = listeners.flat_map(|it| it.split(',')).map(str::to_owned).collect();
+        addresses.extend(self.commands.voters.iter().filter(|(voter, _)| *voter == id).map(|(_, it)| it.clone()));
+        addresses.extend(zookeeper_index(id).map(|index| self.zookeeper.server_address(index)));
+        addresses.iter().map(|address| address.rsplit_once(':').unwrap().1.parse().unwrap()).collect()
     }
 
-    fn port(&self, node: Node) -> u16 {
-        let address = match node {
-            Node::Broker(_) => self.cluster().brokers[self.index(node)].bootstrap(),
-            Node::Controller(_) => self.conductor.controllers[self.index(node)].clone(),
-            Node::ZooKeeper => self.cluster().zookeeper.as_ref().unwrap().server_address(0),
-        };
-        address.rsplit_once(':').unwrap().1.parse().unwrap()
+    fn server_of(&mut self, node: Node) -> &mut Server {
+        self.server(self.roles[&node])
     }
 
-    fn zookeeper(&mut self) -> &mut ZooKeeperEnsemble {
-        self.conductor.subject.cluster.zookeeper.as_mut().unwrap()
-    }
-
-    fn kedge(&mut self, node: Node) -> &mut Kedge {
-        let index = self.index(node);
-        let cluster = &mut self.conductor.subject.cluster;
-        match node {
-            Node::Broker(_) => &mut cluster.brokers[index],
-            Node::Controller(_) => &mut cluster.controllers[index],
-            Node::ZooKeeper => unreachable!("ZooKeeper is not a Kedge node"),
-        }
-    }
-
-    /// The target process of a fault. Panics if it has already exited, because the fault would hide that.
     fn process(&mut self, node: Node) -> &mut ManagedProcess {
-        let process = match node {
-            Node::ZooKeeper => self.zookeeper().server_process(0).unwrap(),
-            _ => &mut self.kedge(node).process,
-        };
-        assert_eq!(process.exit_status(), None, "{node} has ended by itself");
-        process
+        match zookeeper_index(self.roles[&node]) {
+            Some(index) => self.zookeeper.server_process(index).unwrap(),
+            None => self.server_of(node).process(),
+        }
     }
+}
+
+fn zookeeper_index(id: i32) -> Option<usize> {
+    ZOOKEEPER_SERVERS.iter().position(|it| *it == id)
 }

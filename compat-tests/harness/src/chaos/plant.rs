@@ -40,9 +40,9 @@ pub enum Plant {
 }
 
 impl Plant {
-    /// Does the damage, after the last round.
+    /// Does the damage, after the last task.
     pub(super) fn apply(self, nodes: &Nodes, history: &History) {
-        let bootstrap = nodes.cluster().bootstrap();
+        let bootstrap = nodes.bootstrap();
         match self {
             Plant::LostRecords => delete_records(&bootstrap, history),
             // The consumers were already started with `read_uncommitted`.
@@ -82,9 +82,9 @@ fn change_config(bootstrap: &str) {
 /// Changes the leader epoch of the first batch, which no checksum covers.
 fn damage_follower(nodes: &Nodes) {
     const LEADER_EPOCH_POSITION: u64 = 12;
-    let cluster = nodes.cluster();
-    let partitions = crate::topics::describe(&cluster.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
-    let follower = BROKERS.iter().position(|id| Some(*id) != partitions[0].leader).unwrap();
-    let path = segment(&cluster.brokers[follower].config, TRANSACTIONAL_TOPIC, partitions[0].partition).unwrap();
+    let partitions = crate::topics::describe(&nodes.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
+    let follower =
+        nodes.brokers().iter().find(|it| Some(it.id) != partitions[0].leader).expect("the cluster has three brokers");
+    let path = segment(follower.config(), TRANSACTIONAL_TOPIC, partitions[0].partition).unwrap();
     File::options().write(true).open(path).unwrap().write_all_at(&[1], LEADER_EPOCH_POSITION).unwrap();
 }

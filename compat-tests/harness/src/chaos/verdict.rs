@@ -1,165 +1,189 @@
-//! Applies the checks: after each round, and at the end of a run.
+//! Applies the checks: after each task, and at the end of a run.
 
 use std::{
     fs,
-    thread::sleep,
+    io::ErrorKind,
     time::{Duration, Instant},
 };
 
 use kedge_compat_tests::chaos::{
-    checks::{self, Anomaly},
+    checks::{self, Anomaly, BrokerView},
     history::{History, Outcome},
+    schedule::State,
 };
 
-use super::{Run, clients::TRANSACTIONAL_TOPIC, inspect, nodes::Nodes};
+use super::{
+    Checked, Run,
+    clients::TRANSACTIONAL_TOPIC,
+    inspect,
+    nodes::Nodes,
+    not_recovered,
+    operator::Operator,
+    poll, require_none,
+    server::{Program, Server},
+    status,
+};
 use crate::{
     SOON,
-    cluster::Cluster,
-    conductor::Way,
-    node_calls,
     recovery::{PARTITIONS, TOPIC},
 };
 
-/// The time allowed from a round's last fault until everything works again and the round's migration command is complete.
+/// The time allowed from a task's last fault until everything works again and its command is complete.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(60);
 /// Metadata writes pause this long into the recovery at the latest, because each topic deletion blocks the migration again (KM406).
-const MIGRATION_UNDER_WRITES: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The topics with three replicas and records that matter. Each has [`PARTITIONS`] partitions.
-const DATA_TOPICS: [&str; 4] = [TOPIC, TRANSACTIONAL_TOPIC, "__consumer_offsets", "__transaction_state"];
+const COMMAND_UNDER_WRITES: Duration = Duration::from_secs(10);
+/// The topics with a replica on every broker and records that matter. Each has [`PARTITIONS`] partitions.
+pub(super) const DATA_TOPICS: [&str; 4] = [TOPIC, TRANSACTIONAL_TOPIC, "__consumer_offsets", "__transaction_state"];
 
 impl Run<'_> {
-    /// Waits until the last migration command is complete, every client makes progress, and every broker has the right metadata in force.
-    pub(super) fn wait_for_recovery(&mut self) -> Result<Duration, Vec<Anomaly>> {
-        let Run { nodes, clients, last_order, summary, .. } = self;
+    /// Waits until the task's command is complete, every kind of client has succeeded in the new state, and every broker has the right
+    /// metadata in force.
+    pub(super) fn wait_for_recovery(&mut self) -> Checked<()> {
+        let Run { nodes, clients, operator, state, .. } = self;
+        let (operator, state) = (operator.as_ref(), *state);
         let healed = Instant::now();
         let deadline = healed + RECOVERY_LIMIT;
+        let has_settled = |nodes: &Nodes| {
+            operator.map_or(Ok(Ok(())), Operator::progress)?.map_err(not_recovered)?;
+            status::is_in(&nodes.commands, state).map_err(not_recovered)
+        };
+        if state == State::Stopped {
+            return poll_running(nodes, deadline, has_settled);
+        }
+        if poll_running(nodes, healed + COMMAND_UNDER_WRITES, has_settled).is_err() {
+            clients.without_metadata_writes(deadline, |_| poll_running(nodes, deadline, has_settled))?;
+        }
         let progress = clients.history().progress();
-        poll(deadline, || {
-            // If a node has exited, fail at once instead of waiting.
-            let exits = nodes.exits();
-            if !exits.is_empty() {
-                return Ok(Err(exits));
-            }
-            require_none(checks::clients_progress(&progress, clients.history()))?;
-            if healed.elapsed() < MIGRATION_UNDER_WRITES {
-                check_migration(nodes, *last_order)?;
-            }
-            Ok(Ok(()))
-        })??;
-        clients.without_metadata_writes(deadline, |history| {
-            let n_topics = poll(deadline, || {
-                check_migration(nodes, *last_order)?;
-                check_metadata(nodes.cluster(), history)
+        poll_running(nodes, deadline, |_| require_none(checks::clients_progress(&progress, clients.history())))?;
+        let n_topics = clients.without_metadata_writes(deadline, |history| {
+            let n_topics = poll_running(nodes, deadline, |nodes| {
+                has_settled(nodes).and_then(|()| check_metadata(nodes, history))
             })?;
-            let recovery_time = healed.elapsed();
-            summary
-                .count_checked("times a topic config was shown by every broker and enforced by the leader", n_topics);
-            if *last_order == Way::Forward {
-                nodes.conductor.wait_until_equal();
-                summary.count_checked("comparisons of ZooKeeper with the quorum", 1);
+            self.summary.recovery_times.push(healed.elapsed());
+            let runs_last_release = nodes.servers.iter().any(|server| server.setup.program == Program::LastRelease);
+            if state.of_migration().is_some() && !runs_last_release {
+                poll_running(nodes, deadline, |it| status::follow_suggestion(&it.commands).map_err(not_recovered))?;
+                self.summary.count_checked("next steps that status suggested", 1);
             }
-            Ok(recovery_time)
-        })
+            if state == State::Dual {
+                compare_with_zookeeper(nodes)?;
+                self.summary.count_checked("comparisons of ZooKeeper with the quorum", 1);
+            }
+            Ok(n_topics)
+        })?;
+        self.summary
+            .count_checked("times a topic config was shown by every broker and enforced by the leader", n_topics);
+        let active_id = poll(deadline, || nodes.active_controller(state)).map_err(not_recovered)?;
+        self.active_controllers.insert((state.is_on_zookeeper(), active_id));
+        self.say(&format!("  recovered in {:.1} s, under node {active_id}", healed.elapsed().as_secs_f64()));
+        Ok(())
+    }
+
+    pub(super) fn first_view(&self) -> Checked<BrokerView> {
+        // A topic that is being created or deleted can spoil a view.
+        poll(Instant::now() + SOON, || inspect::view(&self.nodes.brokers()[0], false)).map_err(not_recovered)
+    }
+
+    pub(super) fn check_undisturbed(&mut self, before: &BrokerView) -> Checked<()> {
+        self.summary.count_checked("rounds of clock steps without an election", 1);
+        require_none(checks::undisturbed(before, &self.first_view()?, &DATA_TOPICS))
     }
 
     pub(super) fn check_at_the_end(&mut self) {
-        let Run { nodes, clients, summary, .. } = self;
-        let finished = clients.finish();
-        let history = clients.history();
-        summary.anomalies.extend(history.failures.iter().cloned().map(Anomaly::ClientFailed));
-        summary.count_checked("metadata writes", history.topic_writes.values().map(Vec::len).sum());
-        match finished {
-            // Without the final log every record would count as lost.
-            Err(anomaly) => summary.anomalies.push(anomaly),
-            Ok(()) => {
-                let all =
-                    [checks::transactions, checks::committed_offsets, checks::records_in_log, checks::records_in_group];
-                summary.anomalies.extend(all.iter().flat_map(|check| check(history)));
-                let n_transactions = |outcome| history.transactions.values().filter(|it| it.outcome == outcome).count();
-                summary.count_checked("acknowledged records", history.acknowledged.len());
-                summary.count_checked("records that the group read", history.read_by_group.len());
-                summary.count_checked("transactions that were committed", n_transactions(Outcome::Acknowledged));
-                summary.count_checked("transactions that were aborted", n_transactions(Outcome::Refused));
-                summary.count_checked("transactions with an unknown outcome", n_transactions(Outcome::Unknown));
-                summary.count_checked("committed offsets", history.commits.len());
-            }
-        }
-
-        let cluster = nodes.cluster();
-        let replicas = poll(Instant::now() + SOON, || require_none(compare_replicas(cluster)));
+        self.check_history();
+        let Run { nodes, summary, .. } = self;
+        let replicas = poll(Instant::now() + SOON, || require_none(compare_replicas(nodes.brokers())));
         summary.anomalies.extend(replicas.err().into_iter().flatten());
         summary.count_checked("partitions whose replicas were compared", DATA_TOPICS.len() * PARTITIONS as usize);
-        for node in cluster.brokers.iter().chain(&cluster.controllers) {
-            let log = fs::read(node.process.log()).unwrap();
+        for server in &nodes.servers {
+            let log = match fs::read(server.kedge_log()) {
+                // The node has only run Apache Kafka.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                log => log.unwrap(),
+            };
             summary.anomalies.extend(checks::node_log(
-                node.config.name(),
+                server.config().name(),
                 &String::from_utf8_lossy(&log),
                 &DATA_TOPICS,
             ));
         }
-        for exit in nodes.exits() {
-            if !summary.anomalies.contains(&exit) {
-                summary.anomalies.push(exit);
+        let crashes = std::mem::take(&mut *nodes.commands.crashes.lock());
+        for failure in nodes.supervise().err().into_iter().flatten().chain(crashes) {
+            if !summary.anomalies.contains(&failure) {
+                summary.anomalies.push(failure);
             }
         }
     }
-}
 
-fn require_none(anomalies: Vec<Anomaly>) -> Result<(), Vec<Anomaly>> {
-    if anomalies.is_empty() { Ok(()) } else { Err(anomalies) }
-}
-
-/// Repeats `attempt` until it succeeds. The error is that of the first attempt that began after the deadline.
-fn poll<T>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, Vec<Anomaly>>) -> Result<T, Vec<Anomaly>> {
-    loop {
-        let is_last = Instant::now() >= deadline;
-        let result = attempt();
-        if is_last || result.is_ok() {
-            return result;
+    fn check_history(&mut self) {
+        let Run { clients, summary, .. } = self;
+        let producer_ids = clients.take_producer_ids();
+        let finished = clients.finish();
+        let history = clients.history();
+        summary.anomalies.extend(history.failures.iter().cloned().map(Anomaly::ClientFailed));
+        summary.anomalies.extend(checks::unique_ids("topic ID", &history.topic_ids));
+        summary.anomalies.extend(checks::unique_ids("producer ID", &producer_ids));
+        if producer_ids.is_empty() {
+            summary.anomalies.push(Anomaly::ClientFailed("no broker has issued a producer ID".to_owned()));
         }
-        sleep(POLL_INTERVAL);
-    }
-}
-
-fn check_migration(nodes: &Nodes, last_order: Way) -> Result<(), Vec<Anomaly>> {
-    migration_is_done(nodes, last_order).map_err(|why| vec![Anomaly::NotRecovered(why)])
-}
-
-fn migration_is_done(nodes: &Nodes, last_order: Way) -> Result<(), String> {
-    let conductor = &nodes.conductor;
-    if conductor.progress(last_order)?.is_some() {
-        return Err(format!("`migrate {}` was not carried out", last_order.verb()));
-    }
-    conductor.controllers.iter().try_for_each(|address| node_calls::describe(address).map(drop))?;
-    let (_, status) = conductor.status()?;
-    let is_empty = |key: &str| status[key].as_array().is_none_or(Vec::is_empty);
-    match ["silent_controllers", "rollback_pending"].into_iter().find(|key| !is_empty(key)) {
-        Some(key) => Err(format!("the migration's status has {key} {}", status[key])),
-        None if last_order == Way::Forward && status["mirror_lag"].is_null() => {
-            Err(format!("the mirror waits for {}", status["waiting"]))
+        summary.count_checked("topic IDs", history.topic_ids.len());
+        summary.count_checked("producer IDs", producer_ids.len());
+        summary.count_checked("metadata writes", history.metadata_writes.values().map(Vec::len).sum());
+        if let Err(anomalies) = finished {
+            // Without the final log every record would count as lost.
+            return summary.anomalies.extend(anomalies);
         }
-        None => Ok(()),
+        let all = [checks::transactions, checks::committed_offsets, checks::records_in_log, checks::records_in_group];
+        summary.anomalies.extend(all.iter().flat_map(|check| check(history)));
+        let n_transactions = |outcome| history.transactions.values().filter(|it| it.outcome == outcome).count();
+        summary.count_checked("acknowledged records", history.acknowledged.len());
+        summary.count_checked("records that the group read", history.read_by_group.len());
+        summary.count_checked("transactions that were committed", n_transactions(Outcome::Acknowledged));
+        summary.count_checked("transactions that were aborted", n_transactions(Outcome::Refused));
+        summary.count_checked("transactions with an unknown outcome", n_transactions(Outcome::Unknown));
+        summary.count_checked("committed offsets", history.commits.len());
+        // These groups are still reading.
+        let has_read_all = || require_none(checks::records_in_default_groups(clients.history(), TOPIC));
+        summary.anomalies.extend(poll(Instant::now() + SOON, has_read_all).err().into_iter().flatten());
     }
+}
+
+/// As [`poll`], but it fails at once if a node has exited.
+fn poll_running<T>(nodes: &mut Nodes, deadline: Instant, mut attempt: impl FnMut(&Nodes) -> Checked<T>) -> Checked<T> {
+    poll(deadline, || match nodes.supervise() {
+        Ok(()) => attempt(nodes).map(Ok),
+        Err(exits) => Ok(Err(exits)),
+    })?
+}
+
+/// A difference fails at once, because dual-write would repair it while the check polls.
+fn compare_with_zookeeper(nodes: &Nodes) -> Checked<()> {
+    const NOT_COMPARABLE: i32 = 2;
+    let commands = &nodes.commands;
+    let verify = commands.call(&format!("migrate verify {}", commands.to_quorum()));
+    let attempt = || match commands.expect(&verify, &[0, NOT_COMPARABLE]) {
+        Ok(output) if !output.status.success() => Err(not_recovered(format!("verify says: {}", output.stdout))),
+        verdict => Ok(verdict.map(drop)),
+    };
+    poll(Instant::now() + SOON, attempt)?
 }
 
 /// Returns the number of topics whose config was tested with a write.
-fn check_metadata(cluster: &Cluster, history: &History) -> Result<usize, Vec<Anomaly>> {
-    let not_recovered = |why| vec![Anomaly::NotRecovered(why)];
-    let views = inspect::views(cluster).map_err(not_recovered)?;
+fn check_metadata(nodes: &Nodes, history: &History) -> Checked<usize> {
+    let views = inspect::views(nodes.brokers(), nodes.secrets.is_some()).map_err(not_recovered)?;
     require_none(
         [checks::metadata_writes(history, &views), checks::brokers_agree(&views), checks::full_replication(&views)]
             .concat(),
     )?;
-    let probes = inspect::probes(cluster, &views, history).map_err(not_recovered)?;
+    let probes = inspect::probes(nodes.brokers(), &views, history).map_err(not_recovered)?;
     require_none(checks::configs_in_force(&probes))?;
     Ok(probes.len())
 }
 
-fn compare_replicas(cluster: &Cluster) -> Vec<Anomaly> {
+fn compare_replicas(brokers: &[Server]) -> Vec<Anomaly> {
     let partitions = DATA_TOPICS.iter().flat_map(|topic| (0..PARTITIONS).map(move |index| format!("{topic}-{index}")));
     let compare = |partition: String| {
-        let logs: Result<Vec<_>, _> = cluster.brokers.iter().map(|it| inspect::replica_log(it, &partition)).collect();
+        let logs: Result<Vec<_>, _> = brokers.iter().map(|it| inspect::replica_log(it, &partition)).collect();
         match logs {
             Ok(logs) => checks::equal_replicas(&partition, &logs),
             Err(error) => Some(Anomaly::NotRecovered(format!("a replica of {partition} cannot be read: {error}"))),

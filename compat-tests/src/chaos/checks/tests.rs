@@ -14,11 +14,11 @@ fn texts(anomalies: impl IntoIterator<Item = Anomaly>) -> Vec<String> {
 
 /// Two brokers that agree on a healthy topic `t` with this limit, or on none.
 fn views(max_message_bytes: Option<usize>) -> Views {
-    let partition = PartitionView { leader: 1, replicas: vec![1, 2], isr: [1, 2].into() };
+    let partition = PartitionView { leader: 1, leader_epoch: 0, replicas: vec![1, 2], isr: [1, 2].into() };
     let topic =
         max_message_bytes.map(|max_message_bytes| TopicView { max_message_bytes, partitions: [(0, partition)].into() });
-    let view =
-        BrokerView { brokers: [1, 2].into(), topics: topic.map(|it| ("t".to_owned(), it)).into_iter().collect() };
+    let topics = topic.map(|it| ("t".to_owned(), it)).into_iter().collect();
+    let view = BrokerView { brokers: [1, 2].into(), topics, security: [].into() };
     [(1, view.clone()), (2, view)].into()
 }
 
@@ -51,7 +51,10 @@ fn a_record_that_was_read_must_stay_even_if_it_was_never_acknowledged() {
 fn a_group_may_read_a_record_again_but_not_skip_one() {
     let lines = ["acked p 0 t 0 0 1 1", "read p 0 t 0 0", "read p 0 t 0 0", "acked p 1 t 0 1 1 1"];
     assert_eq!(records_in_group(&history(&lines[..3])), []);
-    assert_eq!(texts(records_in_group(&history(&lines))), ["in what the group read, lost: p:1, acknowledged at t-0@1"]);
+    assert_eq!(
+        texts(records_in_group(&history(&lines))),
+        ["in what group readers read, lost: p:1, acknowledged at t-0@1"]
+    );
 }
 
 #[test]
@@ -85,17 +88,27 @@ fn an_offset_is_the_last_acknowledged_one_or_a_later_unknown_one() {
     assert_eq!(committed_offsets(&history(&["final offset g t 0 1"])).len(), 1, "nobody committed it");
 }
 
+/// A history of writes to the topic `t` of [`views`], each with its limit, or none for a deletion, and its outcome.
+fn topic_writes(writes: &[(Option<usize>, &str)]) -> History {
+    let state =
+        |limit: Option<usize>| limit.map_or("absent".into(), |it| format!("limit={it},partitions=1,replicas=1+2"));
+    let lines: Vec<String> =
+        writes.iter().map(|(limit, outcome)| format!("write x topic/t {} {outcome}", state(*limit))).collect();
+    history(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
 #[test]
 fn a_topic_is_as_its_last_acknowledged_write_or_an_unknown_one_left_it() {
-    let allowed = |lines: &[&str]| -> Vec<Option<usize>> {
+    let allowed = |writes: &[(Option<usize>, &str)]| -> Vec<Option<usize>> {
         let states = [None, Some(1), Some(2)].into_iter();
-        states.filter(|state| metadata_writes(&history(lines), &views(*state)).is_empty()).collect()
+        states.filter(|state| metadata_writes(&topic_writes(writes), &views(*state)).is_empty()).collect()
     };
-    assert_eq!(allowed(&["topic t 1 acknowledged", "topic t 2 acknowledged"]), [Some(2)]);
-    assert_eq!(allowed(&["topic t 1 acknowledged", "topic t deleted acknowledged"]), [None]);
-    assert_eq!(allowed(&["topic t 1 acknowledged", "topic t 2 refused"]), [Some(1)]);
-    assert_eq!(allowed(&["topic t 1 acknowledged", "topic t 2 unknown"]), [Some(1), Some(2)]);
-    assert_eq!(allowed(&["topic t 1 unknown"]), [None, Some(1)]);
+    let first = (Some(1), "acknowledged");
+    assert_eq!(allowed(&[first, (Some(2), "acknowledged")]), [Some(2)]);
+    assert_eq!(allowed(&[first, (None, "acknowledged")]), [None]);
+    assert_eq!(allowed(&[first, (Some(2), "refused")]), [Some(1)]);
+    assert_eq!(allowed(&[first, (Some(2), "unknown")]), [Some(1), Some(2)]);
+    assert_eq!(allowed(&[(Some(1), "unknown")]), [None, Some(1)]);
 }
 
 #[test]
@@ -104,10 +117,53 @@ fn one_broker_with_an_old_config_is_found() {
     assert_eq!(brokers_agree(&views), []);
     topic_on_broker_2(&mut views).max_message_bytes = 1;
     assert_eq!(
-        texts(metadata_writes(&history(&["topic t 1 acknowledged", "topic t 2 acknowledged"]), &views)),
-        ["broker 2 shows topic t as max.message.bytes=1, not as max.message.bytes=2"]
+        texts(metadata_writes(&topic_writes(&[(Some(1), "acknowledged"), (Some(2), "acknowledged")]), &views)),
+        ["broker 2 shows topic/t as limit=1,partitions=1,replicas=1+2, not as limit=2,partitions=1,replicas=1+2"]
     );
     assert_eq!(texts(brokers_agree(&views)), ["the brokers disagree about topic t"]);
+}
+
+#[test]
+fn a_quota_that_one_broker_lacks_is_found() {
+    let mut views = views(None);
+    views.get_mut(&1).unwrap().security.insert("quota/u".to_owned(), "5".to_owned());
+    assert_eq!(
+        texts(metadata_writes(&history(&["write set-quota quota/u 5 acknowledged"]), &views)),
+        ["broker 2 shows quota/u as absent, not as 5"]
+    );
+}
+
+#[test]
+fn a_producer_that_is_not_idempotent_may_duplicate_a_record_but_not_lose_one() {
+    let line = |kind: &str, rest: &str| format!("{kind} {NOT_IDEMPOTENT_PRODUCER} {rest}");
+    let (acked, first, second) =
+        (line("acked", "0 t 0 1 1 1"), line("final read", "0 t 0 0"), line("final read", "0 t 0 1"));
+    assert_eq!(records_in_log(&history(&[&acked, &first, &second])), []);
+    assert_eq!(records_in_log(&history(&[&acked, &first])).len(), 1);
+}
+
+#[test]
+fn a_group_with_default_settings_must_read_its_topic() {
+    let lines = ["acked p 0 t 0 0 1 1", "acked p 1 other 0 0 1 1", "group g read p 0 t 0 0", "acked p 2 t 0 1 1 1"];
+    assert_eq!(records_in_default_groups(&history(&lines[..3]), "t"), []);
+    assert_eq!(
+        texts(records_in_default_groups(&history(&lines), "t")),
+        ["in what group g read, lost: p:2, acknowledged at t-0@1"]
+    );
+}
+
+#[test]
+fn an_id_that_is_issued_twice_is_found() {
+    assert_eq!(texts(unique_ids("producer ID", &[1, 2, 3, 2])), ["producer ID 2 was issued twice"]);
+}
+
+#[test]
+fn an_election_is_found_even_if_the_leader_has_returned() {
+    let before = views(Some(1));
+    let mut after = before.clone();
+    assert_eq!(undisturbed(&before[&2], &after[&2], &["t"]), []);
+    topic_on_broker_2(&mut after).partitions.get_mut(&0).unwrap().leader_epoch = 2;
+    assert_eq!(undisturbed(&before[&2], &after[&2], &["t"]), [Anomaly::Disturbed("t-0".to_owned())]);
 }
 
 #[test]
@@ -143,13 +199,15 @@ fn a_shorter_or_different_replica_is_found() {
 
 #[test]
 fn a_client_that_does_not_resume_is_found() {
-    let work = ["acked p 0 t 0 0 1 1", "read p 0 t 0 0", "commit g t 0 1 acknowledged", "topic t 1 acknowledged"];
+    let work =
+        ["acked p 0 t 0 0 1 1", "read p 0 t 0 0", "commit g t 0 1 acknowledged", "write set-user u 1 acknowledged"];
     let before = history(&work).progress();
     assert_eq!(clients_progress(&before, &history(&work.repeat(2))), []);
-    let without_success = ["acked q 0 t 0 1 1 1", "read q 0 t 1 0", "commit g t 0 2 unknown", "topic t 2 refused"];
+    let without_success =
+        ["acked q 0 t 0 1 1 1", "read q 0 t 1 0", "commit g t 0 2 unknown", "write set-user u 2 refused"];
     assert_eq!(
         texts(clients_progress(&before, &history(&[work, without_success].concat()))),
-        ["metadata writes", "offset commits", "reads of t-0", "records of p"]
+        ["offset commits", "reads of t-0", "records of p", "writes that set-user"]
             .map(|it| format!("not recovered: {it} stay at 1"))
     );
 }

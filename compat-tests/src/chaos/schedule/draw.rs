@@ -1,12 +1,12 @@
-//! Draws the rounds of a schedule.
+//! Draws the faults of a round.
 
 use std::{ops::Range, time::Duration};
 
 use kedge_protocol::split_mix::Random;
 
-use super::{Action, Cut, NODES_PER_ROLE, Node, Order, Step};
+use super::{Action, Cut, Node, Step};
 
-/// When a round's main fault begins. The time before it is for a migration order.
+/// When a round's main fault begins, unless it waits for a change of state. The time before it is for a command.
 const MAIN_FAULT_MS: u64 = 1_500;
 /// All faults have ended by then.
 pub(super) const LAST_STEP_MS: u64 = 13_500;
@@ -14,6 +14,10 @@ pub(super) const LAST_STEP_MS: u64 = 13_500;
 const SHORT_FAULT_MS: Range<u64> = 200..5_000;
 const LONG_FAULT_MS: Range<u64> = 7_000..12_000;
 const RESTART_INTERVAL_MS: u64 = 2_000;
+/// Both are longer than a session.
+const CLOCK_STEPS: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(3_600)];
+/// A node notices a new offset of its clock within a second.
+const CLOCK_INTERVAL_MS: u64 = 1_500;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -29,81 +33,160 @@ enum Kind {
 const KINDS: [Kind; 7] =
     [Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::PowerLoss, Kind::RollingRestart];
 
-pub(super) fn rounds(seed: u64, n_rounds: usize) -> Vec<Vec<Step>> {
-    let mut random = Random::new(seed);
-    let orders = orders(&mut random, n_rounds);
-    // Every kind is the main fault once before any is repeated.
-    let kinds: Vec<Kind> = (0..n_rounds.div_ceil(KINDS.len())).flat_map(|_| random.shuffled(KINDS)).collect();
-    let mut rounds = Vec::new();
-    let mut last_order = None;
-    for (index, (order, kind)) in orders.iter().zip(kinds).enumerate() {
-        let mut round = Round { random: &mut random, nodes: nodes_in_use(last_order, *order), steps: Vec::new() };
-        if index > 0 && orders[index - 1] == Some(Order::Finalize) {
-            round.add(0, Action::StopZooKeeper);
+impl Kind {
+    fn is_of_network(self) -> bool {
+        matches!(self, Kind::Drop | Kind::Reset | Kind::OneWay)
+    }
+}
+
+/// The nodes that are running.
+#[derive(Clone, Copy)]
+pub(super) struct Targets {
+    pub(super) n_brokers: usize,
+    pub(super) n_controllers: usize,
+    pub(super) n_zookeeper_servers: usize,
+    /// They lack Kedge's safeguards against a power loss that coincides with another fault.
+    pub(super) has_apache_brokers: bool,
+}
+
+impl Targets {
+    fn brokers(self) -> Vec<Node> {
+        (0..self.n_brokers).map(Node::Broker).collect()
+    }
+
+    fn controllers(self) -> Vec<Node> {
+        (0..self.n_controllers).map(Node::Controller).collect()
+    }
+
+    fn kafka_nodes(self) -> Vec<Node> {
+        [self.brokers(), self.controllers()].concat()
+    }
+
+    fn all(self) -> Vec<Node> {
+        self.kafka_nodes().into_iter().chain((0..self.n_zookeeper_servers).map(Node::ZooKeeper)).collect()
+    }
+
+    fn quorum_leader(self) -> Node {
+        if self.n_controllers > 1 { Node::Controller(0) } else { Node::Broker(0) }
+    }
+
+    fn permit(self, kind: Kind) -> bool {
+        match kind {
+            Kind::PowerLoss | Kind::RollingRestart => self.n_brokers > 0,
+            _ => !kind.is_of_network() || self.all().len() > 1,
         }
-        rounds.push(round.draw(kind, *order));
-        last_order = order.or(last_order);
     }
-    rounds
 }
 
-/// The last seventh of the rounds follows `finalize`. Before it, two rounds in three start or roll back the migration.
-fn orders(random: &mut Random, n_rounds: usize) -> Vec<Option<Order>> {
-    let finalize_index = n_rounds - 1 - n_rounds / 7;
-    // An odd number, so that the last one is a start.
-    let n_switches = ((finalize_index * 2 / 3) | 1).max(3);
-    let mut indexes = random.shuffled(0..finalize_index);
-    indexes.truncate(n_switches);
-    indexes.sort_unstable();
-    let mut orders = vec![None; n_rounds];
-    for (index, order) in indexes.into_iter().zip([Order::Start, Order::Rollback].into_iter().cycle()) {
-        orders[index] = Some(order);
-    }
-    orders[finalize_index] = Some(Order::Finalize);
-    orders
+/// The random choices of a schedule.
+pub(super) struct Draw {
+    random: Random,
+    /// Every kind is the main fault once before any is repeated.
+    unused_kinds: Vec<Kind>,
 }
 
-fn brokers() -> Vec<Node> {
-    (0..NODES_PER_ROLE).map(Node::Broker).collect()
-}
+impl Draw {
+    pub(super) fn new(seed: u64) -> Draw {
+        Draw { random: Random::new(seed), unused_kinds: Vec::new() }
+    }
 
-/// The nodes whose failure matters in a round.
-fn nodes_in_use(last_order: Option<Order>, order: Option<Order>) -> Vec<Node> {
-    let mut nodes = brokers();
-    if order.is_some() || matches!(last_order, Some(Order::Start | Order::Finalize)) {
-        nodes.extend((0..NODES_PER_ROLE).map(Node::Controller));
+    pub(super) fn number(&mut self) -> usize {
+        self.random.below(usize::from(u16::MAX))
     }
-    if last_order != Some(Order::Finalize) {
-        nodes.push(Node::ZooKeeper);
+
+    pub(super) fn at_random(&mut self, targets: Targets) -> Vec<Step> {
+        let kind = self.next_kind(targets);
+        self.round(targets, MAIN_FAULT_MS).with_faults(kind, None)
     }
-    nodes
+
+    /// Faults that begin when a node logs one of these texts. The main one hits the quorum's leader, unless it is a power loss.
+    pub(super) fn at_state_change(&mut self, targets: Targets, state_changes: &[&'static str]) -> Vec<Step> {
+        let kind = self.next_kind(targets);
+        let text = self.random.one_of(state_changes);
+        let mut round = self.round(targets, 0);
+        round.add(0, Action::WaitForLog(text));
+        round.with_faults(kind, Some(targets.quorum_leader()))
+    }
+
+    /// A Kedge node's clock jumps ahead and back again. In every second round, another node is killed meanwhile.
+    pub(super) fn clock_step(&mut self, targets: Targets) -> Vec<Step> {
+        let kedge_nodes = if targets.has_apache_brokers { targets.controllers() } else { targets.kafka_nodes() };
+        if kedge_nodes.is_empty() {
+            return Vec::new();
+        }
+        let mut round = self.round(targets, MAIN_FAULT_MS);
+        let node = round.victim(&kedge_nodes);
+        let time = round.fault_time(MAIN_FAULT_MS);
+        round.add_clock_step(node, time.start..time.end.max(time.start + CLOCK_INTERVAL_MS));
+        if round.random.one_in(2) {
+            round.add_fault_of_another(Kind::Kill, node);
+        }
+        round.into_steps()
+    }
+
+    /// Two steps ahead and back, and nothing else. They must not disturb the cluster at all.
+    pub(super) fn only_clock_steps(&mut self, node: Node) -> Vec<Step> {
+        let ahead = self.random.shuffled(CLOCK_STEPS).into_iter().flat_map(|ahead| [ahead, Duration::ZERO]);
+        let at = |index: u64| Duration::from_millis(index * CLOCK_INTERVAL_MS);
+        (0..).zip(ahead).map(|(index, ahead)| Step { at: at(index), action: Action::SetClock(node, ahead) }).collect()
+    }
+
+    /// Adds a command to a round. It takes about a second, so it mostly comes just before the first fault begins, and sometimes just
+    /// before the last one ends.
+    pub(super) fn insert(&mut self, steps: &mut Vec<Step>, action: Action) {
+        let at = match &steps[..] {
+            [first, .., last] if !first.at.is_zero() => {
+                let event = self.random.one_of(&[first.at, first.at, first.at, last.at]);
+                let longest_lead_ms = self.random.one_of(&[150, 500, MAIN_FAULT_MS]);
+                event - Duration::from_millis(self.random.within(0..longest_lead_ms))
+            }
+            _ => Duration::ZERO,
+        };
+        steps.insert(steps.partition_point(|step| step.at < at), Step { at, action });
+    }
+
+    fn next_kind(&mut self, targets: Targets) -> Kind {
+        loop {
+            match self.unused_kinds.iter().position(|kind| targets.permit(*kind)) {
+                Some(index) => return self.unused_kinds.remove(index),
+                None => self.unused_kinds.extend(self.random.shuffled(KINDS)),
+            }
+        }
+    }
+
+    fn round(&mut self, targets: Targets, start_ms: u64) -> Round<'_> {
+        Round { random: &mut self.random, targets, start_ms, steps: Vec::new() }
+    }
 }
 
 fn has_same_role(node: Node, other: Node) -> bool {
     std::mem::discriminant(&node) == std::mem::discriminant(&other)
 }
 
+fn is_zookeeper(node: &Node) -> bool {
+    matches!(node, Node::ZooKeeper(_))
+}
+
 struct Round<'a> {
     random: &'a mut Random,
-    nodes: Vec<Node>,
+    targets: Targets,
+    /// When the main fault begins.
+    start_ms: u64,
     steps: Vec<Step>,
 }
 
 impl Round<'_> {
-    fn draw(mut self, kind: Kind, order: Option<Order>) -> Vec<Step> {
-        let time = self.fault_time(MAIN_FAULT_MS);
+    fn with_faults(mut self, kind: Kind, victim: Option<Node>) -> Vec<Step> {
+        let time = self.fault_time(self.start_ms);
         match kind {
-            Kind::RollingRestart => self.add_rolling_restart(),
-            Kind::PowerLoss => self.add_power_loss(time.clone()),
-            _ => self.add_overlapping_faults(kind, time.clone()),
+            Kind::RollingRestart => self.add_rolling_restart(victim),
+            Kind::PowerLoss => self.add_power_loss(time),
+            _ => self.add_overlapping_faults(kind, time, victim),
         }
-        if let Some(order) = order {
-            // A migration of this size takes about a second. Most orders come just before a fault begins or ends.
-            let event_ms = self.random.one_of(&[time.start, time.start, time.start, time.end]);
-            let longest_lead_ms = self.random.one_of(&[150, 500, MAIN_FAULT_MS]);
-            let lead_ms = self.random.within(0..longest_lead_ms);
-            self.add(event_ms - lead_ms, Action::Order(order));
-        }
+        self.into_steps()
+    }
+
+    fn into_steps(mut self) -> Vec<Step> {
         self.steps.sort_by_key(|step| step.at);
         self.steps
     }
@@ -112,15 +195,17 @@ impl Round<'_> {
         self.steps.push(Step { at: Duration::from_millis(at_ms), action });
     }
 
+    /// Faults are short while the brokers are stopped, because the producers give a record up after two minutes.
     fn fault_time(&mut self, start_ms: u64) -> Range<u64> {
-        let lengths = if self.random.one_in(3) { SHORT_FAULT_MS } else { LONG_FAULT_MS };
+        let is_short = self.targets.n_brokers == 0 || self.random.one_in(3);
+        let lengths = if is_short { SHORT_FAULT_MS } else { LONG_FAULT_MS };
         start_ms..LAST_STEP_MS.min(start_ms + self.random.within(lengths))
     }
 
     fn later_fault_time(&mut self) -> Range<u64> {
-        let longest_delay_ms = self.random.one_of(&[500, 9_000]);
+        let longest_delay_ms = if self.targets.n_brokers == 0 { 500 } else { self.random.one_of(&[500, 9_000]) };
         let delay_ms = self.random.within(0..longest_delay_ms);
-        self.fault_time(MAIN_FAULT_MS + delay_ms)
+        self.fault_time(self.start_ms + delay_ms)
     }
 
     /// The active controllers are twice as likely as the other nodes.
@@ -130,48 +215,59 @@ impl Round<'_> {
         self.random.one_of(&weighted)
     }
 
-    fn kedge_nodes(&self) -> Vec<Node> {
-        self.nodes.iter().copied().filter(|node| *node != Node::ZooKeeper).collect()
-    }
-
-    fn add_rolling_restart(&mut self) {
-        let nodes = self.kedge_nodes();
-        for (index, node) in (0..).zip(self.random.shuffled(nodes)) {
-            self.add(MAIN_FAULT_MS + index * RESTART_INTERVAL_MS, Action::Restart(node));
+    fn add_rolling_restart(&mut self, first: Option<Node>) {
+        let mut nodes = self.random.shuffled(self.targets.kafka_nodes());
+        nodes.sort_by_key(|node| Some(*node) != first);
+        for (index, node) in (0..).zip(nodes) {
+            self.add(self.start_ms + index * RESTART_INTERVAL_MS, Action::Restart(node));
         }
     }
 
     fn add_power_loss(&mut self, time: Range<u64>) {
-        let broker = self.victim(&brokers());
+        let broker = self.victim(&self.targets.brokers());
         self.add(time.start, Action::CutPower(broker));
         self.add(time.end, Action::Start(broker));
-        if !self.random.one_in(3) {
-            let mut others = self.kedge_nodes();
-            others.retain(|node| *node != broker);
-            let other = self.victim(&others);
+        if !self.targets.has_apache_brokers && !self.random.one_in(3) {
             let kind = self.random.one_of(&[Kind::Pause, Kind::Kill]);
+            self.add_fault_of_another(kind, broker);
+        }
+    }
+
+    fn add_clock_step(&mut self, node: Node, time: Range<u64>) {
+        let ahead = self.random.one_of(&CLOCK_STEPS);
+        self.add(time.start, Action::SetClock(node, ahead));
+        self.add(time.end, Action::SetClock(node, Duration::ZERO));
+    }
+
+    /// Pauses or kills a broker or controller other than `node`, if there is one.
+    fn add_fault_of_another(&mut self, kind: Kind, node: Node) {
+        let mut others = self.targets.kafka_nodes();
+        others.retain(|other| *other != node);
+        if !others.is_empty() {
+            let other = self.victim(&others);
             let time = self.later_fault_time();
             self.add_process_fault(kind, other, time);
         }
     }
 
     /// One process fails at most once in a round, and the network too.
-    fn add_overlapping_faults(&mut self, main_kind: Kind, main_time: Range<u64>) {
+    fn add_overlapping_faults(&mut self, main_kind: Kind, main_time: Range<u64>, mut main_victim: Option<Node>) {
         let mut faults = vec![(main_kind, main_time)];
-        let is_process_fault = |kind| matches!(kind, Kind::Pause | Kind::Kill);
         for _ in 0..self.random.within(0..3) {
             let kind =
                 self.random.one_of(&[Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::Kill]);
-            if is_process_fault(kind) || faults.iter().all(|(kind, _)| is_process_fault(*kind)) {
+            let has_partition = faults.iter().any(|(kind, _)| kind.is_of_network());
+            if self.targets.permit(kind) && !(kind.is_of_network() && has_partition) {
                 faults.push((kind, self.later_fault_time()));
             }
         }
-        let mut unharmed = self.nodes.clone();
+        let mut unharmed = self.targets.all();
         for (kind, time) in faults {
-            if !is_process_fault(kind) {
-                self.add_partition(kind, time);
+            if kind.is_of_network() {
+                let victim = main_victim.take().unwrap_or_else(|| self.victim(&self.targets.all()));
+                self.add_partition(kind, victim, time);
             } else if !unharmed.is_empty() {
-                let victim = self.victim(&unharmed);
+                let victim = main_victim.take().unwrap_or_else(|| self.victim(&unharmed));
                 let hits_whole_role = kind == Kind::Kill && self.random.one_in(4);
                 let is_hit = |node: &mut Node| *node == victim || hits_whole_role && has_same_role(*node, victim);
                 for node in unharmed.extract_if(.., is_hit) {
@@ -191,9 +287,8 @@ impl Round<'_> {
     }
 
     /// Cuts a node from all others, from all of one role, or from a random part of the cluster.
-    fn add_partition(&mut self, kind: Kind, time: Range<u64>) {
-        let mut peers = self.nodes.clone();
-        let node = self.victim(&peers);
+    fn add_partition(&mut self, kind: Kind, node: Node, time: Range<u64>) {
+        let mut peers = self.targets.all();
         peers.retain(|peer| *peer != node);
         let chosen = self.random.one_of(&peers);
         match self.random.within(0..3) {
@@ -204,9 +299,9 @@ impl Round<'_> {
         let cut = match kind {
             Kind::Drop => Cut::Drop,
             Kind::Reset => Cut::Reset,
-            // ZooKeeper opens no connections.
-            _ if node == Node::ZooKeeper => Cut::Inbound,
-            _ if peers == [Node::ZooKeeper] => Cut::Outbound,
+            // ZooKeeper opens no connections to brokers or controllers.
+            _ if is_zookeeper(&node) => Cut::Inbound,
+            _ if peers.iter().all(is_zookeeper) => Cut::Outbound,
             _ => self.random.one_of(&[Cut::Inbound, Cut::Outbound]),
         };
         self.add(time.start, Action::Partition(cut, node, peers));

@@ -3,53 +3,82 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
+use crate::chaos::{scenario::Faults, set};
 
-const TWO_MINUTES: Duration = Duration::from_secs(120);
+const TEN_MINUTES: Duration = Duration::from_secs(600);
 
+/// Every run of the set, with several seeds and durations.
 fn schedules() -> impl Iterator<Item = Schedule> {
-    (0..200).flat_map(|seed| [1, 2, 3, 10].map(|minutes| Schedule::new(seed, Duration::from_secs(60 * minutes))))
+    let scenarios = (1..).map_while(set::run).map(|run| run.scenario);
+    scenarios
+        .flat_map(|scenario| (0..20).map(move |seed| Schedule::new(scenario, seed, TEN_MINUTES * (seed as u32 % 2))))
 }
 
-fn actions(schedule: &Schedule) -> impl Iterator<Item = &Action> {
-    schedule.rounds.iter().flatten().map(|step| &step.action)
+fn rounds(schedule: &Schedule) -> impl Iterator<Item = &Vec<Step>> {
+    schedule.tasks.iter().filter_map(|task| if let Work::Round(steps) = &task.work { Some(steps) } else { None })
+}
+
+fn all_rounds() -> Vec<Vec<Step>> {
+    schedules().flat_map(|schedule| rounds(&schedule).cloned().collect::<Vec<_>>()).collect()
 }
 
 /// A change here also changes what the seeds of earlier failures replay.
 #[test]
 fn a_seed_always_gives_the_same_schedule() {
-    insta::assert_snapshot!(Schedule::new(1, TWO_MINUTES).to_string());
-    assert_ne!(Schedule::new(1, TWO_MINUTES).rounds, Schedule::new(2, TWO_MINUTES).rounds);
+    let schedule = set::run(18).unwrap();
+    insta::assert_snapshot!(schedule.to_string());
+    assert_ne!(schedule.tasks, Schedule::new(schedule.scenario, 2, Duration::ZERO).tasks);
 }
 
 #[test]
-fn the_duration_decides_the_number_of_rounds() {
-    let n_rounds = |seconds| Schedule::new(1, Duration::from_secs(seconds)).rounds.len();
-    assert_eq!([0, 120, 3600].map(n_rounds), [4, 7, 211]);
+fn the_duration_adds_rounds() {
+    let scenario = set::run(1).unwrap().scenario;
+    let n_rounds = |seconds| rounds(&Schedule::new(scenario, 1, Duration::from_secs(seconds))).count();
+    assert_eq!([0, 120, 3600].map(n_rounds), [3, 7, 211]);
 }
 
 #[test]
-fn two_minutes_have_every_kind_of_fault_and_order() {
+fn seven_rounds_have_every_kind_of_random_fault() {
+    let scenario = Scenario { faults: Faults::Random, ..set::run(1).unwrap().scenario };
     for seed in 0..200 {
-        let kinds: BTreeSet<_> = actions(&Schedule::new(seed, TWO_MINUTES)).filter_map(Action::kind).collect();
-        assert_eq!(kinds.len(), 10, "seed {seed}: {kinds:?}");
+        let schedule = Schedule::new(scenario, seed, Duration::from_secs(120));
+        let faults = rounds(&schedule).flatten().filter(|step| !matches!(step.action, Action::Run(..)));
+        let kinds: BTreeSet<_> = faults.filter_map(|step| step.action.kind()).collect();
+        assert_eq!(kinds.len(), 7, "seed {seed}: {kinds:?}");
     }
 }
 
 #[test]
-fn the_migration_goes_forward_and_back_and_then_to_its_end() {
+fn every_run_makes_its_mistake() {
     for schedule in schedules() {
-        let is_of_migration = |action: &&Action| matches!(action, Action::Order(_) | Action::StopZooKeeper);
-        let mut found: Vec<Action> = actions(&schedule).filter(is_of_migration).cloned().collect();
-        found.pop_if(|action| *action == Action::StopZooKeeper);
-        let mut expected = [Order::Start, Order::Rollback].repeat((found.len() / 2 - 1).max(1));
-        expected.extend([Order::Start, Order::Finalize]);
-        assert_eq!(found, expected.into_iter().map(Action::Order).collect::<Vec<_>>(), "{schedule}");
+        let mistake = schedule.scenario.mistake;
+        let is_made = |task: &Task| match &task.work {
+            Work::Round(steps) => {
+                steps.iter().any(|it| matches!(it.action, Action::Run(_, Some(made)) if made == mistake))
+            }
+            Work::OutOfOrder(_) => mistake == Mistake::OutOfOrder,
+            Work::StartPrevious(made, _) => *made == mistake,
+            _ => false,
+        };
+        assert!(schedule.tasks.iter().any(is_made), "{schedule}");
+    }
+}
+
+#[test]
+fn a_command_comes_before_the_change_of_state_that_a_round_waits_for() {
+    for steps in all_rounds() {
+        if let Some(index) = steps.iter().position(|step| matches!(step.action, Action::WaitForLog(_))) {
+            assert!(
+                matches!(steps[..index], [Step { action: Action::Run(..) | Action::StartBrokers, .. }]),
+                "{steps:?}"
+            );
+        }
     }
 }
 
 #[test]
 fn every_fault_ends_within_its_round() {
-    for steps in schedules().flat_map(|schedule| schedule.rounds) {
+    for steps in all_rounds() {
         assert!(steps.is_sorted_by_key(|step| step.at));
         assert!(steps.iter().all(|step| step.at <= Duration::from_millis(draw::LAST_STEP_MS)));
         // By node, or `None` for the network: the action that has to end its fault.
@@ -63,10 +92,16 @@ fn every_fault_ends_within_its_round() {
                 Action::Kill(node) | Action::CutPower(node) => {
                     awaited.insert(Some(node), Action::Start(*node)).is_none()
                 }
+                Action::SetClock(node, ahead) if ahead.is_zero() => {
+                    awaited.remove(&Some(node)).as_ref() == Some(action)
+                }
+                Action::SetClock(node, _) => {
+                    awaited.insert(Some(node), Action::SetClock(*node, Duration::ZERO)).is_none()
+                }
                 Action::Heal => awaited.remove(&None).is_some(),
                 Action::Resume(node) | Action::Start(node) => awaited.remove(&Some(node)).as_ref() == Some(action),
                 Action::Restart(_) => awaited.is_empty(),
-                Action::StopZooKeeper | Action::Order(_) => true,
+                Action::StartBrokers | Action::Run(..) | Action::WaitForLog(_) => true,
             };
             assert!(is_legal, "{action} in {steps:?}");
         }
@@ -75,14 +110,14 @@ fn every_fault_ends_within_its_round() {
 }
 
 #[test]
-fn a_power_loss_leaves_one_replica_healthy_and_in_contact_with_the_controllers() {
-    for steps in schedules().flat_map(|schedule| schedule.rounds) {
-        let is_fault = |action: &&Action| action.kind().is_some() && !matches!(action, Action::Order(_));
+fn a_power_loss_leaves_one_replica_healthy() {
+    for steps in all_rounds() {
+        let is_fault = |action: &&Action| action.kind().is_some() && !matches!(action, Action::Run(..));
         let faults: Vec<&Action> = steps.iter().map(|step| &step.action).filter(is_fault).collect();
         match faults[..] {
             [Action::CutPower(Node::Broker(_))] => {}
             [Action::CutPower(Node::Broker(_)), Action::Pause(other) | Action::Kill(other)] => {
-                assert_ne!(*other, Node::ZooKeeper);
+                assert!(!matches!(other, Node::ZooKeeper(_)));
             }
             _ => assert!(!faults.iter().any(|action| matches!(action, Action::CutPower(_))), "{steps:?}"),
         }
@@ -92,7 +127,7 @@ fn a_power_loss_leaves_one_replica_healthy_and_in_contact_with_the_controllers()
 #[test]
 fn zookeeper_is_left_alone_once_it_is_stopped() {
     for schedule in schedules() {
-        let mut later = actions(&schedule).skip_while(|action| **action != Action::StopZooKeeper).skip(1);
-        assert!(later.all(|action| !action.to_string().contains("ZooKeeper")), "{schedule}");
+        let later = schedule.tasks.iter().skip_while(|task| task.work != Work::StopZooKeeper).skip(1);
+        assert!(later.into_iter().all(|task| !format!("{:?}", task.work).contains("ZooKeeper(")), "{schedule}");
     }
 }

@@ -1,7 +1,7 @@
 //! Apache Kafka's own integration tests. `compat-tests/apache-tests` lists the classes and the expected failures.
 
 use kedge_compat_tests::apache_tests::Verdict;
-use kedge_harness::apache_tests::{NoNamespaces, Run};
+use kedge_harness::{apache_tests::Run, network::NoNamespaces};
 use kedge_real_parts::{TestSite, skipped};
 
 /// Runs the tests, and asserts that they fail only as listed. Returns `None` if this machine cannot run them.

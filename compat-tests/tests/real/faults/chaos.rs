@@ -1,26 +1,30 @@
-//! Two minutes of `cargo xtask chaos`, which have every kind of fault and a whole migration.
+//! Two runs of the fixed set of `cargo xtask chaos`. `long_chaos.rs` has the others.
 
-use std::time::Duration;
-
-use kedge_compat_tests::chaos::{schedule::Schedule, summary::Summary};
+use kedge_compat_tests::chaos::{schedule::Schedule, set, summary::Summary};
+use kedge_harness::{chaos::Plant, network::NoNamespaces};
 use kedge_real_parts::{TestSite, skipped};
 
 /// `None` where the machine does not permit the run.
-pub(crate) fn run_or_skip(
-    site: &TestSite,
-    schedule: &Schedule,
-    plant: Option<kedge_harness::chaos::Plant>,
-) -> Option<Summary> {
+pub(crate) fn run_or_skip(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Option<Summary> {
     println!("{schedule}");
     let result = kedge_harness::chaos::run(site, schedule, plant);
-    let skip = |kedge_harness::chaos::NoLinkFaults(reason): &_| skipped("random faults in network namespaces", reason);
+    let skip = |NoNamespaces(reason): &_| skipped("random faults in network namespaces", reason);
     result.inspect(|summary| println!("{summary}")).inspect_err(skip).ok()
 }
 
-#[test]
-fn a_migration_under_random_faults_loses_nothing() {
-    let site = TestSite::new("chaos").unwrap();
-    if let Some(summary) = run_or_skip(&site, &Schedule::new(1, Duration::from_secs(120)), None) {
+pub(crate) fn assert_passes(number: u64) {
+    let site = TestSite::new(&format!("chaos-{number}")).unwrap();
+    if let Some(summary) = run_or_skip(&site, &set::run(number).unwrap(), None) {
         assert!(summary.anomalies.is_empty(), "{summary}");
     }
+}
+
+#[test]
+fn run_01() {
+    assert_passes(1);
+}
+
+#[test]
+fn run_14() {
+    assert_passes(14);
 }

@@ -1,7 +1,7 @@
-//! A run of `cargo xtask chaos` fails if its cluster is damaged, and names the damage.
+//! The runs of the fixed set that CI has no time for. The other tests show that a run fails if its cluster is damaged, and names the damage.
 
 use kedge_compat_tests::{
-    chaos::{checks::Anomaly, schedule::Schedule},
+    chaos::{checks::Anomaly, schedule::Schedule, set},
     oracle::Fault,
 };
 use kedge_harness::chaos::Plant;
@@ -9,10 +9,35 @@ use kedge_real_parts::TestSite;
 
 use super::chaos::run_or_skip;
 
-/// Runs one round without faults, so that the planted damage is the only cause of anomalies.
+/// One test for each run, so that they can run in parallel. Each module is a part of `scripts/test.sh --long`.
+macro_rules! runs {
+    ($($part:ident: $($name:ident)+;)+) => {
+        $(mod $part {
+            $(#[test]
+            fn $name() {
+                super::super::chaos::assert_passes(stringify!($name)["run_".len()..].parse().unwrap());
+            })+
+        })+
+
+        #[test]
+        fn every_run_of_the_set_is_a_test() {
+            const IN_CI: usize = 2;
+            assert_eq!([$($(stringify!($name)),+),+].len() + IN_CI, set::size());
+        }
+    };
+}
+
+runs! {
+    kedge_brokers: run_02 run_03 run_04 run_05 run_06 run_07 run_08 run_09 run_10 run_11 run_12 run_13 run_15 run_16 run_17 run_18
+        run_19 run_20 run_21 run_22 run_23;
+    apache_brokers: run_24 run_25 run_26 run_27 run_28 run_29 run_30 run_31 run_32 run_33 run_34 run_35 run_36;
+}
+
+/// Runs no task, so that the planted damage is the only cause of anomalies.
 fn assert_found(plant: Plant, is_expected: impl Fn(&Anomaly) -> bool) {
     let site = TestSite::new(&format!("chaos-{plant:?}")).unwrap();
-    if let Some(summary) = run_or_skip(&site, &Schedule { seed: 1, rounds: vec![Vec::new()] }, Some(plant)) {
+    let schedule = Schedule { tasks: Vec::new(), ..set::run(1).unwrap() };
+    if let Some(summary) = run_or_skip(&site, &schedule, Some(plant)) {
         assert!(summary.anomalies.iter().any(is_expected), "{summary}");
     }
 }
@@ -34,7 +59,7 @@ fn a_changed_offset_is_found() {
 
 #[test]
 fn a_changed_topic_config_is_found() {
-    assert_found(Plant::ChangedConfig, |anomaly| matches!(anomaly, Anomaly::WrongTopic { .. }));
+    assert_found(Plant::ChangedConfig, |anomaly| matches!(anomaly, Anomaly::WrongMetadata { .. }));
 }
 
 #[test]

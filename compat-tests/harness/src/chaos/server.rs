@@ -1,0 +1,221 @@
+//! One broker or controller of a run: its process, its disks and its clock, and the programs and files that it has run with.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    time::{Duration, Instant},
+};
+
+use kedge_compat_tests::chaos::{
+    checks::Anomaly,
+    scenario::{LaterStep, Scenario},
+};
+use kedge_real_parts::{ClassPath, Disk, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
+
+use super::{Checked, clock::Clock};
+use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
+
+/// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
+const STILL_REGISTERED: &str = "NodeExistsException";
+
+/// What a node runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Program {
+    Kedge,
+    /// The last release of Kedge, which the set-up builds.
+    LastRelease,
+    Apache(ClassPath),
+}
+
+impl Program {
+    /// The release of Kedge with which a run begins.
+    pub(super) fn first_kedge(scenario: &Scenario) -> Program {
+        if scenario.later_step == LaterStep::Upgrade { Program::LastRelease } else { Program::Kedge }
+    }
+
+    pub(super) fn is_kedge(self) -> bool {
+        !matches!(self, Program::Apache(_))
+    }
+
+    /// The `kedge` binary that goes with this program.
+    pub(super) fn kedge(self) -> PathBuf {
+        match self {
+            Program::LastRelease => Parts::locate().unwrap().cache().join("last-release/bin/kedge"),
+            _ => KedgeProcess::binary().unwrap(),
+        }
+    }
+}
+
+/// A program and its properties file.
+#[derive(Clone)]
+pub(super) struct Setup {
+    pub(super) program: Program,
+    pub(super) config: KafkaConfig,
+}
+
+pub(super) struct Server {
+    pub(super) id: i32,
+    /// What the node is meant to run.
+    pub(super) setup: Setup,
+    /// What it ran before, oldest first.
+    pub(super) former: Vec<Setup>,
+    /// When [`Self::setup`] last changed.
+    pub(super) changed_at: Option<Instant>,
+    site: TestSite,
+    /// `None` while it is meant to be down.
+    process: Option<ManagedProcess>,
+    /// Empty for a controller, and where loop devices are not permitted.
+    disks: Vec<Disk>,
+    clock: Option<Clock>,
+}
+
+impl Server {
+    /// Starts nothing.
+    pub(super) fn new(site: &TestSite, setup: Setup, has_own_clock: bool) -> Server {
+        let config = &setup.config;
+        let log_dirs = log_dirs(config).filter(|_| !is_only_controller(config));
+        Server {
+            id: node_id(config),
+            former: Vec::new(),
+            changed_at: None,
+            site: site.clone(),
+            process: None,
+            disks: log_dirs.filter_map(|path| disk_at_or_skip(site, config, path)).collect(),
+            clock: has_own_clock.then(|| Clock::create(config.log_dir().with_file_name("clock"))),
+            setup,
+        }
+    }
+
+    pub(super) fn config(&self) -> &KafkaConfig {
+        &self.setup.config
+    }
+
+    pub(super) fn is_broker(&self) -> bool {
+        !is_only_controller(self.config())
+    }
+
+    /// A file in the node's own directory.
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.config().log_dir().with_file_name(name)
+    }
+
+    fn kedge_name(&self) -> String {
+        format!("kedge-{}", self.config().name())
+    }
+
+    /// The log of all its Kedge processes.
+    pub(super) fn kedge_log(&self) -> PathBuf {
+        self.site.log_file(&self.kedge_name())
+    }
+
+    /// Takes effect at the next start.
+    pub(super) fn change_setup(&mut self, setup: Setup) {
+        self.former.push(std::mem::replace(&mut self.setup, setup));
+        self.changed_at = Some(Instant::now());
+    }
+
+    /// Does not wait until the node is ready.
+    pub(super) fn start(&mut self) {
+        self.start_as(&self.setup.clone());
+    }
+
+    /// As [`Self::start`], with another program or file.
+    pub(super) fn start_as(&mut self, Setup { program, config }: &Setup) {
+        self.kill();
+        let process = match program {
+            Program::Apache(version) => config.clone().with_version(*version).spawn().unwrap(),
+            _ => {
+                let mut command = Command::new(program.kedge());
+                command.arg("server").arg(config.write().unwrap());
+                let command = self.clock.as_ref().map(|clock| clock.command(&command)).unwrap_or(command);
+                ManagedProcess::spawn(&self.site, &self.kedge_name(), config.host().command(command)).unwrap()
+            }
+        };
+        self.process = Some(process);
+    }
+
+    pub(super) fn wait_until_started(&mut self) -> Checked<()> {
+        let deadline = Instant::now() + SOON;
+        loop {
+            let setup = self.setup.clone();
+            match self.wait_until_started_as(&setup, deadline.saturating_duration_since(Instant::now())) {
+                Ok(()) => return Ok(()),
+                Err(why) if Instant::now() >= deadline => return Err(vec![Anomaly::NotRecovered(why)]),
+                Err(_) => self.supervise()?,
+            }
+        }
+    }
+
+    /// Ends early if the process exits.
+    pub(super) fn wait_until_started_as(&mut self, setup: &Setup, timeout: Duration) -> Result<(), String> {
+        let words = match setup.program {
+            Program::Apache(_) => setup.config.started_words(),
+            _ if self.is_broker() => "Kafka Server started".to_owned(),
+            _ => "started".to_owned(),
+        };
+        self.process().wait_for_log_line(&[&words], timeout).map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Fails if the process has exited by itself. The exception is [`STILL_REGISTERED`], after which a service manager restarts it.
+    pub(super) fn supervise(&mut self) -> Checked<()> {
+        let Some(process) = &mut self.process else { return Ok(()) };
+        let Some(status) = process.exit_status() else { return Ok(()) };
+        if self.setup.program.is_kedge() || process.log_lines(&[STILL_REGISTERED]).unwrap().is_empty() {
+            return Err(vec![Anomaly::NodeFailed(format!("{} ended with {status}", process.name()))]);
+        }
+        self.start();
+        Ok(())
+    }
+
+    /// Panics if the node is meant to be down.
+    pub(super) fn process(&mut self) -> &mut ManagedProcess {
+        self.process.as_mut().expect("the schedule names only running nodes")
+    }
+
+    /// A clean shutdown, which Kedge has to complete with exit code 0.
+    pub(super) fn stop(&mut self) -> Checked<()> {
+        self.supervise()?;
+        let status = self.process().terminate_and_wait(SOON).map_err(|error| error.to_string());
+        self.kill();
+        match status {
+            Ok(status) if status.success() || !self.setup.program.is_kedge() => Ok(()),
+            _ => Err(vec![Anomaly::NodeFailed(format!("the shutdown of node {} ended with {status:?}", self.id))]),
+        }
+    }
+
+    pub(super) fn kill(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            process.kill_hard();
+            Clock::clean_up_after(process.pid());
+        }
+    }
+
+    /// Returns whether it was more than a kill.
+    pub(super) fn cut_power(&mut self) -> bool {
+        self.kill();
+        self.disks.iter_mut().for_each(|disk| disk.cut_power().unwrap());
+        !self.disks.is_empty()
+    }
+
+    /// Returns whether the node's program has such a clock.
+    pub(super) fn set_clock(&mut self, ahead: Duration) -> bool {
+        self.clock.as_ref().expect("the scenario has steps of a clock").set(ahead);
+        let is_kedge = self.setup.program.is_kedge();
+        assert!(!is_kedge || Clock::is_used_by(self.process().pid()), "libfaketime is missing; run the set-up");
+        is_kedge
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+fn is_only_controller(config: &KafkaConfig) -> bool {
+    config.properties().get("process.roles") == Some("controller")
+}
+
+pub(super) fn log_dirs(config: &KafkaConfig) -> impl Iterator<Item = &Path> {
+    config.properties().get("log.dirs").unwrap().split(',').map(Path::new)
+}

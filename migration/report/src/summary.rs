@@ -48,10 +48,15 @@ pub fn next_step(status: &MigrationStatus) -> NextStep {
     let (switched, brokers) = status.brokers_on_the_log();
     let needs_restart_now = |broker: &BrokerStatus| broker.kind == BrokerKind::ApacheZooKeeper;
     let unprepared = status.brokers.iter().find(|(_, broker)| needs_restart_now(broker)).map(|(id, _)| id);
+    // Without `--accept-downtime`, the command never allows a restart of the only broker.
+    let (outage, option) = match status.brokers.len() {
+        1 => (" Its partitions are offline meanwhile.", "--accept-downtime"),
+        _ => ("", "--wait"),
+    };
     let restart_step = |id, how: &str| NextStep {
-        advice: format!("Restart broker {id} {how}, when this command allows it."),
+        advice: format!("Restart broker {id} {how}, when this command allows it.{outage}"),
         command: format!(
-            "kedge migrate safe-to-restart {id} --bootstrap-server $BROKERS --bootstrap-controller {controller} --wait"
+            "kedge migrate safe-to-restart {id} --bootstrap-server $BROKERS --bootstrap-controller {controller} {option}"
         ),
     };
     match (&status.state, unprepared, restart) {

@@ -105,6 +105,15 @@ fn the_next_step_follows_the_state() {
 }
 
 #[test]
+fn the_suggested_check_can_approve_a_restart_of_the_only_broker() {
+    let mut status = status("dual");
+    status.brokers.retain(|id, _| *id == 2);
+    status.brokers.get_mut(&2).unwrap().next_restart = Some("in KRaft mode".to_owned());
+    let step = summary::next_step(&status);
+    assert!(step.advice.contains("offline") && step.command.ends_with("--accept-downtime"), "{step:?}");
+}
+
+#[test]
 fn on_a_secured_cluster_the_next_command_names_the_client_files() {
     let page = |state, is_secured| {
         let status = Some((5000, status(state)));

@@ -1,6 +1,6 @@
 //! Producer-id blocks (KIP-730): handed out once, never twice.
 
-use kedge_metadata_state::{BrokerId, ErrorCode, records::ProducerIdsRecord};
+use kedge_metadata_state::{BrokerId, ErrorCode, image::ZkMigrationState, records::ProducerIdsRecord};
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, cluster_view::registration_of_epoch, limits,
@@ -24,7 +24,12 @@ pub fn allocate_producer_ids(
     if let Err(error) = registration_of_epoch(context.image, broker_id, broker_epoch) {
         return Decision::unchanged(Err(error));
     }
-    let first_producer_id = context.image.next_producer_id;
+    // A broker before Apache Kafka 3.0 that is started by mistake takes the block after the one in ZooKeeper. The quorum learns of that
+    // only later, and after the finalization not at all. So it never gives out that block.
+    let state = context.image.features.zk_migration_state;
+    let is_migrated = matches!(state, ZkMigrationState::Migration | ZkMigrationState::PostMigration);
+    let gap = if is_migrated { limits::PRODUCER_IDS_LEFT_TO_ZOOKEEPER } else { 0 };
+    let first_producer_id = context.image.next_producer_id.saturating_add(gap);
     let Some(next_producer_id) = first_producer_id.checked_add(limits::PRODUCER_ID_BLOCK_SIZE) else {
         let message = format!("producer IDs are exhausted at {first_producer_id}");
         return Decision::unchanged(Err(ApiError::new(ErrorCode::UNKNOWN_SERVER_ERROR, message)));

@@ -33,6 +33,19 @@ fn producer_id_blocks_never_overlap() {
 }
 
 #[test]
+fn after_a_migration_no_block_follows_one_that_zookeeper_may_show() {
+    use kedge_metadata_state::image::ZkMigrationState;
+    for state in [ZkMigrationState::Migration, ZkMigrationState::PostMigration] {
+        let mut cluster = Cluster::kraft_with([1]);
+        cluster.image.features.zk_migration_state = state;
+        let broker_epoch = cluster.broker_epoch(1);
+        let mut allocate =
+            || cluster.quietly(|context, _| allocate_producer_ids(context, 1, broker_epoch)).response.unwrap();
+        assert_eq!([allocate(), allocate()].map(|block| block.first_producer_id), [1_000_000, 2_001_000]);
+    }
+}
+
+#[test]
 fn replicas_are_assigned_to_directories() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     let topic_id = cluster.create("t", &[&[1, 2], &[2, 1]]);

@@ -1,11 +1,17 @@
 //! Change notices: numbered znodes that every broker reads and nobody answers. Pure.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use crate::{tree::Tree, znodes};
 
 /// Change notices older than this are removed by whoever sees them (`ZkNodeChangeNotificationListener`).
-pub(crate) const NOTICE_AGE_MAX_MS: i64 = 15 * 60 * 1000;
+const NOTICE_AGE_MAX_MS: i64 = 15 * 60 * 1000;
+
+/// The creation times of the notices that may be removed. A broker that has not read a removed notice misses its change, so the notice
+/// must be old by this node's clock and by ZooKeeper's, which the newest notice shows. One clock that jumps then removes nothing.
+pub(crate) fn expired_times(now_ms: i64, newest_notice_ms: i64) -> Range<i64> {
+    1..now_ms.min(newest_notice_ms) - NOTICE_AGE_MAX_MS
+}
 
 /// The last notice of each list that was handled.
 #[derive(Debug, Default)]
@@ -28,5 +34,19 @@ impl Handled {
         let last = self.0.get(list).copied().unwrap_or(-1);
         let is_fresh = |name: &&String| znodes::sequence_number(name).is_some_and(|number| number > last);
         names.iter().filter(is_fresh).map(|name| format!("{list}/{name}")).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_notice_expires_only_if_both_clocks_say_so() {
+        const HOUR_MS: i64 = 3_600_000;
+        let (created, later) = (10 * HOUR_MS, 11 * HOUR_MS);
+        assert!(expired_times(later, later).contains(&created));
+        assert!(!expired_times(later, created).contains(&created));
+        assert!(!expired_times(created, later).contains(&created));
     }
 }

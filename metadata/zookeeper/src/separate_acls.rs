@@ -17,7 +17,7 @@ use tokio::{
 use crate::{
     follow::{Changes, Follow, FollowedConnector},
     member::create_missing,
-    notices::NOTICE_AGE_MAX_MS,
+    notices::expired_times,
     store::now_ms,
     zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
     znodes::{self, is_of_acls},
@@ -134,8 +134,11 @@ async fn open(connector: &dyn FollowedConnector, may_begin: bool) -> Result<(Arc
 
 /// In the cluster's own tree its controller does this.
 async fn purge_notices(zk: &dyn Zk, list: &str) -> Result<(), MultiError> {
-    let old = 1..now_ms() - NOTICE_AGE_MAX_MS;
-    for name in zk.children(list, false).await? {
+    let names = zk.children(list, false).await?;
+    let Some(newest) = names.last() else { return Ok(()) };
+    let Some(newest) = zk.exists(&format!("{list}/{newest}"), false).await? else { return Ok(()) };
+    let old = expired_times(now_ms(), newest.ctime_ms);
+    for name in names {
         let path = format!("{list}/{name}");
         if !zk.exists(&path, false).await?.is_some_and(|stat| old.contains(&stat.ctime_ms)) {
             break;

@@ -13,7 +13,7 @@ use kedge_metadata_store::{AdminNodeRequest, Observed, Registration};
 
 use super::{Actor, broker_ids, now_ms};
 use crate::{
-    notices::NOTICE_AGE_MAX_MS,
+    notices::expired_times,
     reader::Reader,
     security,
     tree::{self, Tree},
@@ -322,10 +322,12 @@ impl Actor {
     }
 
     async fn purge_notices(&mut self, list: &str) {
-        let oldest_ms = now_ms() - NOTICE_AGE_MAX_MS;
         let Some(zk) = self.zk.clone() else { return };
         let mut old: Vec<String> = self.shadow.children(list).iter().map(|name| format!("{list}/{name}")).collect();
-        old.retain(|path| self.shadow.get(path).is_some_and(|node| (1..oldest_ms).contains(&node.stat.ctime_ms)));
+        let created_ms = |path: &String| self.shadow.get(path).map(|node| node.stat.ctime_ms);
+        let Some(newest_ms) = old.iter().filter_map(created_ms).max() else { return };
+        let expired = expired_times(now_ms(), newest_ms);
+        old.retain(|path| created_ms(path).is_some_and(|ms| expired.contains(&ms)));
         old.iter().for_each(|path| self.shadow.remove(path));
         // Every broker does this; whoever is second finds it gone. A script that changes every topic leaves thousands.
         let purge = |path| zk.multi(vec![Op::delete(path, None)]).map(drop);

@@ -139,7 +139,17 @@ impl Clients {
         result
     }
 
-    pub(super) fn librdkafka_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
+    /// For the start of an Apache Kafka broker that may find no active controller in ZooKeeper. Unlike Kedge, it first reports every
+    /// topic as unknown, and librdkafka then fails its records.
+    pub(super) fn pause_librdkafka(&mut self) {
+        self.librdkafka_processes().for_each(ManagedProcess::pause);
+    }
+
+    pub(super) fn resume_librdkafka(&mut self) {
+        self.librdkafka_processes().for_each(ManagedProcess::resume);
+    }
+
+    fn librdkafka_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
         self.idempotent_producer.producer_processes().chain([&mut self.librdkafka])
     }
 

@@ -11,7 +11,7 @@ use kedge_compat_tests::chaos::{
     scenario::Mistake,
     schedule::{Restart, State},
 };
-use kedge_real_parts::{ClassPath, ManagedProcess};
+use kedge_real_parts::ClassPath;
 
 use super::{
     Checked, Run, inspect, not_recovered, poll,
@@ -172,6 +172,9 @@ impl Run<'_> {
         self.say(&format!("  node {id} runs {:?} with {}", wrong.program, wrong.config.write().unwrap().display()));
 
         let is_running = self.state != State::Stopped;
+        if !wrong.program.is_kedge() {
+            self.clients.pause_librdkafka();
+        }
         let server = self.nodes.server(id);
         if is_running {
             server.stop()?;
@@ -183,6 +186,7 @@ impl Run<'_> {
         }
         let end = server.process().terminate_and_wait(WRONG_START_LIMIT);
         server.kill();
+        self.clients.resume_librdkafka();
         self.say(&format!("  its start: {start:?}; its end: {end:?}"));
         self.summary.count_injected("starts with a previous file or program");
         if is_running {
@@ -204,14 +208,13 @@ impl Run<'_> {
         })
     }
 
-    /// Starts Apache Kafka after a cancelled conversion. As the manual says, the librdkafka producers do not run meanwhile: after a
-    /// stop of all brokers, Apache Kafka first reports every topic as unknown, and they would fail their records.
+    /// Starts Apache Kafka after a cancelled conversion.
     pub(super) fn start_old_brokers(&mut self) -> Checked<()> {
-        self.clients.librdkafka_processes().for_each(ManagedProcess::pause);
+        self.clients.pause_librdkafka();
         self.nodes.brokers_mut().for_each(Server::start);
         let started = self.nodes.brokers_mut().try_for_each(Server::wait_until_started);
         let started = started.and_then(|()| self.wait_until_in_sync());
-        self.clients.librdkafka_processes().for_each(ManagedProcess::resume);
+        self.clients.resume_librdkafka();
         started
     }
 

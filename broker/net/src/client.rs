@@ -3,6 +3,9 @@
 //!
 //! A peer closes what was idle for its `connections.max.idle.ms`, and all when it ends. As nothing is under way then, the connection opens
 //! itself again.
+//!
+//! A request that fails, times out or is cancelled resets its connection. Otherwise it could arrive when a network partition ends, long
+//! after the caller has sent it again and gone on.
 
 mod pipelined;
 
@@ -70,6 +73,12 @@ impl ClientError {
     /// The log-in was refused, or TLS by either end: it will be at the next try too.
     pub fn is_refusal(&self) -> bool {
         matches!(self, ClientError::Io(error) if is_refusal(error))
+    }
+
+    /// Whether the peer has closed or reset the connection. After other failures, it may still receive the request.
+    pub fn is_closed_by_peer(&self) -> bool {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        matches!(self, ClientError::Io(error) if matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe))
     }
 }
 
@@ -143,7 +152,7 @@ impl NodeConnection {
 
     /// Whether the next request can be sent on the present connection.
     pub async fn is_open(&mut self) -> bool {
-        // Nothing is due between two requests: what can be read is the end, or the late answer to a request that was given up.
+        // Nothing is due between two requests, so whatever can be read ends the connection.
         !self.is_session_over() && self.last_used.elapsed() < IDLE_MAX && self.stream.is_quiet().await
     }
 
@@ -250,12 +259,29 @@ impl NodeConnection {
     }
 }
 
+/// Resets a connection if its request ends without an answer.
+struct InFlight<'a> {
+    stream: &'a mut Stream,
+    is_answered: bool,
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        if !self.is_answered {
+            self.stream.reset();
+        }
+    }
+}
+
 /// Sends one request on a connection that has no other under way; the decoder stands behind the response header.
 async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> Result<Decoder, ClientError> {
+    let mut request = frame(header, body.clone())?;
+    let mut in_flight = InFlight { stream, is_answered: false };
     // One write: each is a packet, and wakes the peer.
-    stream.write_all_buf(&mut frame(header, body.clone())?).await?;
-    stream.flush().await?;
-    let mut input = Decoder::new(read_frame(stream, header.correlation_id).await?);
+    in_flight.stream.write_all_buf(&mut request).await?;
+    in_flight.stream.flush().await?;
+    let mut input = Decoder::new(read_frame(in_flight.stream, header.correlation_id).await?);
+    in_flight.is_answered = true;
     header::decode_response_header(header.api_key, header.api_version, &mut input)?;
     Ok(input)
 }
@@ -365,6 +391,26 @@ mod tests {
         let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", TIMEOUT).await.unwrap();
         assert_eq!(ask(&mut connection).await.unwrap(), 129 * MIB);
         peer.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_request_that_is_given_up_is_not_delivered_later() {
+        const WAIT: Duration = Duration::from_millis(100);
+        // More than the peer's socket takes, so that the rest waits in the sender's, as it does while packets are dropped.
+        let body = Bytes::from(vec![0; 256 * 1024]);
+        for (deadline, cancelled_after) in [(WAIT, TIMEOUT), (TIMEOUT, WAIT)] {
+            let (socket, address) = listen().await;
+            rustix::net::sockopt::set_socket_recv_buffer_size(&socket, 4096).unwrap();
+            let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", TIMEOUT).await.unwrap();
+            let answer = timeout(cancelled_after, connection.exchange(ApiKey(30_000), 0, body.clone(), deadline)).await;
+            assert!(!matches!(answer, Ok(Ok(_))));
+            drop(connection);
+
+            let mut received = Vec::new();
+            let end = socket.accept().await.unwrap().0.read_to_end(&mut received).await;
+            assert_eq!(end.map_err(|error| error.kind()), Err(io::ErrorKind::ConnectionReset));
+            assert!(received.len() < body.len());
+        }
     }
 
     /// The address of a pod that has ended is another one's within seconds.

@@ -186,14 +186,39 @@ impl Stream {
         let Stream::Tls(tls) = self else { return Ok(()) };
         let records = tls.get_ref().0;
         let Stream::Plain(socket) = &records.below else { return Ok(()) };
-        if records.is_between_two() && kernel::can_hand_over(tls) && KernelTls::prepare(socket)
-            // A closed pipe holds the place meanwhile.
-            && let Stream::Tls(tls) = std::mem::replace(self, Stream::Memory(tokio::io::duplex(1).0))
+        if records.is_between_two()
+            && kernel::can_hand_over(tls)
+            && KernelTls::prepare(socket)
+            && let Stream::Tls(tls) = self.take()
             && let (Records { below: Stream::Plain(socket), .. }, keys) = kernel::hand_over(*tls)?
         {
             *self = Stream::KernelTls(KernelTls::begin(socket, &keys)?);
         }
         Ok(())
+    }
+
+    /// Closes the connection, and discards what the peer has not received yet. After an ordinary close, the kernel keeps trying to
+    /// deliver that.
+    pub(crate) fn reset(&mut self) {
+        let stream = self.take();
+        if let Some(socket) = stream.socket() {
+            // This fails only if the connection has ended already.
+            let _ = sockopt::set_socket_linger(socket, Some(Duration::ZERO));
+        }
+    }
+
+    /// Leaves a closed connection in its place.
+    fn take(&mut self) -> Stream {
+        std::mem::replace(self, Stream::Memory(tokio::io::duplex(1).0))
+    }
+
+    fn socket(&self) -> Option<&TcpStream> {
+        match self {
+            Stream::Plain(socket) => Some(socket),
+            Stream::Tls(tls) => tls.get_ref().0.below.socket(),
+            Stream::KernelTls(tls) => Some(&tls.socket),
+            Stream::Memory(_) => None,
+        }
     }
 
     fn io(self: Pin<&mut Self>) -> Pin<&mut dyn Io> {

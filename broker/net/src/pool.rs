@@ -1,11 +1,14 @@
 //! Connections to other brokers for requests that come many at once and each wait for something of their own.
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, marker::PhantomData, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_protocol::Request;
 use parking_lot::Mutex;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
 
 use crate::{
     client::{ClientError, NodeConnection},
@@ -28,7 +31,26 @@ pub struct ConnectionPool {
 struct Peer {
     address: String,
     idle: Mutex<Vec<NodeConnection>>,
-    at_once: Semaphore,
+    at_once: Arc<Semaphore>,
+}
+
+/// A connection that is ready for one request of the type `R`.
+#[derive(Debug)]
+pub struct PooledConnection<R> {
+    peer: Arc<Peer>,
+    connection: NodeConnection,
+    api_version: i16,
+    _permit: OwnedSemaphorePermit,
+    request: PhantomData<fn(R)>,
+}
+
+impl<R: Request> PooledConnection<R> {
+    /// Sends the request. After a response, the connection returns to the pool.
+    pub async fn call(mut self, request: &R, deadline: Duration) -> Result<R::Response, ClientError> {
+        let answer = self.connection.call(self.api_version, request, deadline).await?;
+        self.peer.idle.lock().push(self.connection);
+        Ok(answer)
+    }
 }
 
 impl ConnectionPool {
@@ -38,7 +60,7 @@ impl ConnectionPool {
     }
 
     /// Asks a broker, where `image` says that it is, in the newest version that both speak. [`ClientError::Unreachable`] if nothing was
-    /// sent. Who drops the future closes the connection.
+    /// sent. Dropping the future resets the connection.
     pub async fn call<R: Request>(
         &self,
         image: &Image,
@@ -47,11 +69,22 @@ impl ConnectionPool {
         request: &R,
         deadline: Duration,
     ) -> Result<R::Response, ClientError> {
+        self.connect::<R>(image, broker_id, spoken, deadline).await?.call(request, deadline).await
+    }
+
+    /// The part of [`ConnectionPool::call`] before the request is sent, which can be given up without any effect.
+    pub async fn connect<R: Request>(
+        &self,
+        image: &Image,
+        broker_id: BrokerId,
+        spoken: RangeInclusive<i16>,
+        deadline: Duration,
+    ) -> Result<PooledConnection<R>, ClientError> {
         let unreachable = |error| ClientError::Unreachable(Box::new(error));
         let no_address = || unreachable(std::io::Error::other("the metadata has no address for this broker").into());
         let peer = self.peer(image, broker_id).ok_or_else(no_address)?;
-        let permit = timeout(deadline, peer.at_once.acquire()).await;
-        let _permit = permit.map_err(|_| unreachable(ClientError::TimedOut(deadline)))?;
+        let permit = timeout(deadline, peer.at_once.clone().acquire_owned()).await;
+        let permit = permit.ok().and_then(Result::ok).ok_or_else(|| unreachable(ClientError::TimedOut(deadline)))?;
         let idle = peer.idle.lock().pop();
         let mut connection = match idle {
             Some(connection) => connection,
@@ -60,9 +93,8 @@ impl ConnectionPool {
                 opened.map_err(unreachable)?.meant_for(broker_id)
             }
         };
-        let answer = connection.call_newest(spoken, request, deadline).await?;
-        peer.idle.lock().push(connection);
-        Ok(answer)
+        let api_version = connection.agree(R::KEY, spoken, deadline).await?;
+        Ok(PooledConnection { peer, connection, api_version, _permit: permit, request: PhantomData })
     }
 
     fn peer(&self, image: &Image, broker_id: BrokerId) -> Option<Arc<Peer>> {
@@ -70,7 +102,7 @@ impl ConnectionPool {
         let mut peers = self.peers.lock();
         if peers.get(&broker_id).is_none_or(|peer| peer.address != address) {
             peers.retain(|known, _| image.cluster.brokers.contains_key(known));
-            let peer = Peer { address, idle: Mutex::default(), at_once: Semaphore::new(AT_ONCE) };
+            let peer = Peer { address, idle: Mutex::default(), at_once: Arc::new(Semaphore::new(AT_ONCE)) };
             peers.insert(broker_id, Arc::new(peer));
         }
         peers.get(&broker_id).cloned()

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
-use kedge_net::{clock::SharedClock, pool::ConnectionPool};
+use kedge_net::{client::ClientError, clock::SharedClock, pool::ConnectionPool};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -14,7 +14,7 @@ use kedge_protocol::{
     },
 };
 use kedge_replica::{AppendOrigin, ImageCell, ReplicaManager};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{info, warn};
 
 use super::{core::Marking, transaction::Partitions};
@@ -66,58 +66,93 @@ impl Markers {
     }
 
     /// Returns when every partition has its marker or is gone. No refusal ends it: if this coordinator is the former one, its shard is closed.
-    pub(super) async fn send(&self, marking: &mut Marking, term: ShardTerm) {
+    ///
+    /// A partition has at most one request in flight. A leader that hangs does not delay the retries for other leaders.
+    pub(super) async fn send(&self, marking: &Marking, term: ShardTerm) {
         let marker =
             Marker { producer: marking.producer, is_commit: marking.is_commit, coordinator_epoch: term.leader_epoch };
-        let (mut pause, mut late_at) = (PAUSES.0, Instant::now() + LATE_AFTER);
+        let transactional_id = &marking.transactional_id;
+        let mut unsent = marking.partitions.clone();
+        let mut in_flight = FuturesUnordered::new();
+        let mut pause = PAUSES.0;
+        let mut late_at = Instant::now() + LATE_AFTER;
         loop {
             let image = self.image.load().image;
-            let by_leader = by_leader(&image, marking, term.since.elapsed() >= METADATA_DELAY_MAX);
-            let sent = by_leader.iter().map(|(leader, partitions)| async {
+            if term.since.elapsed() >= METADATA_DELAY_MAX {
+                remove_deleted(&image, transactional_id, &mut unsent);
+            }
+            for (leader, partitions) in take_by_leader(&image, &mut unsent) {
+                in_flight.push(self.send_to(image.clone(), leader, marker, partitions));
+            }
+            let retry_at = Instant::now() + pause;
+            pause = PAUSES.1.min(pause * 2);
+            loop {
                 tokio::select! {
                     biased;
-                    written = self.send_to(&image, *leader, marker, partitions) => written,
-                    () = self.no_longer_leads(*leader, partitions) => Vec::new(),
+                    Some(failed) = in_flight.next() => {
+                        each(&failed).for_each(|(topic, partition)| insert(&mut unsent, topic, partition));
+                    }
+                    () = sleep_until(retry_at), if !unsent.is_empty() => break,
+                    else => return,
                 }
-            });
-            for (topic, partition) in join_all(sent).await.into_iter().flatten() {
-                marking.partitions.get_mut(&topic).map(|partitions| partitions.remove(&partition));
-            }
-            marking.partitions.retain(|_, partitions| !partitions.is_empty());
-            if marking.partitions.is_empty() {
-                return;
             }
             if Instant::now() >= late_at {
-                let (transactional_id, partitions) = (&marking.transactional_id, &marking.partitions);
                 warn!(
                     transactional_id,
-                    ?partitions,
+                    partitions = ?unsent,
                     "[TransactionCoordinator] cannot complete a transaction yet: the leaders of these partitions \
                      have not accepted its markers"
                 );
                 late_at = Instant::now() + LATE_AFTER;
             }
-            sleep(pause).await;
-            pause = PAUSES.1.min(pause * 2);
         }
     }
 
-    /// One try; the partitions that are done.
+    /// Makes one attempt, and returns the partitions that still lack the marker.
     async fn send_to(
+        &self,
+        image: Arc<Image>,
+        leader: BrokerId,
+        marker: Marker,
+        mut partitions: Partitions,
+    ) -> Partitions {
+        let written = if leader == self.broker_id {
+            self.write_all(marker, &partitions).await
+        } else {
+            self.ask(&image, leader, marker, &partitions).await.unwrap_or_default()
+        };
+        for (topic, partition) in written {
+            partitions.get_mut(&topic).map(|partitions| partitions.remove(&partition));
+        }
+        partitions
+    }
+
+    /// Writes the marker on this broker, and returns the partitions that have it.
+    async fn write_all(&self, marker: Marker, partitions: &Partitions) -> Vec<(String, i32)> {
+        let write = |(topic, partition): (&String, i32)| {
+            let topic = topic.clone();
+            async move { self.write(marker, &topic, partition).await.ok().map(|()| (topic, partition)) }
+        };
+        let writes: Vec<_> = each(partitions).map(write).collect();
+        timeout(self.timeout, join_all(writes)).await.into_iter().flatten().flatten().collect()
+    }
+
+    /// The same on another broker. None if it has not answered.
+    ///
+    /// A marker does not name its transaction, so a late copy would end the producer's next one. As in Kafka, a request that was sent
+    /// is therefore given up only if the leader closes the connection, or after `request.timeout.ms`.
+    async fn ask(
         &self,
         image: &Image,
         leader: BrokerId,
         marker: Marker,
         partitions: &Partitions,
-    ) -> Vec<(String, i32)> {
-        if leader == self.broker_id {
-            let write = |(topic, partition): (&String, i32)| {
-                let topic = topic.clone();
-                async move { self.write(marker, &topic, partition).await.ok().map(|()| (topic, partition)) }
-            };
-            let writes: Vec<_> = each(partitions).map(write).collect();
-            return timeout(self.timeout, join_all(writes)).await.into_iter().flatten().flatten().collect();
-        }
+    ) -> Option<Vec<(String, i32)>> {
+        let connection = tokio::select! {
+            biased;
+            connection = self.leaders.connect(image, leader, 0..=1, self.timeout) => connection.ok()?,
+            () = self.until_a_leader_changes(leader, partitions) => return None,
+        };
         let topics = partitions.iter().map(|(name, partitions)| WritableTxnMarkerTopic {
             name: name.clone(),
             partition_indexes: partitions.iter().copied().collect(),
@@ -129,48 +164,63 @@ impl Markers {
             topics: topics.collect(),
             coordinator_epoch: marker.coordinator_epoch,
         }];
-        let answer = self.leaders.call(image, leader, 0..=1, &WriteTxnMarkersRequest { markers }, self.timeout).await;
+        let times_out_at = Instant::now() + self.timeout;
+        let answer = connection.call(&WriteTxnMarkersRequest { markers }, self.timeout).await;
+        // The kernel gives a silent peer up sooner than that.
+        if answer.as_ref().is_err_and(|error| matches!(error, ClientError::Io(_)) && !error.is_closed_by_peer()) {
+            sleep_until(times_out_at).await;
+        }
         // A log in a format before transactions holds none.
         let is_done = |code| matches!(ErrorCode(code), ErrorCode::NONE | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT);
         let mut done = Vec::new();
-        for topic in answer.into_iter().flat_map(|answer| answer.markers).flat_map(|marker| marker.topics) {
+        for topic in answer.ok()?.markers.into_iter().flat_map(|marker| marker.topics) {
             let partitions = topic.partitions.iter().filter(|partition| is_done(partition.error_code));
             done.extend(partitions.map(|partition| (topic.name.clone(), partition.partition_index)));
         }
-        done
+        Some(done)
     }
 
-    /// A leader that hangs is not waited for once it has a successor everywhere.
-    async fn no_longer_leads(&self, leader: BrokerId, partitions: &Partitions) {
+    async fn until_a_leader_changes(&self, leader: BrokerId, partitions: &Partitions) {
         let mut images = self.image.subscribe();
-        let leads = |image: &Image| {
-            each(partitions).any(|(topic, partition)| leader_of(image, topic, partition) == Some(leader))
+        let has_changed = |image: &Image| {
+            each(partitions).any(|(topic, partition)| leader_of(image, topic, partition) != Some(leader))
         };
         // The cell lives as long as this.
-        let _ = images.wait_for(|published| !leads(&published.image)).await;
+        let _ = images.wait_for(|published| has_changed(&published.image)).await;
     }
 }
 
-/// The partitions that somebody leads, by their leader. If `is_complete`, those that the image does not have are taken out of `marking`.
-fn by_leader(image: &Image, marking: &mut Marking, is_complete: bool) -> BTreeMap<BrokerId, Partitions> {
-    let mut by_leader: BTreeMap<BrokerId, Partitions> = BTreeMap::new();
-    for (topic, partitions) in &mut marking.partitions {
-        partitions.retain(|partition| match leader_of(image, topic, *partition) {
-            None if is_complete => {
+fn remove_deleted(image: &Image, transactional_id: &str, unsent: &mut Partitions) {
+    for (topic, partitions) in unsent {
+        partitions.retain(|partition| {
+            let exists = leader_of(image, topic, *partition).is_some();
+            if !exists {
                 info!(
-                    marking.transactional_id,
+                    transactional_id,
                     "[TransactionCoordinator] skipping the transaction marker for {topic}-{partition}, which was \
                      deleted"
                 );
-                false
             }
-            Some(leader @ 0..) => {
-                by_leader.entry(leader).or_default().entry(topic.clone()).or_default().insert(*partition)
-            }
-            _ => !has_bug(PlantedBug::UnseenIsDeleted),
+            exists
         });
     }
+}
+
+/// Takes the partitions that have a leader out of `unsent`.
+fn take_by_leader(image: &Image, unsent: &mut Partitions) -> BTreeMap<BrokerId, Partitions> {
+    let mut by_leader: BTreeMap<BrokerId, Partitions> = BTreeMap::new();
+    for (topic, partition) in each(&std::mem::take(unsent)) {
+        match leader_of(image, topic, partition) {
+            Some(leader @ 0..) => insert(by_leader.entry(leader).or_default(), topic, partition),
+            _ if has_bug(PlantedBug::UnseenIsDeleted) => {}
+            _ => insert(unsent, topic, partition),
+        }
+    }
     by_leader
+}
+
+fn insert(partitions: &mut Partitions, topic: &str, partition: i32) {
+    partitions.entry(topic.to_owned()).or_default().insert(partition);
 }
 
 pub(super) fn leader_of(image: &Image, topic: &str, partition: i32) -> Option<BrokerId> {
@@ -180,3 +230,6 @@ pub(super) fn leader_of(image: &Image, topic: &str, partition: i32) -> Option<Br
 fn each(partitions: &Partitions) -> impl Iterator<Item = (&String, i32)> {
     partitions.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |partition| (topic, *partition)))
 }
+
+#[cfg(test)]
+mod tests;

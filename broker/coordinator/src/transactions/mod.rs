@@ -80,10 +80,10 @@ impl TransactionCoordinator {
             append_timeout: markers.timeout,
             expiry_interval: positive(config.transaction_remove_expired_transaction_cleanup_interval_ms),
             load_bytes: usize::try_from(config.transaction_state_log_load_buffer_size).unwrap_or(1),
-            run_errand: Box::new(move |mut marking: Marking, term| {
+            run_errand: Box::new(move |marking: Marking, term| {
                 let sender = sender.clone();
                 Box::pin(async move {
-                    sender.send(&mut marking, term).await;
+                    sender.send(&marking, term).await;
                     Box::new(move |core: &mut Core, now_ms| core.marked(now_ms, &marking.transactional_id))
                         as Event<Core>
                 })

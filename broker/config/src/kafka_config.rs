@@ -206,6 +206,8 @@ kafka_config! {
         kedge_max_pipelined_produce_requests: i32 = "kedge.max.pipelined.produce.requests", "64", at_least(1), ReadOnly;
         /// Pipelines the requests of producers without idempotence too.
         kedge_pipeline_without_idempotence_enable: bool = "kedge.pipeline.without.idempotence.enable", "false", ANY, ReadOnly;
+        /// A former leader forwards idempotent batches to the new leader.
+        kedge_produce_forwarding_enable: bool = "kedge.produce.forwarding.enable", "false", ANY, ReadOnly;
         /// SO_SNDBUF; −1 leaves it to the system.
         socket_send_buffer_bytes: i32 = "socket.send.buffer.bytes", "102400", at_least(-1), ReadOnly;
         /// SO_RCVBUF; −1 leaves it to the system.

@@ -26,6 +26,8 @@ pub struct ReplicaConfig {
     pub verifies_transactions: bool,
     /// `kedge.pipeline.without.idempotence.enable`.
     pub pipelines_without_idempotence: bool,
+    /// `kedge.produce.forwarding.enable`.
+    pub forwards_produce: bool,
     /// `replica.selector.class` sends consumers to a replica in their rack.
     pub selects_by_rack: bool,
     /// `replica.lag.time.max.ms`.
@@ -82,6 +84,7 @@ impl ReplicaConfig {
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
             verifies_transactions: config.transaction_partition_verification_enable,
             pipelines_without_idempotence: config.kedge_pipeline_without_idempotence_enable,
+            forwards_produce: config.kedge_produce_forwarding_enable,
             selects_by_rack: config.replica_selector_class.as_deref() == Some(RACK_AWARE_SELECTOR),
             replica_lag_time_max: ms(config.replica_lag_time_max_ms),
             replica_fetch_wait_max: ms(config.replica_fetch_wait_max_ms.into()),

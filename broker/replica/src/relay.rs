@@ -4,7 +4,8 @@
 //! each of many partitions meets every leader that has moved once, and all that it has for that partition waits. Here it waits for one more
 //! hop. Clients ask for metadata every five minutes, if nothing fails, and go to the new leader by themselves.
 //!
-//! A client sees nothing that it could not see with Kafka:
+//! It needs `kedge.produce.forwarding.enable`, because a forwarded batch escapes the client's limit of five requests per connection: the
+//! leader may have forgotten the batch when the client retries it. Records are still written once and in order:
 //!
 //! - Only batches of idempotent producers are passed on. If the new leader's answer is late or lost, the client sends the batch again,
 //!   and only its sequence number keeps it from being written twice. Other batches are refused unwritten, as in Kafka.
@@ -92,7 +93,8 @@ impl Relay {
 impl ReplicaManager {
     /// Whether [`ReplicaManager::produce`] would pass this batch on to another broker.
     pub fn would_pass_on(&self, image: &Image, (id, records): &Entry, required_acks: i16) -> bool {
-        required_acks == -1
+        self.config.forwards_produce
+            && required_acks == -1
             && self.relay.is_open(image, self.config.broker_id, *id)
             && is_idempotent(records)
             // A broker whose disk has failed sends its clients away.

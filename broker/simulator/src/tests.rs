@@ -183,11 +183,11 @@ fn groups_that_are_read_in_part_are_found() {
 #[test]
 fn mistakes_in_transactions_are_found() {
     for (bug, symptom, first_seed) in [
-        (PlantedBug::NobodyVerifies, "teller-", 0),
-        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 5),
+        (PlantedBug::NobodyVerifies, "teller-", 1),
+        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 10),
         (PlantedBug::FailedWriteStaysPending, "does not come to rest", 1),
         (PlantedBug::UnseenIsDeleted, "teller-", 5),
-        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 151),
+        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 181),
     ] {
         is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom, first_seed);
     }

@@ -152,6 +152,7 @@ impl How {
         if self.is_on_zookeeper {
             properties += &format!("kedge.fast.failover.enable={}\n", random.one_in(3));
         }
+        properties += &format!("kedge.produce.forwarding.enable={}\n", random.one_in(2));
         properties
     }
 }

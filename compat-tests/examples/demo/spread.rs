@@ -59,7 +59,10 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
 
 /// Properties for every node. The disk limit is lifted, so that the demo does not depend on this machine's free space.
 fn extra_properties() -> Properties {
-    Properties::new().with("min.insync.replicas", 2).with("kedge.balance.disk.max.percent", 100)
+    Properties::new()
+        .with("min.insync.replicas", 2)
+        .with("kedge.balance.disk.max.percent", 100)
+        .with("kedge.produce.forwarding.enable", true)
 }
 
 /// Fills a topic, so that its partitions take a while to move.

@@ -182,6 +182,10 @@ impl TestBroker {
         TestBroker::start_with(ReplicaConfig::for_test(broker_id))
     }
 
+    pub(super) fn start_forwarding(broker_id: BrokerId) -> TestBroker {
+        TestBroker::start_with(ReplicaConfig { forwards_produce: true, ..ReplicaConfig::for_test(broker_id) })
+    }
+
     pub(super) fn start_with(config: ReplicaConfig) -> TestBroker {
         TestBroker::start_in(tempfile::tempdir().unwrap(), &[""], config, kraft(), Arc::new(OsFileSystem))
     }

@@ -7,7 +7,7 @@ use kedge_protocol::messages::{
 use tokio::time::advance;
 
 use super::{
-    replication::{Pair, TIMEOUT, led_by, pair},
+    replication::{Pair, TIMEOUT, forwarding_pair, led_by, pair},
     *,
 };
 use crate::AppendOrigin;
@@ -43,8 +43,16 @@ async fn produce(pair: &Pair, records: Bytes) -> Result<i64, ErrorCode> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_knows_the_old_leader_is_served() {
+async fn by_default_a_former_leader_rejects_a_batch_without_writing_it() {
     let pair = pair().await;
+    pair.learn_both(&led_by(2, 2, &[1, 2], 2));
+    assert_eq!(produce(&pair, first_batch_of(4, &["there"])).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    assert_eq!(pair.brokers[1].log_end_offset(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_knows_the_old_leader_is_served() {
+    let pair = forwarding_pair().await;
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     assert_eq!(produce(&pair, batch(&["here"])).await, Ok(0));
 
@@ -78,7 +86,7 @@ async fn a_client_that_knows_the_old_leader_is_served() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_record_is_written_once_if_the_new_leader_does_not_answer() {
     for records in [batch(&["plain"]), first_batch_of(3, &["idempotent"])] {
-        let pair = pair().await;
+        let pair = forwarding_pair().await;
         // Broker 3 never fetches, so the new leader appends and does not answer.
         pair.learn_both(&with_replicas(&[1, 2, 3], state(id(0), 2, 1, &[1, 2, 3], 1)));
         produce(&pair, records.clone()).await.unwrap_err();
@@ -92,7 +100,7 @@ async fn a_record_is_written_once_if_the_new_leader_does_not_answer() {
 #[tokio::test(start_paused = true)]
 async fn a_topic_may_be_deleted_while_its_records_are_on_their_way() {
     let before = TestBroker::start(1).with_cluster([1, 2, 3]).learn([led_by(2, 1, &[1, 2], 1)]);
-    let broker = TestBroker::start(1);
+    let broker = TestBroker::start_forwarding(1);
     let outcomes = broker.manager.produce(&before, vec![(id(0), first_batch_of(3, &["late"]))], -1, TIMEOUT).await;
     assert_eq!(outcomes[0].as_ref().unwrap_err().code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
 }
@@ -114,7 +122,7 @@ async fn it_ends_when_clients_have_asked_for_metadata() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_with_a_failed_log_directory_forwards_nothing() {
-    let pair = pair().await;
+    let pair = forwarding_pair().await;
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     let manager = &pair.brokers[0].manager;
     manager.directory_failed(&manager.logs().dirs()[0].path);

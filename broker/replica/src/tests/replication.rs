@@ -90,11 +90,20 @@ pub(super) async fn pair() -> Pair {
     pair_of(KEDGE).await
 }
 
+/// With `kedge.produce.forwarding.enable`.
+pub(super) async fn forwarding_pair() -> Pair {
+    pair_with(KEDGE, TestBroker::start_forwarding).await
+}
+
 async fn pair_of(manner: Manner) -> Pair {
+    pair_with(manner, TestBroker::start).await
+}
+
+async fn pair_with(manner: Manner, start: fn(BrokerId) -> TestBroker) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
     let brokers = [1, 2].map(|broker_id| {
-        let broker = TestBroker::start(broker_id).with_cluster([ports[0], ports[1], 9]);
+        let broker = start(broker_id).with_cluster([ports[0], ports[1], 9]);
         broker.manager.start_background();
         broker
     });

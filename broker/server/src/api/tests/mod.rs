@@ -129,6 +129,7 @@ impl TestNode {
             node_id: 1,
             num_partitions,
             default_replication_factor,
+            kedge_produce_forwarding_enable: true,
             all_values: Arc::new(all_values.into()),
             ..KafkaConfig::for_test()
         };

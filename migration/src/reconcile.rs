@@ -11,6 +11,7 @@ use kedge_metadata_state::{
     BrokerId, Image, MetadataVersion, PartitionId, Record, SidecarRecord, TopicId, Uuid,
     diff::{DiffScope, diff_holdable, is_same_but_local},
     image::{LeaderRecoveryState, PartitionImage, TopicImage, ZkMigrationState, topics::DIRECTORY_MIGRATING},
+    producer_ids::PRODUCER_IDS_SKIPPED,
     records::{
         BeginTransactionRecord, EndTransactionRecord, MetadataRecord, ProducerIdsRecord, ZkMigrationStateRecord,
     },
@@ -24,11 +25,6 @@ pub const BATCH_RECORDS_MAX: usize = 10_000;
 /// Most bytes of the records of one metadata log entry: Kafka's 8 MiB, less the batch's header and the facts beside it
 /// (twenty foreign writes, each with the name of a topic).
 pub const BATCH_BYTES_MAX: usize = 8 * 1024 * 1024 - 16 * 1024;
-/// Producer ids of a block, as Kafka hands them out.
-pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
-/// Blocks left out at each transfer: `/latest_producer_id_block` has no epoch check, so a deposed controller may still
-/// take blocks after it was read.
-pub const PRODUCER_ID_BLOCKS_SKIPPED: i64 = 1000;
 /// The name that Kafka gives the copy's transaction.
 const TRANSACTION_NAME: &str = "ZK Migration";
 
@@ -127,7 +123,7 @@ pub fn copy_target(raft: &Image, tree: &Image) -> Image {
         let settled = TopicImage { partitions: partitions.collect(), ..TopicImage::clone(topic) };
         target.topics.insert(Arc::new(settled));
     }
-    target.next_producer_id = raft.next_producer_id.max(tree.next_producer_id) + skipped_producer_ids();
+    target.next_producer_id = raft.next_producer_id.max(tree.next_producer_id) + PRODUCER_IDS_SKIPPED;
     target.security = security::target(raft, tree);
     // What an old tool still waits for goes on, and the mirror takes it out of the tree when it is done.
     let reassignment_requests = tree.sidecar.reassignment_requests.clone();
@@ -168,10 +164,6 @@ fn with_known_directories(raft: &Image, partition: &Arc<PartitionImage>) -> Arc<
         true => partition.clone(),
         false => Arc::new(PartitionImage { directories, ..(**partition).clone() }),
     }
-}
-
-fn skipped_producer_ids() -> i64 {
-    PRODUCER_ID_BLOCKS_SKIPPED * PRODUCER_ID_BLOCK_SIZE
 }
 
 /// Cuts records into entries, in order. The records of `end` stay together in the last one.
@@ -365,7 +357,7 @@ pub fn evening(raft: &Image, uneven: &[(TopicId, PartitionId)]) -> Vec<Vec<Recor
         MetadataRecord::ProducerIds(ProducerIdsRecord {
             broker_id: -1,
             broker_epoch: -1,
-            next_producer_id: raft.next_producer_id + skipped_producer_ids(),
+            next_producer_id: raft.next_producer_id + PRODUCER_IDS_SKIPPED,
         })
         .into(),
     ];

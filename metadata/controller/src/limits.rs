@@ -9,12 +9,6 @@ pub const RECORDS_PER_BATCH_MAX: usize = 10_000;
 /// Elections that one pass of a periodic scan may make.
 pub const ELECTIONS_PER_PASS_MAX: usize = 1_000;
 
-/// Ids in a producer-id block (KIP-730).
-pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1_000;
-
-/// The producer IDs that the quorum of a migrated cluster leaves out before each block.
-pub const PRODUCER_IDS_LEFT_TO_ZOOKEEPER: i64 = 1_000 * PRODUCER_ID_BLOCK_SIZE;
-
 /// Replicas that one AssignReplicasToDirs request may name.
 pub const DIRECTORY_ASSIGNMENTS_PER_REQUEST_MAX: usize = 2_250;
 

@@ -9,6 +9,7 @@
 //! - [`diff`]: computes the records that turn one image into another. The migration uses it to copy, repair and verify.
 //! - [`acl`]: the types that describe an ACL.
 //! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
+//! - [`producer_ids`]: the size of a block of producer IDs, and how many a migration skips.
 //! - [`undo`]: what the metadata says about the undo of a finalized migration.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
 //! - [`voters`]: the voters of a dynamic quorum. They are in control records, and not in the image.
@@ -27,6 +28,7 @@ pub mod image;
 pub mod loader;
 pub mod metadata_version;
 pub mod oldest_peer_version;
+pub mod producer_ids;
 pub mod record;
 pub mod sidecar;
 pub mod undo;

@@ -15,6 +15,7 @@ use kedge_metadata_state::{
     Image, PartitionId, Record, TopicId, TopicIdPartition, Touched,
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage},
     oldest_peer_version,
+    producer_ids::PRODUCER_ID_BLOCK_SIZE,
     records::MetadataRecord,
 };
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
@@ -32,8 +33,6 @@ pub const OPS_MAX: usize = 98;
 pub const MULTI_BYTES_MAX: usize = 512 * 1024;
 /// Most bytes of one znode; it is then alone in its multi.
 pub const ZNODE_BYTES_MAX: usize = 1000 * 1024;
-/// Producer ids per block.
-pub(crate) const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 
 /// Whose decisions are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

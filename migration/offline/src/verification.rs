@@ -2,11 +2,10 @@
 //!
 //! The comparison is that of `kedge migrate verify`. The second reader's result first gets the changes that a conversion must make.
 
-use kedge_metadata_state::{Image, image::PartitionImage};
+use kedge_metadata_state::{Image, image::PartitionImage, producer_ids::PRODUCER_IDS_SKIPPED};
 use kedge_migration::{
     codes,
     readiness::Problem,
-    reconcile::{PRODUCER_ID_BLOCK_SIZE, PRODUCER_ID_BLOCKS_SKIPPED},
     verify::{self, TreeSummary},
 };
 
@@ -52,7 +51,7 @@ fn apply_conversion(tree: &mut TreeSummary, converted: &Image, options: &ExportO
     }
     // An old broker takes a block of producer IDs whenever it starts. That does no harm within the blocks that the conversion skips.
     let skipped = converted.next_producer_id - tree.next_producer_id;
-    if (0..=PRODUCER_ID_BLOCKS_SKIPPED * PRODUCER_ID_BLOCK_SIZE).contains(&skipped) {
+    if (0..=PRODUCER_IDS_SKIPPED).contains(&skipped) {
         tree.next_producer_id = converted.next_producer_id;
     }
 }

@@ -5,11 +5,10 @@
 use std::ops::Range;
 
 use futures_util::future::try_join_all;
-use kedge_metadata_state::{BrokerId, image::LeaderRecoveryState};
+use kedge_metadata_state::{BrokerId, image::LeaderRecoveryState, producer_ids::PRODUCER_ID_BLOCK_SIZE};
 use kedge_metadata_store::{LeaderAndIsr, MemberError};
 
 use crate::{
-    plan::PRODUCER_ID_BLOCK_SIZE,
     zk::{CreateKind, Op, Zk, ZkError},
     znodes::{self, ProducerIdBlockZnode, StateZnode},
 };

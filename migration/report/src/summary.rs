@@ -50,7 +50,7 @@ pub fn next_step(status: &MigrationStatus) -> NextStep {
     let unprepared = status.brokers.iter().find(|(_, broker)| needs_restart_now(broker)).map(|(id, _)| id);
     // Without `--accept-downtime`, the command never allows a restart of the only broker.
     let (outage, option) = match status.brokers.len() {
-        1 => (" Its partitions are offline meanwhile.", "--accept-downtime"),
+        1 => (" Its partitions are offline meanwhile.", "--wait --accept-downtime"),
         _ => ("", "--wait"),
     };
     let restart_step = |id, how: &str| NextStep {

@@ -158,7 +158,7 @@ impl Kedge {
     /// Kills the process and deletes all its log directories.
     pub fn lose_disks(&mut self) {
         self.kill();
-        for directory in self.config.properties().get("log.dirs").unwrap().split(',') {
+        for directory in self.config.log_dirs() {
             std::fs::remove_dir_all(directory).unwrap();
         }
     }

@@ -267,9 +267,11 @@ impl OfflineCluster {
     /// Every broker's replicas begin in the old formats, and no directory was set aside.
     pub fn assert_old_segments_are_in_place(&self) {
         for config in &self.configs {
-            let log_dirs = config.properties().get("log.dirs").unwrap().split(',');
-            let entries: Vec<PathBuf> =
-                log_dirs.flat_map(|dir| fs::read_dir(dir).unwrap()).map(|entry| entry.unwrap().path()).collect();
+            let entries: Vec<PathBuf> = config
+                .log_dirs()
+                .flat_map(|dir| fs::read_dir(dir).unwrap())
+                .map(|entry| entry.unwrap().path())
+                .collect();
             assert!(entries.iter().all(|path| !path.to_string_lossy().ends_with("-stray")), "{entries:?}");
             for (topic, _, magic) in OLD_FORMATS {
                 let partition = entries.iter().find(|path| path.ends_with(format!("{topic}-0"))).unwrap();

@@ -1,10 +1,6 @@
 //! The load that runs during a fault, and the checks that the cluster has recovered from it.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use kedge_real_parts::{Host, KafkaConfig};
 
@@ -23,8 +19,7 @@ pub const PARTITIONS: i32 = 3;
 /// The first segment of a partition, in whichever log directory has it.
 pub fn segment(config: &KafkaConfig, topic: &str, partition: i32) -> Option<PathBuf> {
     let file = format!("{topic}-{partition}/00000000000000000000.log");
-    let log_dirs = config.properties().get("log.dirs").unwrap().split(',');
-    log_dirs.map(|log_dir| Path::new(log_dir).join(&file)).find(|path| path.exists())
+    config.log_dirs().map(|log_dir| log_dir.join(&file)).find(|path| path.exists())
 }
 
 /// Starts a producer and a group. Returns when every broker leads a partition and records are acknowledged.

@@ -263,9 +263,14 @@ impl KafkaConfig {
         address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.name)).1.to_owned()
     }
 
+    /// Its log directories.
+    pub fn log_dirs(&self) -> impl Iterator<Item = &Path> {
+        self.properties.get("log.dirs").unwrap_or_default().split(',').map(Path::new)
+    }
+
     /// The first of its log directories.
     pub fn log_dir(&self) -> &Path {
-        Path::new(self.properties.get("log.dirs").unwrap_or_default().split(',').next().unwrap_or_default())
+        self.log_dirs().next().unwrap_or(Path::new(""))
     }
 
     /// Writes `server.properties` into the node's directory and returns its path.

@@ -18,11 +18,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    clients::PROBE_TOPIC,
-    server::{Server, log_dirs},
-    verdict::DATA_TOPICS,
-};
+use super::{clients::PROBE_TOPIC, server::Server, verdict::DATA_TOPICS};
 use crate::{recorder::now_ms, requests, shares::all_topics, topics::describe, wire};
 
 /// The resource type of a topic in the config APIs.
@@ -183,7 +179,7 @@ fn produce(leader: &Server, topic: &str, partition: i32, size_bytes: usize) -> R
 
 /// All segments of a broker's replica, in order.
 pub(super) fn replica_log(broker: &Server, partition: &str) -> io::Result<Vec<u8>> {
-    let directory = log_dirs(broker.config()).map(|log_dir| log_dir.join(partition)).find(|path| path.exists());
+    let directory = broker.config().log_dirs().map(|log_dir| log_dir.join(partition)).find(|path| path.exists());
     let entries = fs::read_dir(directory.ok_or(io::ErrorKind::NotFound)?)?;
     let mut segments: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
     segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));

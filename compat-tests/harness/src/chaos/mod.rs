@@ -151,7 +151,8 @@ impl<'a> Run<'a> {
         self.say(&format!("  {roles}"));
         let is_harmless = !steps.is_empty() && steps.iter().all(|step| matches!(step.action, Action::SetClock(..)));
         let view_before = is_harmless.then(|| self.first_view()).transpose()?;
-        let mut logs = self.follow_logs();
+        let waits_for_log = steps.iter().any(|step| matches!(step.action, Action::WaitForLog(_)));
+        let mut logs = if waits_for_log { self.follow_logs() } else { Vec::new() };
         let mut began = Instant::now();
         let mut command = None;
         for Step { at, action } in steps {

@@ -172,12 +172,12 @@ impl Run<'_> {
         self.say(&format!("  node {id} runs {:?} with {}", wrong.program, wrong.config.write().unwrap().display()));
 
         let is_running = self.state != State::Stopped;
-        if !wrong.program.is_kedge() {
-            self.clients.pause_librdkafka();
-        }
         let server = self.nodes.server(id);
         if is_running {
             server.stop()?;
+        }
+        if !wrong.program.is_kedge() {
+            self.clients.pause_librdkafka();
         }
         server.start_as(&wrong);
         let start = server.wait_until_started_as(&wrong, WRONG_START_LIMIT);

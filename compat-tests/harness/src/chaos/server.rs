@@ -1,7 +1,7 @@
 //! One broker or controller of a run: its process, its disks and its clock, and the programs and files that it has run with.
 
 use std::{
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::Command,
     time::{Duration, Instant},
 };
@@ -73,7 +73,7 @@ impl Server {
     /// Starts nothing.
     pub(super) fn new(site: &TestSite, setup: Setup, has_own_clock: bool) -> Server {
         let config = &setup.config;
-        let log_dirs = log_dirs(config).filter(|_| !is_only_controller(config));
+        let log_dirs = config.log_dirs().filter(|_| !is_only_controller(config));
         Server {
             id: node_id(config),
             former: Vec::new(),
@@ -214,8 +214,4 @@ impl Drop for Server {
 
 fn is_only_controller(config: &KafkaConfig) -> bool {
     config.properties().get("process.roles") == Some("controller")
-}
-
-pub(super) fn log_dirs(config: &KafkaConfig) -> impl Iterator<Item = &Path> {
-    config.properties().get("log.dirs").unwrap().split(',').map(Path::new)
 }

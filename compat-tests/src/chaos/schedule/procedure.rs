@@ -259,6 +259,9 @@ impl Procedure {
     /// Runs the commands that the present state does not permit, if that is the scenario's mistake.
     fn run_out_of_order(&mut self) {
         use Command::*;
+        if self.mistake() != Some(Mistake::OutOfOrder) {
+            return;
+        }
         let is_dynamic = self.tasks.iter().any(|task| task.work == Work::StartNewController);
         let mut commands = match self.state {
             State::ZooKeeper => vec![Export, Adopt],
@@ -272,8 +275,6 @@ impl Procedure {
         if self.state == State::Dual && self.scenario.route == Route::Combined {
             commands.push(Dismiss);
         }
-        if self.mistake() == Some(Mistake::OutOfOrder) {
-            self.add(Work::OutOfOrder(commands));
-        }
+        self.add(Work::OutOfOrder(commands));
     }
 }

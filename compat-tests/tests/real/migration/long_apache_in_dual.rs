@@ -86,10 +86,10 @@ fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
     let brokers = [first, Kedge::start(&site, config)].map(Node::Kedge);
     let mut subject = unstarted.start_controllers(brokers.into()).into();
     let (load, config) = migrate_and_stop_broker(&mut subject);
-    for log_dir in config.properties().get("log.dirs").unwrap().split(',') {
-        let text = fs::read_to_string(format!("{log_dir}/meta.properties")).unwrap();
+    for log_dir in config.log_dirs() {
+        let text = fs::read_to_string(log_dir.join("meta.properties")).unwrap();
         assert!(text.lines().any(|line| line.starts_with('#') && line.contains("directory.id")), "{text}");
-        assert!((0..PARTITIONS).any(|partition| fs::exists(format!("{log_dir}/{TOPIC}-{partition}")).unwrap()));
+        assert!((0..PARTITIONS).any(|partition| log_dir.join(format!("{TOPIC}-{partition}")).exists()));
     }
     let _apache = in_kraft_mode(&config).start().unwrap();
     assert_finalizes(&subject, load);

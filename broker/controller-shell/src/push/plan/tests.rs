@@ -42,6 +42,16 @@ fn broker(broker_id: BrokerId, broker_epoch: i64) -> Record {
     MetadataRecord::RegisterBroker(registration.to_record()).into()
 }
 
+fn broker_2_shuts_down() -> Record {
+    let leaves = BrokerRegistrationChangeRecord {
+        broker_id: 2,
+        broker_epoch: 102,
+        in_controlled_shutdown: 1,
+        ..Default::default()
+    };
+    MetadataRecord::BrokerRegistrationChange(leaves).into()
+}
+
 fn topic() -> Record {
     MetadataRecord::Topic(TopicRecord { name: "orders".to_owned(), topic_id: ORDERS }).into()
 }
@@ -228,30 +238,14 @@ fn broker_bounced_is_told_everything_again() {
 
 #[test]
 fn controlled_shutdown_of_a_follower() {
-    let leaves = BrokerRegistrationChangeRecord {
-        broker_id: 2,
-        broker_epoch: 102,
-        in_controlled_shutdown: 1,
-        ..Default::default()
-    };
-    let records = [
-        MetadataRecord::BrokerRegistrationChange(leaves).into(),
-        MetadataRecord::PartitionChange(change(Some(1), &[1])).into(),
-    ];
+    let records = [broker_2_shuts_down(), MetadataRecord::PartitionChange(change(Some(1), &[1])).into()];
     insta::assert_snapshot!(planned(&two_brokers(), &records));
 }
 
 #[test]
 fn a_broker_that_is_shutting_down_outside_the_isr_gets_no_role_in_a_new_epoch() {
-    let leaves = BrokerRegistrationChangeRecord {
-        broker_id: 2,
-        broker_epoch: 102,
-        in_controlled_shutdown: 1,
-        ..Default::default()
-    };
     let new_epoch = || MetadataRecord::PartitionChange(change(Some(1), &[1])).into();
-    let before =
-        two_brokers().with_records([MetadataRecord::BrokerRegistrationChange(leaves).into(), new_epoch()]).unwrap();
+    let before = two_brokers().with_records([broker_2_shuts_down(), new_epoch()]).unwrap();
     let text = planned(&before, &[new_epoch()]);
     assert_eq!((text.matches("LeaderAndIsr").count(), text.matches("StopReplica").count()), (1, 1), "{text}");
 }

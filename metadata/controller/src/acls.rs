@@ -9,7 +9,7 @@ use kedge_metadata_state::{
     records::{AccessControlEntryRecord, MetadataRecord, RemoveAccessControlEntryRecord},
 };
 
-use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, limits, zookeeper_limits};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, limits, random, zookeeper_limits};
 
 /// In every field of a filter that is a code: any value.
 const ANY: i8 = 1;
@@ -116,7 +116,14 @@ pub fn create_acls(context: &mut Context<'_>, acls: &[AccessControlEntryRecord])
         new.retain(|_, acl| !oversized.contains_key(&pattern(acl)));
     }
     let records = new.into_values().map(|acl| {
-        let record = AccessControlEntryRecord { id: acl_id(acl), ..acl.clone() };
+        let id = match image.dialect.authority {
+            Authority::ZooKeeper => acl_id(acl),
+            // Apache Kafka's authorizer fails, and skips other changes, if one update removes an ID and adds it again.
+            Authority::KRaft => {
+                random::unused_id(context.random, |id| (!image.security.acls.contains_key(&id)).then_some(id))
+            }
+        };
+        let record = AccessControlEntryRecord { id, ..acl.clone() };
         (pattern(acl), record.into())
     });
     match units(image, records.collect()) {

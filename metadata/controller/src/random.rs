@@ -27,7 +27,7 @@ pub(crate) fn shuffle<T>(random: &mut dyn RandomSource, items: &mut [T]) {
     }
 }
 
-/// A new ID for a topic or a token. `unless_in_use` turns a random UUID into the ID, or returns `None` if that ID is taken.
+/// A new ID for a topic, a token or an ACL. `unless_in_use` turns a random UUID into the ID, or returns `None` if that ID is taken.
 pub(crate) fn unused_id<T>(random: &mut dyn RandomSource, unless_in_use: impl Fn(Uuid) -> Option<T>) -> T {
     loop {
         if let Some(id) = unless_in_use(uuid(random)) {

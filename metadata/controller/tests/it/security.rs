@@ -89,6 +89,18 @@ fn acls_are_created_once_and_deleted_by_filter() {
 }
 
 #[test]
+fn an_acl_that_a_quorum_creates_again_gets_a_new_id() {
+    let mut cluster = Cluster::kraft();
+    let ids = [(); 2].map(|()| {
+        cluster.quietly(|context, _| create_acls(context, &[topic_acl(PatternType::Literal, "orders")]));
+        let id = *cluster.image.security.acls.keys().next().unwrap();
+        cluster.quietly(|context, _| delete_acls(context, &[any()]));
+        id
+    });
+    assert_ne!(ids[0], ids[1]);
+}
+
+#[test]
 fn filters_find_names_and_the_patterns_over_them() {
     use PatternType::{Literal, Prefixed};
     let mut cluster = Cluster::kraft();

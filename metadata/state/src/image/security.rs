@@ -45,7 +45,7 @@ pub fn acl_content(acl: &AccessControlEntryRecord) -> AclContent<'_> {
     (resource_type, pattern_type, &acl.resource_name, &acl.principal, &acl.host, operation, permission_type)
 }
 
-/// The id that an ACL gets where it has none yet: equal ACLs have equal ids, on every node and in every store (FNV-1a of what it says).
+/// The ID of an ACL in ZooKeeper, which stores none. It is the FNV-1a hash of the content, so every node computes the same one.
 pub fn acl_id(acl: &AccessControlEntryRecord) -> Uuid {
     const OFFSET_BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
     const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;

@@ -4,7 +4,8 @@
 #   scripts/test.sh                what CI runs: style, fast tests, then the tests on real ZooKeeper and real Apache Kafka
 #   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
 #   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
-#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache, scale, chaos-kedge or chaos-apache
+#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache, scale, or chaos-ROUTE for the chaos
+#                                  runs of the route kedge, combined, apache-brokers or offline
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
 #   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
 #
@@ -28,8 +29,7 @@ case "$#:${1:-}" in
     *) usage ;;
 esac
 # The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
-chaos_kedge='test(/::chaos::|::long_chaos::kedge_brokers::/)'
-chaos_apache='test(::long_chaos::apache_brokers::)'
+chaos='test(/::chaos::|::long_chaos::\w+::/)'
 faults='test(/^\w+::(power_loss|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|network_faults|undo))::|::long_chaos::\w+$/)'
 versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
 apache='test(clients::apache_tests::)'
@@ -37,9 +37,8 @@ scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal)::/)'
 case "$part" in
     all | fast) filter='all()' ;;
     faults | versions | apache | scale) filter=${!part} ;;
-    chaos-kedge) filter=$chaos_kedge ;;
-    chaos-apache) filter=$chaos_apache ;;
-    real) filter="not ($faults | $versions | $apache | $scale | $chaos_kedge | $chaos_apache)" ;;
+    chaos-kedge | chaos-combined | chaos-apache-brokers | chaos-offline) route=${part#chaos-} filter="$chaos & test(::${route//-/_}::run_)" ;;
+    real) filter="not ($faults | $versions | $apache | $scale | $chaos)" ;;
     *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
@@ -67,7 +66,7 @@ class_archives="$target_dir/debug/examples/class_archives"
 real_tests=(env "KEDGE_BIN=$target_dir/$kedge_profile/kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
 
 runs_part() { [ "$part" = all ] || [ "$part" = "$1" ]; }
-needs_last_release() { [ -n "${KEDGE_LONG:-}" ] && { runs_part chaos-kedge || runs_part chaos-apache; }; }
+needs_last_release() { [ -n "${KEDGE_LONG:-}" ] && [[ $part = all || $part = chaos-* ]]; }
 
 style_and_fast_tests() {
     stage clippy cargo clippy --workspace --exclude kedge-codec-differential --all-targets --features "$clippy_features" -- -D warnings

@@ -19,12 +19,16 @@ pub(crate) fn assert_passes(number: u64) {
     }
 }
 
-#[test]
-fn run_01() {
-    assert_passes(1);
+mod kedge {
+    #[test]
+    fn run_01() {
+        super::assert_passes(1);
+    }
 }
 
-#[test]
-fn run_14() {
-    assert_passes(14);
+mod combined {
+    #[test]
+    fn run_14() {
+        super::assert_passes(14);
+    }
 }

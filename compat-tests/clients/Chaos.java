@@ -43,8 +43,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * The Java clients of `cargo xtask chaos`: a producer and a consumer with default settings, transactional producers, a consumer group, offset
  * commits, and a {@link MetadataWriter}.
  *
- * <p>Arguments: `CLIENT_FILE HISTORY_FILE SEED ISOLATION_LEVEL PARTITIONS TRANSACTIONAL_TOPIC OTHER_TOPIC BROKERS HAS_AUTHORIZER REUSES_NAMES`.
- * The client file has `bootstrap.servers` and the security settings.
+ * <p>Arguments: `CLIENT_FILE HISTORY_FILE SEED ISOLATION_LEVEL PARTITIONS TRANSACTIONAL_TOPIC OTHER_TOPIC BROKERS HAS_AUTHORIZER REUSES_NAMES
+ * DELETES_USERS`. The client file has `bootstrap.servers` and the security settings.
  *
  * <p>Commands on standard input: `pause` and `resume` for the metadata writes, and `finish`, which stops the writers, and reads every partition
  * and committed offset. Each command is echoed as `done COMMAND` on standard output.
@@ -95,8 +95,8 @@ public final class Chaos {
     }
 
     public static void main(String[] args) throws Exception {
-        MetadataWriter.Options options =
-                new MetadataWriter.Options(Integer.parseInt(args[7]), Boolean.parseBoolean(args[8]), Boolean.parseBoolean(args[9]));
+        MetadataWriter.Options options = new MetadataWriter.Options(Integer.parseInt(args[7]), Boolean.parseBoolean(args[8]),
+                Boolean.parseBoolean(args[9]), Boolean.parseBoolean(args[10]));
         new Chaos(args).run(Long.parseUnsignedLong(args[2]), options);
     }
 

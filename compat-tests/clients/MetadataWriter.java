@@ -67,7 +67,7 @@ final class MetadataWriter {
     private static final Set<Class<?>> REFUSALS = Set.of(TopicExistsException.class, UnknownTopicOrPartitionException.class,
             InvalidReplicaAssignmentException.class, InvalidReplicationFactorException.class, ReassignmentInProgressException.class);
 
-    record Options(int brokers, boolean hasAuthorizer, boolean reusesTopicNames) {}
+    record Options(int brokers, boolean hasAuthorizer, boolean reusesTopicNames, boolean deletesUsers) {}
 
     private enum Outcome { ACKNOWLEDGED, REFUSED, UNKNOWN }
 
@@ -102,9 +102,9 @@ final class MetadataWriter {
         this.options = options;
         operations.addAll(List.of(this::create, this::configure, this::grow, this::reassign, this::delete));
         // A user's credentials and quotas share a znode, so both begin with the same user.
-        operations.add(new Setting("user", number -> MIN_ITERATIONS + number % 500, this::setUser));
-        operations.add(new Setting("quota", number -> 1_000_000 + number, this::setQuota));
-        if (options.hasAuthorizer()) operations.add(new Setting("acl", number -> 1, this::setAcl));
+        operations.add(new Setting("user", options.deletesUsers(), number -> MIN_ITERATIONS + number % 500, this::setUser));
+        operations.add(new Setting("quota", true, number -> 1_000_000 + number, this::setQuota));
+        if (options.hasAuthorizer()) operations.add(new Setting("acl", true, number -> 1, this::setAcl));
     }
 
     /** Returns whether the outcome is known. */
@@ -187,14 +187,16 @@ final class MetadataWriter {
     /** Sets and removes one value of a user. The request takes null for a removal. */
     private final class Setting implements Operation {
         private final String kind;
+        private final boolean removes;
         private final Function<Integer, Integer> values;
         private final BiFunction<String, Integer, Future<?>> request;
         private int user;
         private int writes;
         private boolean exists;
 
-        Setting(String kind, Function<Integer, Integer> values, BiFunction<String, Integer, Future<?>> request) {
+        Setting(String kind, boolean removes, Function<Integer, Integer> values, BiFunction<String, Integer, Future<?>> request) {
             this.kind = kind;
+            this.removes = removes;
             this.values = values;
             this.request = request;
         }
@@ -202,7 +204,7 @@ final class MetadataWriter {
         @Override
         public Outcome run() throws InterruptedException {
             String name = "user-" + user;
-            Integer value = exists && random.nextBoolean() ? null : values.apply(turn);
+            Integer value = removes && exists && random.nextBoolean() ? null : values.apply(turn);
             Outcome outcome = await("change-" + kind, kind + "/" + name, value == null ? ABSENT : value, request.apply(name, value));
             if (outcome == Outcome.ACKNOWLEDGED) exists = value != null;
             // A later write would hide a lost one, so every few writes leave a user as it is for the rest of the run.

@@ -45,7 +45,7 @@ pub enum Anomaly {
     ReplicasDiffer(String, usize),
     /// Something has not recovered.
     NotRecovered(String),
-    /// A node ended by itself, panicked, or removed committed records.
+    /// A node ended by itself, panicked, could not apply the metadata, or removed committed records.
     NodeFailed(String),
     /// A client gave up.
     ClientFailed(String),
@@ -268,11 +268,13 @@ pub fn clients_progress(before: &BTreeMap<String, usize>, history: &History) -> 
     stalled.map(|(name, count)| Anomaly::NotRecovered(format!("{name} stay at {count}"))).collect()
 }
 
-/// A node's log shows no panic, and no removal of committed records from one of these topics.
+/// A node's log shows no panic, no metadata that Apache Kafka could not apply, and no removal of committed records from one of these
+/// topics.
 pub fn node_log(node: &str, log: &str, topics: &[&str]) -> Vec<Anomaly> {
     let removes_records =
         |line: &str| line.contains("truncating below the high watermark") && topics.iter().any(|it| line.contains(it));
-    let lines = log.lines().filter(|line| line.contains("panicked at") || removes_records(line));
+    let is_failure = |line: &str| line.contains("panicked at") || line.contains("Encountered metadata ");
+    let lines = log.lines().filter(|line| is_failure(line) || removes_records(line));
     lines.map(|line| Anomaly::NodeFailed(format!("{node} logged: {line}"))).collect()
 }
 

@@ -11,6 +11,7 @@ use kedge_compat_tests::{
     chaos::{
         checks::Anomaly,
         history::{History, NOT_IDEMPOTENT_PRODUCER},
+        scenario::Route,
     },
     reports::ReportFollower,
 };
@@ -89,6 +90,8 @@ impl Clients {
             &has_authorizer.to_string(),
             // On ZooKeeper, Apache Kafka can keep a log of a deleted topic, and then refuses a new topic of that name.
             &(!nodes.scenario.begins_on_apache()).to_string(),
+            // An Apache Kafka broker in KRaft mode can lose every SCRAM user when it replays the deletion of one.
+            &(nodes.scenario.route != Route::ApacheBrokers).to_string(),
         ];
         let program = JavaProgram::compile(site, &client_source("Chaos.java")).unwrap();
         let command = host.command(program.command(ClassPath::Kafka3_9_2, arguments).unwrap());

@@ -108,6 +108,11 @@ impl Server {
         self.site.log_file(&self.kedge_name())
     }
 
+    /// The log of all its Apache Kafka processes.
+    pub(super) fn apache_log(&self) -> PathBuf {
+        self.site.log_file(self.config().name())
+    }
+
     /// Takes effect at the next start.
     pub(super) fn change_setup(&mut self, setup: Setup) {
         self.former.push(std::mem::replace(&mut self.setup, setup));

@@ -96,16 +96,15 @@ impl Run<'_> {
         summary.anomalies.extend(replicas.err().into_iter().flatten());
         summary.count_checked("partitions whose replicas were compared", DATA_TOPICS.len() * PARTITIONS as usize);
         for server in &nodes.servers {
-            let log = match fs::read(server.kedge_log()) {
-                // The node has only run Apache Kafka.
-                Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                log => log.unwrap(),
-            };
-            summary.anomalies.extend(checks::node_log(
-                server.config().name(),
-                &String::from_utf8_lossy(&log),
-                &DATA_TOPICS,
-            ));
+            for path in [server.kedge_log(), server.apache_log()] {
+                let log = match fs::read(path) {
+                    // The node has only run the other program.
+                    Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                    log => log.unwrap(),
+                };
+                let text = String::from_utf8_lossy(&log);
+                summary.anomalies.extend(checks::node_log(server.config().name(), &text, &DATA_TOPICS));
+            }
         }
         let crashes = std::mem::take(&mut *nodes.commands.crashes.lock());
         for failure in nodes.supervise().err().into_iter().flatten().chain(crashes) {

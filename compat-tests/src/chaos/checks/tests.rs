@@ -213,6 +213,12 @@ fn a_client_that_does_not_resume_is_found() {
 }
 
 #[test]
+fn metadata_that_apache_kafka_cannot_apply_is_found_in_its_log() {
+    let log = "ERROR Encountered metadata publishing fault: Error loading authorizer changes\n";
+    assert_eq!(node_log("broker", log, &[]).len(), 1);
+}
+
+#[test]
 fn a_panic_and_a_removal_of_committed_records_are_found_in_a_log() {
     let log = "started\nthread 'x' panicked at a.rs\ntruncating below the high watermark partition=\"orders-1\"\n";
     assert_eq!(node_log("broker", log, &["orders"]).len(), 2);

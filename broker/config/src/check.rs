@@ -59,7 +59,8 @@ fn check_quorum(config: &KafkaConfig) -> Checked {
     )?;
     let migrates = config.process_roles.controller && config.zookeeper_metadata_migration_enable;
     refuse_unless(has_voters || !migrates, "controller.quorum.voters", || {
-        "it must be set when zookeeper.metadata.migration.enable is true, because a migration needs a static quorum"
+        "it must be set when zookeeper.metadata.migration.enable is true, because a migration needs a static quorum. \
+         If the migration is finalized, remove zookeeper.metadata.migration.enable instead"
             .to_owned()
     })?;
     if let Some(listener) = config.advertised_controller_listener.as_ref().filter(|_| !has_voters) {

@@ -129,7 +129,8 @@ impl<'a> Nodes<'a> {
         let config = config.with("controller.quorum.bootstrap.servers", &addresses);
         for server in &mut self.servers {
             let text = std::fs::read_to_string(server.config().write().unwrap()).unwrap();
-            let kept = text.lines().filter(|line| !line.starts_with("controller.quorum.voters"));
+            let removed = ["controller.quorum.voters", "zookeeper.metadata.migration.enable"];
+            let kept = text.lines().filter(|line| !removed.iter().any(|key| line.starts_with(key)));
             let text: String = kept.map(|line| format!("{line}\n")).collect();
             let file = server.file("dynamic.properties");
             std::fs::write(&file, format!("{text}controller.quorum.bootstrap.servers={addresses}\n")).unwrap();

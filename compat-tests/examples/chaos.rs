@@ -2,7 +2,7 @@
 
 use std::{process::ExitCode, time::Duration};
 
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, ValueEnum, error::ErrorKind};
 use kedge_compat_tests::chaos::{scenario::Scenario, schedule::Schedule, set};
 use kedge_harness::{chaos::Plant, network::NoNamespaces};
 use kedge_real_parts::TestSite;
@@ -45,7 +45,7 @@ fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
     let given = |id: &str| Some(matches.get_raw(id)?.next()?.to_string_lossy().into_owned());
     match Scenario::choose(seed, given) {
         Ok(scenario) => Schedule::new(scenario, seed, Duration::from_secs(60) * arguments.minutes),
-        Err(error) => command().error(clap::error::ErrorKind::ArgumentConflict, error).exit(),
+        Err(error) => command().error(ErrorKind::ArgumentConflict, error).exit(),
     }
 }
 
@@ -53,6 +53,17 @@ fn main() -> ExitCode {
     let matches = command().get_matches();
     let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let schedule = schedule(&arguments, &matches);
+    if matches!(arguments.plant, Some(Plant::DamagedReplica | Plant::IsolatedBroker)) && schedule.scenario.brokers == 1
+    {
+        command().error(ErrorKind::ArgumentConflict, "this --plant needs --brokers 3").exit();
+    }
+    // The first line has the flags that repeat the run.
+    if arguments.minutes > 0 {
+        print!("--minutes={} ", arguments.minutes);
+    }
+    if let Some(plant) = arguments.plant.and_then(|plant| plant.to_possible_value()) {
+        print!("--plant={} ", plant.get_name());
+    }
     println!("{schedule}");
     if arguments.dry_run {
         return ExitCode::SUCCESS;

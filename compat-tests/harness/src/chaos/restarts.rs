@@ -172,22 +172,20 @@ impl Run<'_> {
         self.say(&format!("  node {id} runs {:?} with {}", wrong.program, wrong.config.write().unwrap().display()));
 
         let is_running = self.state != State::Stopped;
-        let server = self.nodes.server(id);
-        if is_running {
-            server.stop()?;
+        let is_apache = !wrong.program.is_kedge();
+        // A broker on ZooKeeper acknowledges changes that it has written only there, where they no longer count.
+        let bypasses_quorum = is_apache && matches!(self.state, State::Dual | State::Final);
+        let Run { nodes, clients, .. } = self;
+        let mut run = || run_wrongly(nodes.server(id), &wrong, is_running);
+        if is_apache {
+            clients.pause_librdkafka();
         }
-        if !wrong.program.is_kedge() {
-            self.clients.pause_librdkafka();
-        }
-        server.start_as(&wrong);
-        let start = server.wait_until_started_as(&wrong, WRONG_START_LIMIT);
-        if start.is_ok() {
-            sleep(WRONG_RUN_TIME);
-        }
-        let end = server.process().terminate_and_wait(WRONG_START_LIMIT);
-        server.kill();
-        self.clients.resume_librdkafka();
-        self.say(&format!("  its start: {start:?}; its end: {end:?}"));
+        let outcome = match bypasses_quorum {
+            true => clients.without_metadata_writes(Instant::now() + SOON, |_| run()),
+            false => run(),
+        };
+        clients.resume_librdkafka();
+        self.say(&outcome?);
         self.summary.count_injected("starts with a previous file or program");
         if is_running {
             self.nodes.server(id).start();
@@ -221,6 +219,21 @@ impl Run<'_> {
     fn wait_until_in_sync(&self) -> Checked<()> {
         poll(Instant::now() + SOON, || inspect::data_is_in_sync(self.nodes.brokers()).map_err(not_recovered))
     }
+}
+
+/// Runs a node for a moment with a wrong program or file, and describes how it started and ended.
+fn run_wrongly(server: &mut Server, wrong: &Setup, is_running: bool) -> Checked<String> {
+    if is_running {
+        server.stop()?;
+    }
+    server.start_as(wrong);
+    let start = server.wait_until_started_as(wrong, WRONG_START_LIMIT);
+    if start.is_ok() {
+        sleep(WRONG_RUN_TIME);
+    }
+    let end = server.process().terminate_and_wait(WRONG_START_LIMIT);
+    server.kill();
+    Ok(format!("  its start: {start:?}; its end: {end:?}"))
 }
 
 /// The node's program with the last other file, or its last other program with the file that went with it.

@@ -1,3 +1,5 @@
+//! When a coordinator sends a marker again, against leaders that hang, crash or cannot be reached.
+
 use std::net::SocketAddr;
 
 use kedge_config::KafkaConfig;

@@ -75,11 +75,15 @@ impl ClientError {
         matches!(self, ClientError::Io(error) if is_refusal(error))
     }
 
-    /// Whether the peer has closed or reset the connection. After other failures, it may still receive the request.
-    pub fn is_closed_by_peer(&self) -> bool {
-        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
-        matches!(self, ClientError::Io(error) if matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe))
+    /// Whether this side gave the connection up while the peer may still have it open, and may still receive the request.
+    pub fn is_half_open(&self) -> bool {
+        matches!(self, ClientError::Io(error) if !is_closed_by_peer(error) && error.kind() != io::ErrorKind::BrokenPipe)
     }
+}
+
+/// Whether a read has found the connection closed or reset.
+pub(crate) fn is_closed_by_peer(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }
 
 /// See [`ClientError::is_refusal`]. An error of the operating system, such as that of a firewall, says nothing about the login.

@@ -78,10 +78,8 @@ impl Markers {
         let mut late_at = Instant::now() + LATE_AFTER;
         loop {
             let image = self.image.load().image;
-            if term.since.elapsed() >= METADATA_DELAY_MAX {
-                remove_deleted(&image, transactional_id, &mut unsent);
-            }
-            for (leader, partitions) in take_by_leader(&image, &mut unsent) {
+            let is_image_complete = term.since.elapsed() >= METADATA_DELAY_MAX;
+            for (leader, partitions) in take_by_leader(&image, is_image_complete, transactional_id, &mut unsent) {
                 in_flight.push(self.send_to(image.clone(), leader, marker, partitions));
             }
             let retry_at = Instant::now() + pause;
@@ -129,12 +127,16 @@ impl Markers {
 
     /// Writes the marker on this broker, and returns the partitions that have it.
     async fn write_all(&self, marker: Marker, partitions: &Partitions) -> Vec<(String, i32)> {
+        // Each write has its own limit, so that a slow partition does not cause the others to get the marker twice.
         let write = |(topic, partition): (&String, i32)| {
             let topic = topic.clone();
-            async move { self.write(marker, &topic, partition).await.ok().map(|()| (topic, partition)) }
+            async move {
+                let written = timeout(self.timeout, self.write(marker, &topic, partition)).await;
+                matches!(written, Ok(Ok(()))).then_some((topic, partition))
+            }
         };
         let writes: Vec<_> = each(partitions).map(write).collect();
-        timeout(self.timeout, join_all(writes)).await.into_iter().flatten().flatten().collect()
+        join_all(writes).await.into_iter().flatten().collect()
     }
 
     /// The same on another broker. None if it has not answered.
@@ -167,7 +169,7 @@ impl Markers {
         let times_out_at = Instant::now() + self.timeout;
         let answer = connection.call(&WriteTxnMarkersRequest { markers }, self.timeout).await;
         // The kernel gives a silent peer up sooner than that.
-        if answer.as_ref().is_err_and(|error| matches!(error, ClientError::Io(_)) && !error.is_closed_by_peer()) {
+        if answer.as_ref().is_err_and(ClientError::is_half_open) {
             sleep_until(times_out_at).await;
         }
         // A log in a format before transactions holds none.
@@ -190,28 +192,21 @@ impl Markers {
     }
 }
 
-fn remove_deleted(image: &Image, transactional_id: &str, unsent: &mut Partitions) {
-    for (topic, partitions) in unsent {
-        partitions.retain(|partition| {
-            let exists = leader_of(image, topic, *partition).is_some();
-            if !exists {
-                info!(
-                    transactional_id,
-                    "[TransactionCoordinator] skipping the transaction marker for {topic}-{partition}, which was \
-                     deleted"
-                );
-            }
-            exists
-        });
-    }
-}
-
-/// Takes the partitions that have a leader out of `unsent`.
-fn take_by_leader(image: &Image, unsent: &mut Partitions) -> BTreeMap<BrokerId, Partitions> {
+/// Takes the partitions that have a leader out of `unsent`, and those that a complete image shows to be deleted.
+fn take_by_leader(
+    image: &Image,
+    is_image_complete: bool,
+    transactional_id: &str,
+    unsent: &mut Partitions,
+) -> BTreeMap<BrokerId, Partitions> {
     let mut by_leader: BTreeMap<BrokerId, Partitions> = BTreeMap::new();
     for (topic, partition) in each(&std::mem::take(unsent)) {
         match leader_of(image, topic, partition) {
             Some(leader @ 0..) => insert(by_leader.entry(leader).or_default(), topic, partition),
+            None if is_image_complete => info!(
+                transactional_id,
+                "[TransactionCoordinator] skipping the transaction marker for {topic}-{partition}, which was deleted"
+            ),
             _ if has_bug(PlantedBug::UnseenIsDeleted) => {}
             _ => insert(unsent, topic, partition),
         }
@@ -220,7 +215,10 @@ fn take_by_leader(image: &Image, unsent: &mut Partitions) -> BTreeMap<BrokerId, 
 }
 
 fn insert(partitions: &mut Partitions, topic: &str, partition: i32) {
-    partitions.entry(topic.to_owned()).or_default().insert(partition);
+    match partitions.get_mut(topic) {
+        Some(of_topic) => _ = of_topic.insert(partition),
+        None => _ = partitions.insert(topic.to_owned(), [partition].into()),
+    }
 }
 
 pub(super) fn leader_of(image: &Image, topic: &str, partition: i32) -> Option<BrokerId> {

@@ -13,7 +13,7 @@ use kedge_protocol::{
 use tokio::time::timeout;
 
 use super::{Connector, Opened, SharedConnector, plain};
-use crate::client::call_on;
+use crate::client::{call_on, is_closed_by_peer};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// No listener has this mechanism, so a SASL listener answers with those that it has.
@@ -30,7 +30,7 @@ pub(super) struct Diagnosing {
 impl Connector for Diagnosing {
     async fn connect(&self, address: &str) -> io::Result<Opened> {
         let error = match self.inner.connect(address).await {
-            Err(error) if self.is_tls && is_closed(&error) => error,
+            Err(error) if self.is_tls && is_closed_by_peer(&error) => error,
             opened => return opened,
         };
         Err(match probe(&plain(), address, &ApiVersionsRequest::default()).await {
@@ -40,7 +40,7 @@ impl Connector for Diagnosing {
     }
 
     async fn explain(&self, address: &str, error: io::Error) -> io::Error {
-        if self.is_sasl || !is_closed(&error) {
+        if self.is_sasl || !is_closed_by_peer(&error) {
             return error;
         }
         let handshake = SaslHandshakeRequest { mechanism: UNKNOWN_MECHANISM.to_owned() };
@@ -53,10 +53,6 @@ impl Connector for Diagnosing {
             _ => error,
         }
     }
-}
-
-fn is_closed(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }
 
 fn refusal(text: &str) -> io::Error {

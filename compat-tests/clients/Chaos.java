@@ -96,7 +96,7 @@ public final class Chaos {
 
     public static void main(String[] args) throws Exception {
         MetadataWriter.Options options = new MetadataWriter.Options(Integer.parseInt(args[7]), Boolean.parseBoolean(args[8]),
-                Boolean.parseBoolean(args[9]), Boolean.parseBoolean(args[10]));
+                Boolean.parseBoolean(args[9]), Boolean.parseBoolean(args[10]), Integer.parseInt(args[11]));
         new Chaos(args).run(Long.parseUnsignedLong(args[2]), options);
     }
 

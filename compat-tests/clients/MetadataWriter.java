@@ -67,7 +67,7 @@ final class MetadataWriter {
     private static final Set<Class<?>> REFUSALS = Set.of(TopicExistsException.class, UnknownTopicOrPartitionException.class,
             InvalidReplicaAssignmentException.class, InvalidReplicationFactorException.class, ReassignmentInProgressException.class);
 
-    record Options(int brokers, boolean hasAuthorizer, boolean reusesTopicNames, boolean deletesUsers) {}
+    record Options(int brokers, boolean hasAuthorizer, boolean reusesTopicNames, boolean deletesUsers, int maxReassignedReplicas) {}
 
     private enum Outcome { ACKNOWLEDGED, REFUSED, UNKNOWN }
 
@@ -113,17 +113,17 @@ final class MetadataWriter {
     }
 
     /** With two replicas, one broker knows the topic without hosting it. */
-    private List<Integer> someBrokers() {
+    private List<Integer> someBrokers(int limit) {
         List<Integer> ids = IntStream.rangeClosed(1, options.brokers()).boxed().collect(Collectors.toList());
         Collections.shuffle(ids, random);
-        return ids.subList(0, Math.min(ids.size(), 2 + random.nextInt(2)));
+        return ids.subList(0, Math.min(Math.min(ids.size(), limit), 2 + random.nextInt(2)));
     }
 
     private Outcome create() throws InterruptedException {
         if (topics.size() + freeNames.size() < TOPIC_NAMES) freeNames.add("admin-" + turn);
         if (freeNames.isEmpty()) return delete();
         String name = freeNames.remove(random.nextInt(freeNames.size()));
-        Topic topic = new Topic(FIRST_LIMIT + turn, 1, someBrokers());
+        Topic topic = new Topic(FIRST_LIMIT + turn, 1, someBrokers(options.brokers()));
         // With a higher minimum, no restart of a broker would be safe for two replicas.
         Map<String, String> configs = Map.of(LIMIT_KEY, String.valueOf(topic.limit()), "min.insync.replicas", "1");
         CreateTopicsResult result = admin.createTopics(List.of(new NewTopic(name, Map.of(0, topic.replicas())).configs(configs)));
@@ -146,7 +146,8 @@ final class MetadataWriter {
     }
 
     private Outcome reassign() throws InterruptedException {
-        return change("reassign", old -> new Topic(old.limit(), old.partitions(), someBrokers()), (name, topic) -> {
+        List<Integer> replicas = someBrokers(options.maxReassignedReplicas());
+        return change("reassign", old -> new Topic(old.limit(), old.partitions(), replicas), (name, topic) -> {
             NewPartitionReassignment target = new NewPartitionReassignment(topic.replicas());
             return admin.alterPartitionReassignments(Map.of(new TopicPartition(name, 0), Optional.of(target))).all();
         });

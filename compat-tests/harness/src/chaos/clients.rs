@@ -11,7 +11,7 @@ use kedge_compat_tests::{
     chaos::{
         checks::Anomaly,
         history::{History, NOT_IDEMPOTENT_PRODUCER},
-        scenario::Route,
+        scenario::{LaterStep, Route},
     },
     reports::ReportFollower,
 };
@@ -92,6 +92,9 @@ impl Clients {
             &(!nodes.scenario.begins_on_apache()).to_string(),
             // An Apache Kafka broker in KRaft mode can lose every SCRAM user when it replays the deletion of one.
             &(nodes.scenario.route != Route::ApacheBrokers).to_string(),
+            // Apache Kafka's KRaft controller still removes a replica if a reassignment that removes none replaces an unfinished one.
+            // With three brokers, only a reassignment to all three can be of that kind.
+            if nodes.scenario.later_step == LaterStep::Handover { "2" } else { "3" },
         ];
         let program = JavaProgram::compile(site, &client_source("Chaos.java")).unwrap();
         let command = host.command(program.command(ClassPath::Kafka3_9_2, arguments).unwrap());

@@ -102,6 +102,20 @@ fn orders_count_from_the_origin() {
     }
 }
 
+/// Apache Kafka's KRaft controller still removes broker 1 in this case.
+#[test]
+fn a_second_reassignment_keeps_a_replica_that_the_first_was_removing() {
+    for (dialect, mut cluster) in Cluster::both(1..=3) {
+        cluster.create("t", &[&[1, 3]]);
+        cluster.order("t", 0, Some(&[3, 2])).expect("started");
+        cluster.order("t", 0, Some(&[1, 2, 3])).expect("replaced");
+        cluster.arrives("t", 2);
+        let partition = cluster.partition("t", 0);
+        assert_eq!(partition.replicas, [1, 2, 3], "{dialect}");
+        assert!(!partition.is_moving(), "{dialect}");
+    }
+}
+
 #[test]
 fn refusals_are_per_partition() {
     for (dialect, mut cluster) in Cluster::both(1..=4) {

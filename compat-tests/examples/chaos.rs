@@ -53,8 +53,7 @@ fn main() -> ExitCode {
     let matches = command().get_matches();
     let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let schedule = schedule(&arguments, &matches);
-    if matches!(arguments.plant, Some(Plant::DamagedReplica | Plant::IsolatedBroker)) && schedule.scenario.brokers == 1
-    {
+    if arguments.plant.is_some_and(|plant| !plant.fits(&schedule.scenario)) {
         command().error(ErrorKind::ArgumentConflict, "this --plant needs --brokers 3").exit();
     }
     // The first line has the flags that repeat the run.

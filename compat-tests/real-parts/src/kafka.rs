@@ -264,13 +264,19 @@ impl KafkaConfig {
     }
 
     /// Its log directories.
+    ///
+    /// # Panics
+    /// If it has no `log.dirs`.
     pub fn log_dirs(&self) -> impl Iterator<Item = &Path> {
-        self.properties.get("log.dirs").unwrap_or_default().split(',').map(Path::new)
+        self.properties.get("log.dirs").expect("a node has log.dirs").split(',').map(Path::new)
     }
 
     /// The first of its log directories.
+    ///
+    /// # Panics
+    /// If it has no `log.dirs`.
     pub fn log_dir(&self) -> &Path {
-        self.log_dirs().next().unwrap_or(Path::new(""))
+        self.log_dirs().next().expect("splitting gives at least one part")
     }
 
     /// Writes `server.properties` into the node's directory and returns its path.

@@ -87,19 +87,15 @@ fn serve(
 }
 
 pub(super) async fn pair() -> Pair {
-    pair_of(KEDGE).await
+    pair_of(KEDGE, TestBroker::start).await
 }
 
 /// With `kedge.produce.forwarding.enable`.
 pub(super) async fn forwarding_pair() -> Pair {
-    pair_with(KEDGE, TestBroker::start_forwarding).await
+    pair_of(KEDGE, TestBroker::start_forwarding).await
 }
 
-async fn pair_of(manner: Manner) -> Pair {
-    pair_with(manner, TestBroker::start).await
-}
-
-async fn pair_with(manner: Manner, start: fn(BrokerId) -> TestBroker) -> Pair {
+async fn pair_of(manner: Manner, start: fn(BrokerId) -> TestBroker) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
     let brokers = [1, 2].map(|broker_id| {
@@ -154,13 +150,13 @@ pub(super) fn led_by(leader: BrokerId, leader_epoch: i32, isr: &[BrokerId], part
 async fn a_leader_change_truncates_what_the_new_leader_never_had() {
     // And as Kafka 2.6, 2.0 and 0.11.
     for (fetch_version, epoch_version) in [(KEDGE.fetch_version, KEDGE.epoch_version), (11, 3), (8, 1), (5, 0)] {
-        truncates(pair_of(Manner { fetch_version, epoch_version, ..KEDGE }).await).await;
+        truncates(pair_of(Manner { fetch_version, epoch_version, ..KEDGE }, TestBroker::start).await).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_apache_leader_that_knows_no_topic_id_is_asked_by_name_and_a_kedge_never() {
-    let [kedge, apache] = [pair().await, pair_of(Manner { is_kedge: false, ..KEDGE }).await];
+    let [kedge, apache] = [pair().await, pair_of(Manner { is_kedge: false, ..KEDGE }, TestBroker::start).await];
     for pair in [&kedge, &apache] {
         pair.brokers[1].switch_to(|image| image.dialect = Dialect::ZOOKEEPER);
         // The leader does not hear of the topic.
@@ -213,7 +209,7 @@ async fn truncates(pair: Pair) {
 /// Each new partition cut the fetch that was out; the next one had to connect and to name everything, and was cut in turn.
 #[tokio::test(start_paused = true)]
 async fn records_are_replicated_while_partitions_are_added() {
-    let pair = pair_of(Manner { round_trip: Duration::from_millis(30), ..KEDGE }).await;
+    let pair = pair_of(Manner { round_trip: Duration::from_millis(30), ..KEDGE }, TestBroker::start).await;
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     let add_partitions = async {
         for partition_id in 1..200 {

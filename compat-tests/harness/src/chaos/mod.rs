@@ -63,7 +63,11 @@ const LOG_POLL_INTERVAL: Duration = Duration::from_millis(2);
 type Checked<T> = Result<T, Vec<Anomaly>>;
 
 /// Starts a cluster and its clients, carries the schedule out, and checks the result.
+///
+/// # Panics
+/// If the damage does not [fit](Plant::fits) the scenario.
 pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result<Summary, NoNamespaces> {
+    assert!(plant.is_none_or(|plant| plant.fits(&schedule.scenario)), "{plant:?} needs three brokers");
     let name = site.directory().file_name().unwrap().to_string_lossy();
     let network = Network::create(&name);
     if let Some(reason) = network.hosts.link_faults_refused() {

@@ -2,7 +2,10 @@
 
 use std::{fs::File, os::unix::fs::FileExt};
 
-use kedge_compat_tests::chaos::history::{History, Outcome};
+use kedge_compat_tests::chaos::{
+    history::{History, Outcome},
+    scenario::Scenario,
+};
 use kedge_protocol::messages::{
     DeleteRecordsRequest, IncrementalAlterConfigsRequest,
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
@@ -40,6 +43,11 @@ pub enum Plant {
 }
 
 impl Plant {
+    /// Whether the scenario has the followers that this damage needs.
+    pub fn fits(self, scenario: &Scenario) -> bool {
+        scenario.brokers > 1 || !matches!(self, Plant::DamagedReplica | Plant::IsolatedBroker)
+    }
+
     /// Does the damage, after the last task.
     pub(super) fn apply(self, nodes: &Nodes, history: &History) {
         let bootstrap = nodes.bootstrap();

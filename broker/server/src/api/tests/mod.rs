@@ -122,6 +122,10 @@ fn cluster(dialect: Dialect) -> Image {
 
 impl TestNode {
     pub(super) async fn start(dialect: Dialect) -> TestNode {
+        TestNode::start_with(dialect, KafkaConfig::for_test()).await
+    }
+
+    pub(super) async fn start_with(dialect: Dialect, config: KafkaConfig) -> TestNode {
         let (dir, clock) = (tempfile::tempdir().unwrap(), Arc::new(SystemClock));
         let (num_partitions, default_replication_factor) = (4, 2);
         let all_values = [("delegation.token.secret.key".to_owned(), Secret::new("key"))];
@@ -129,9 +133,8 @@ impl TestNode {
             node_id: 1,
             num_partitions,
             default_replication_factor,
-            kedge_produce_forwarding_enable: true,
             all_values: Arc::new(all_values.into()),
-            ..KafkaConfig::for_test()
+            ..config
         };
         let config = Arc::new(config);
         let before = Arc::new(Image::empty(dialect));

@@ -55,7 +55,8 @@ async fn only_idempotent_batches_for_kedge_replicas_are_pipelined() {
 
 #[tokio::test]
 async fn only_a_request_that_is_appended_here_waits_in_the_pipeline() {
-    let node = TestNode::kraft().await;
+    let config = KafkaConfig { kedge_produce_forwarding_enable: true, ..KafkaConfig::for_test() };
+    let node = TestNode::start_with(Dialect::kraft(MetadataVersion::LATEST), config).await;
     node.follower_fetches(true).await;
     let begin = async |acks, sequence, partitions: &[i32]| {
         let Progress::Queued(written, next) = node.begin_produce(acks, sequence, partitions).await else { panic!() };

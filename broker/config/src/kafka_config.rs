@@ -285,6 +285,10 @@ kafka_config! {
         num_recovery_threads_per_data_dir: i32 = "num.recovery.threads.per.data.dir", "1", at_least(1), ClusterWide;
         /// How often retention is looked at.
         log_retention_check_interval_ms: i64 = "log.retention.check.interval.ms", "300000", at_least(1), ReadOnly;
+        /// How long committed records are kept after a follower has truncated them.
+        kedge_truncated_records_retention_ms: i64 = "kedge.truncated.records.retention.ms", "604800000", at_least(-1), ReadOnly;
+        /// How many bytes of them each log directory keeps.
+        kedge_truncated_records_retention_bytes: i64 = "kedge.truncated.records.retention.bytes", "-1", at_least(-1), ReadOnly;
         /// How often it is looked at which logs are due to be flushed.
         log_flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms", "9223372036854775807", ANY, ReadOnly;
         /// How often recovery points are saved.
@@ -377,6 +381,8 @@ kafka_config! {
 
         /// Smallest ISR that acks=all is granted with.
         min_insync_replicas: i32 = "min.insync.replicas", "1", at_least(1), ClusterWide;
+        /// How long an elected replica that may have lost records waits for the others.
+        kedge_log_comparison_timeout_ms: i64 = "kedge.log.comparison.timeout.ms", "300000", at_least(0), ReadOnly;
 
         /// A node that refuses connections which it took before counts as dead at once, not at the end of its session.
         kedge_fast_failover_enable: bool = "kedge.fast.failover.enable", "false", ANY, ReadOnly;

@@ -271,6 +271,8 @@ impl<M: Machine> Shard<M> {
                     // Closing the shard ends the wait.
                     let _ = timeout(CORRUPT_RETRY, self.changed.notified()).await;
                 }
+                // The replica may be waiting for a comparison of logs, and logs that itself.
+                Err(ErrorCode::NOT_LEADER_OR_FOLLOWER) => sleep(LOAD_RETRY).await,
                 Err(error) => {
                     warn!(partition = self.id.partition_id, %error, "[{}] cannot read {}, trying again", M::NAME, M::TOPIC);
                     sleep(LOAD_RETRY).await;

@@ -46,6 +46,9 @@ pub enum LogError {
         /// What was found.
         problem: String,
     },
+    /// A truncation did not begin. The disk may only lack the space for a copy, so the log directory stays online.
+    #[error("cannot save the committed records that have to be truncated: {0}")]
+    NotSaved(Box<LogError>),
     /// A fetch or lookup outside `log_start_offset..=log_end_offset`.
     #[error("offset {requested_offset} is outside the range {log_start_offset} to {log_end_offset}")]
     OffsetOutOfRange {
@@ -162,6 +165,7 @@ impl LogError {
             LogError::Storage { .. }
             | LogError::Offline { .. }
             | LogError::NoLogDir { .. }
+            | LogError::NotSaved(_)
             | LogError::Damaged { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,
             LogError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,

@@ -77,6 +77,11 @@ pub trait FileSystem: Send + Sync {
         }
     }
 
+    /// Gives a file a second name.
+    fn hard_link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// What holds the path, if all of that can be made durable at once.
     fn volume(&self, _path: &Path) -> Option<Box<dyn Volume>> {
         None
@@ -180,6 +185,10 @@ impl FileSystem for OsFileSystem {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         File::open(path)?.sync_all()
+    }
+
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(from, to)
     }
 
     fn volume(&self, path: &Path) -> Option<Box<dyn Volume>> {
@@ -382,6 +391,10 @@ impl FileSystem for FileCache {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.with_room(|below| below.sync_dir(path))
+    }
+
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.file_system.hard_link(from, to)
     }
 
     fn volume(&self, path: &Path) -> Option<Box<dyn Volume>> {

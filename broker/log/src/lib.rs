@@ -55,6 +55,7 @@ mod producer_state;
 mod scan;
 mod segment;
 mod transaction_index;
+mod truncated;
 mod verifications;
 mod volume;
 
@@ -76,5 +77,6 @@ pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
     ProducerStateError,
 };
+pub use truncated::TruncatedRetention;
 pub use verifications::Guard;
 pub use volume::Volume;

@@ -29,7 +29,7 @@ use crate::{
     dispatch::KEDGE_SOFTWARE,
     limits::{FIRST_READ_BYTES, TRUSTED_RESPONSE_BYTES},
     node_api::own_identity,
-    rights::RAFT_RPC_API,
+    rights::{RAFT_RPC_API, is_private},
 };
 
 /// A connection that was not used for so long is not used again: whatever lies between the two may have forgotten it, or the peer may have
@@ -114,6 +114,8 @@ pub struct NodeConnection {
     next_correlation_id: i32,
     /// What the peer lists in ApiVersions, once it was asked.
     served: Option<BTreeMap<ApiKey, RangeInclusive<i16>>>,
+    /// `served` includes the private APIs, which a Kedge node lists only to another.
+    has_said_who_it_is: bool,
     /// The result of [`NodeConnection::is_apache_voter`], once it was asked.
     is_apache_voter: Option<bool>,
 }
@@ -139,6 +141,7 @@ impl NodeConnection {
             reopens: true,
             next_correlation_id: 0,
             served: None,
+            has_said_who_it_is: false,
             is_apache_voter: None,
         })
     }
@@ -175,15 +178,33 @@ impl NodeConnection {
         self.reopen_if_closed(deadline).await?;
         if self.served.is_none() {
             // Version 0 is what every peer answers, whatever its age.
-            let listed = self.call(0, &ApiVersionsRequest::default(), deadline).await?.api_keys;
-            let ranges = listed.iter().map(|api| (ApiKey(api.api_key), api.min_version..=api.max_version));
-            self.served = Some(ranges.collect());
+            self.ask_served(0, &ApiVersionsRequest::default(), deadline).await?;
         }
-        let served = self.served.as_ref().and_then(|served| served.get(&key)).cloned();
+        let knows_identities = self.versions_of(ApiKey::API_VERSIONS).is_some_and(|versions| versions.contains(&3));
+        if is_private(key) && knows_identities && !self.has_said_who_it_is {
+            self.ask_served(3, &own_identity(), deadline).await?;
+            self.has_said_who_it_is = true;
+        }
+        let served = self.versions_of(key);
         let newest = served.as_ref().map(|served| (*served.end()).min(*spoken.end()));
         newest
             .filter(|newest| spoken.contains(newest) && served.as_ref().is_some_and(|served| served.contains(newest)))
             .ok_or(ClientError::NotServed { key, served, spoken })
+    }
+
+    async fn ask_served(
+        &mut self,
+        api_version: i16,
+        request: &ApiVersionsRequest,
+        deadline: Duration,
+    ) -> Result<(), ClientError> {
+        let listed = self.call(api_version, request, deadline).await?.api_keys;
+        self.served = Some(listed.iter().map(|api| (ApiKey(api.api_key), api.min_version..=api.max_version)).collect());
+        Ok(())
+    }
+
+    fn versions_of(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
+        self.served.as_ref()?.get(&key).cloned()
     }
 
     /// Whether the peer is a controller of Apache Kafka, which logs errors for Kedge's private APIs. The peer is asked once for each

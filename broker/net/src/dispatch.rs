@@ -31,6 +31,7 @@ use crate::{
     quotas::Bill,
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
+    rights::is_private,
     wrong_node::is_elsewhere,
 };
 
@@ -187,7 +188,7 @@ impl ApiTable {
             R::MIN_VERSION,
             R::MAX_VERSION
         );
-        let entry = ApiEntry { versions, listed: true, handler };
+        let entry = ApiEntry { versions, listed: !is_private(R::KEY), handler };
         let replaced = self.entries.insert(R::KEY.0, entry);
         assert!(replaced.is_none(), "{} is served twice", R::NAME);
     }

@@ -18,6 +18,14 @@ pub type Right = (crate::context::Operation, ResourceType);
 /// Raft RPCs ride the controller listener under this key, which ApiVersions lists to a Kedge alone.
 pub const RAFT_RPC_API: ApiKey = ApiKey(32_000);
 
+/// A broker asks the controller under this key whether it may lead with a log that may be incomplete.
+pub const COMPARE_LOGS_API: ApiKey = ApiKey(32_002);
+
+/// Whether an API is Kedge's own. ApiVersions lists those only to Kedge.
+pub(crate) fn is_private(key: ApiKey) -> bool {
+    key >= RAFT_RPC_API
+}
+
 /// Every API of Kafka 3.9 and of Kedge's own. Rights are asked for in this order; which of them are needed, and which are one as good as
 /// another, the handler says.
 const RIGHTS: &[(ApiKey, &[Right])] = &[
@@ -104,6 +112,7 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::FETCH_SNAPSHOT, &[(ClusterAction, Cluster)]),
     (ApiKey::UPDATE_RAFT_VOTER, &[(ClusterAction, Cluster)]),
     (RAFT_RPC_API, &[(ClusterAction, Cluster)]),
+    (COMPARE_LOGS_API, &[(ClusterAction, Cluster)]),
     (NODE_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     // Before anybody can have a right, and what a client says of itself.
     (ApiKey::API_VERSIONS, &[]),

@@ -15,7 +15,7 @@ use tokio::{
 };
 use tracing::{error, info};
 
-use super::{Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_dirs};
+use super::{Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs};
 
 /// Pause between two tries to open logs for which there was no file descriptor.
 const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,6 +32,7 @@ impl ReplicaManager {
             _ => None,
         });
         let mut tasks = vec![tokio::spawn(isr::run(self.context.clone(), find.clone()))];
+        tasks.push(tokio::spawn(log_comparison::run(self.context.clone(), find.clone())));
         tasks.push(tokio::spawn(last_replica::run(self.context.clone(), find)));
         let has_silent = |manager: &ReplicaManager| {
             // One timer serves both, so that an idle broker wakes less often.
@@ -122,6 +123,9 @@ impl ReplicaManager {
         }
         for (partition, problem) in problems {
             self.maintenance_failed("apply retention to", &partition, &problem);
+        }
+        for (_, problem) in self.logs.truncated_records_pass(self.config.truncated_retention) {
+            error!(%problem, "cannot delete expired truncated records");
         }
     }
 

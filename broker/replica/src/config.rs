@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kedge_config::{KafkaConfig, RACK_AWARE_SELECTOR};
-use kedge_log::LogConfig;
+use kedge_log::{LogConfig, TruncatedRetention};
 use kedge_metadata_state::BrokerId;
 
 use super::{CleanerConfig, QuotaWindows};
@@ -22,6 +22,10 @@ pub struct ReplicaConfig {
     pub log_defaults: LogConfig,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
+    /// `kedge.log.comparison.timeout.ms`.
+    pub comparison_timeout_ms: i64,
+    /// `kedge.truncated.records.retention.…`.
+    pub truncated_retention: TruncatedRetention,
     /// `transaction.partition.verification.enable`.
     pub verifies_transactions: bool,
     /// `kedge.pipeline.without.idempotence.enable`.
@@ -82,6 +86,11 @@ impl ReplicaConfig {
             inter_broker_listener_name: config.inter_broker_listener_name.clone(),
             log_defaults: config.log.clone(),
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
+            comparison_timeout_ms: config.kedge_log_comparison_timeout_ms,
+            truncated_retention: TruncatedRetention {
+                retention_ms: config.kedge_truncated_records_retention_ms,
+                retention_bytes: config.kedge_truncated_records_retention_bytes,
+            },
             verifies_transactions: config.transaction_partition_verification_enable,
             pipelines_without_idempotence: config.kedge_pipeline_without_idempotence_enable,
             forwards_produce: config.kedge_produce_forwarding_enable,
@@ -112,8 +121,9 @@ impl ReplicaConfig {
         }
     }
 
-    /// Kafka's defaults.
+    /// Kafka's defaults. Logs are not compared, because tests begin with empty logs in any leader epoch.
     pub fn for_test(broker_id: BrokerId) -> ReplicaConfig {
-        ReplicaConfig::from_kafka(&KafkaConfig { node_id: broker_id, ..KafkaConfig::for_test() })
+        let config = KafkaConfig { node_id: broker_id, kedge_log_comparison_timeout_ms: 0, ..KafkaConfig::for_test() };
+        ReplicaConfig::from_kafka(&config)
     }
 }

@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use kedge_log::TruncatedRetention;
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Image, MonotonicTime, TopicIdPartition, oldest_peer_version::Release,
 };
@@ -36,6 +37,12 @@ pub(crate) struct ReplicaContext {
     pub(crate) connector: SharedConnector,
     /// `replica.lag.time.max.ms`.
     pub(crate) lag_max_ms: i64,
+    /// `kedge.log.comparison.timeout.ms`.
+    pub(crate) comparison_timeout_ms: i64,
+    /// How long truncated records are kept.
+    pub(crate) truncated_retention: TruncatedRetention,
+    /// Candidates with news for the controller.
+    pub(crate) comparison_queue: PartitionQueue,
     /// Partitions with an ISR to propose.
     pub(crate) isr_queue: PartitionQueue,
     /// Partitions to sync because this broker is, or may become, their last in-sync replica.
@@ -76,6 +83,9 @@ impl ReplicaContext {
             link,
             connector,
             lag_max_ms: config.replica_lag_time_max.as_millis() as i64,
+            comparison_timeout_ms: config.comparison_timeout_ms,
+            truncated_retention: config.truncated_retention,
+            comparison_queue: PartitionQueue::default(),
             isr_queue: PartitionQueue::default(),
             sync_queue: PartitionQueue::default(),
             pauses: Pauses::new(contacts.check_interval()),

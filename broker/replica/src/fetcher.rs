@@ -314,6 +314,7 @@ impl Fetcher {
         }
         let to_leader = connection.as_mut().expect("just connected");
         let round = self.aligned(to_leader, round).await?;
+        self.find_leader_ends(to_leader, &round).await?;
         let broker_epoch = self.shared.context.link.load().broker_epoch.value;
         let has_session = to_leader.fetch_version >= FETCH_VERSION_TOPIC_IDS;
         let asked = session.request(round);
@@ -511,6 +512,7 @@ impl Fetcher {
         let appended = if records.len() > MANY_BYTES { may_block(append) } else { append() };
         let size_bytes = *appended.as_ref().unwrap_or(&0);
         if appended.is_ok() {
+            asked.partition.note_accepted_fetch(asked.leader_epoch);
             self.note_lag(asked, data.high_watermark, size_bytes > 0);
         }
         self.note(asked, appended.map(|_| ()));

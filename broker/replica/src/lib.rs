@@ -6,6 +6,7 @@
 //! - `partition`: one replica, and the lock that serializes changes to it.
 //! - `leader`: the leader's state, without I/O: follower progress, the high watermark and proposed ISR changes.
 //! - `isr`: sends proposed ISR changes to the controller.
+//! - `log_comparison`: asks the controller whether a replica that may have lost records may lead.
 //! - `fetchers`, `fetcher`: replicate from leaders.
 //! - `roles`: makes replicas leaders or followers when the metadata changes.
 //! - `throttle`, `pace`: limit the replication rate, by configured throttles and automatically.
@@ -49,6 +50,7 @@ mod isr;
 mod last_replica;
 mod leader;
 pub mod link;
+mod log_comparison;
 mod log_dirs;
 mod metrics;
 mod oldest_peer_version;
@@ -74,7 +76,7 @@ use std::{
 use bytes::Bytes;
 use kedge_config::KafkaConfig;
 use kedge_log::LogManager;
-use kedge_metadata_state::{Image, TopicIdPartition};
+use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -258,6 +260,11 @@ impl ReplicaManager {
             }
         }
         gauges
+    }
+
+    /// For each partition that waits for a comparison of logs, the brokers that it waits for.
+    pub fn awaited_brokers(&self) -> Vec<Vec<BrokerId>> {
+        self.online().iter().filter_map(|partition| partition.awaited_brokers()).collect()
     }
 
     /// Each partition whose log can be used.

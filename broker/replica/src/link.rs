@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-pub use kedge_controller::producer_ids::ProducerIdBlock;
+pub use kedge_controller::{
+    log_comparison::{Comparison, LogEnd, Verdict},
+    producer_ids::ProducerIdBlock,
+};
 use kedge_metadata_state::{BrokerId, PartitionId, TopicId};
 use kedge_metadata_store::{ConsumerPartition, Registration};
 use kedge_net::context::RequestContext;
@@ -100,6 +103,12 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
 
     /// Proposes ISRs; one reply per proposal, in order.
     async fn alter_partition(&self, changes: Vec<IsrChange>) -> Result<Vec<IsrReply>, LinkError>;
+
+    /// Asks whether this broker may lead partitions of which it may have lost records; one verdict per comparison, in order.
+    /// Apache Kafka and older versions of Kedge refuse with UNSUPPORTED_VERSION.
+    async fn compare_logs(&self, _comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
+        Err(LinkError::Unavailable("this link has no controller".to_owned()))
+    }
 
     /// Tells in which directories replicas of this broker are. ZooKeeper has no place for it: done at once.
     async fn assign_directories(&self, _assignments: Vec<DirectoryAssignment>) -> Result<(), LinkError> {

@@ -366,18 +366,26 @@ impl ReplicaManager {
         if is_new_here && known.is_none() && self.logs.has_offline_dir() && !self.is_without_log(image, state) {
             return Err(LogError::NoLogDir { directory: format!("of {topic_partition}") });
         }
-        self.logs.create_partition(topic_partition, self.id_on_disk(image, topic_partition, topic_id), known, config)
+        let topic_id = self.id_on_disk(image, topic_partition, topic_id);
+        let log = self.logs.create_partition(topic_partition, topic_id, known, config)?;
+        if self.config.comparison_timeout_ms == 0 || (is_new_here && self.is_just_created(image, state)) {
+            log.set_may_be_incomplete(false);
+        }
+        Ok(log)
     }
 
     /// Whether a replica has no log anywhere: it was just created, or its place is still to be chosen. Any other that is not found may lie
     /// in a directory that has failed, and an empty log elsewhere would pass for the whole.
-    ///
+    fn is_without_log(&self, image: &Image, state: &PartitionImage) -> bool {
+        self.is_just_created(image, state) || state.directory(self.config.broker_id) == Some(DIRECTORY_UNASSIGNED)
+    }
+
     /// The epochs of a partition are 0 until its first election or change of the ISR, so under a quorum every restart has raised them.
     /// A lone broker that is its own ZooKeeper controller raises nothing: what it learns first was there before.
-    fn is_without_log(&self, image: &Image, state: &PartitionImage) -> bool {
+    fn is_just_created(&self, image: &Image, state: &PartitionImage) -> bool {
         let is_untouched = state.leader_epoch == 0 && state.partition_epoch == 0;
         let is_told_of_news = image.dialect.authority == Authority::KRaft || self.has_hosted.load(Ordering::Acquire);
-        (is_untouched && is_told_of_news) || state.directory(self.config.broker_id) == Some(DIRECTORY_UNASSIGNED)
+        is_untouched && is_told_of_news
     }
 
     /// Deletes a replica that metadata no longer gives to this broker, with its log.

@@ -8,6 +8,7 @@ use std::{
 
 use kedge_controller::Random;
 use kedge_log::faulty_files::{Faults, Operation, PageCache};
+use kedge_protocol::batch::BatchIter;
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
@@ -124,4 +125,31 @@ pub(crate) fn lose_power(page_cache: &PageCache, directory: &Path, random: &mut 
     })?;
     page_cache.sync_all(directory);
     Ok(lost_bytes)
+}
+
+/// The directories of a log directory, sorted so that a seed replays.
+fn partition_directories(log_dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths: Vec<PathBuf> = fs::read_dir(log_dir)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
+    paths.retain(|path| path.is_dir());
+    paths.sort();
+    Ok(paths)
+}
+
+pub(crate) fn remove_partitions(log_dir: &Path) -> io::Result<()> {
+    partition_directories(log_dir)?.into_iter().try_for_each(fs::remove_dir_all)
+}
+
+/// Flips a bit in one batch of each partition's first segment. It is a bit that the CRC covers.
+pub(crate) fn flip_bits(log_dir: &Path, random: &mut Random) -> io::Result<()> {
+    let segments = partition_directories(log_dir)?.into_iter().map(|path| path.join("00000000000000000000.log"));
+    for segment in segments.filter(|path| path.exists()) {
+        let mut bytes = fs::read(&segment)?;
+        let batches = BatchIter::new(&bytes).map_while(Result::ok);
+        let last_bytes: Vec<usize> = batches.map(|batch| batch.position + batch.bytes.len() - 1).collect();
+        if !last_bytes.is_empty() {
+            bytes[random.one_of(&last_bytes)] ^= 1;
+            fs::write(&segment, bytes)?;
+        }
+    }
+    Ok(())
 }

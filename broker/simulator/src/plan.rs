@@ -20,6 +20,10 @@ pub(crate) enum Event {
     Crash(BrokerId),
     /// Its process is killed, and its files lose any part of what was not synced.
     PowerLoss(BrokerId),
+    /// Its process is killed, and its partitions are removed.
+    LoseDisk(BrokerId),
+    /// Its process is killed, and one bit of each of its partitions is flipped.
+    FlipBits(BrokerId),
     Start(BrokerId),
     /// It is told to stop in order, and started again when it has. Only in ZooKeeper mode.
     Restart(BrokerId),
@@ -79,8 +83,27 @@ pub(crate) fn draw(random: &mut Random) -> Plan {
     plan
 }
 
-/// How long a broker may need to notice that the others are silent and to sync, in milliseconds. A power loss sooner than that
-/// amounts to all replicas failing together.
+/// Adds the loss of one broker's data to a plan. The other brokers fail at about the same time.
+pub(crate) fn add_data_loss(plan: &mut Plan, random: &mut Random) {
+    let victim = random.one_of(&BROKERS);
+    let lost_at = 2_500 + random.below(2_500) as u64;
+    let loss = random.one_of(&[Event::PowerLoss(victim), Event::LoseDisk(victim), Event::FlipBits(victim)]);
+    plan.extend([(lost_at, loss), (lost_at + random.one_of(&[50, 300, 1_500]), Event::Start(victim))]);
+    for other in BROKERS.into_iter().filter(|other| *other != victim) {
+        let (failure, repair) = random.one_of(&[
+            (Event::Crash(other), Event::Start(other)),
+            (Event::Crash(other), Event::Start(other)),
+            (Event::Hang(other), Event::Resume(other)),
+            (Event::Cut(other, victim), Event::Mend(other, victim)),
+        ]);
+        plan.push((lost_at - random.one_of(&[0, 100, 600, 1_500]), failure));
+        plan.push((lost_at + 1 + random.below(3_000) as u64, repair));
+    }
+    plan.sort_by_key(|(at, _)| *at);
+}
+
+/// How long a broker may need to notice that the others are silent and to sync, in milliseconds. After an earlier power loss, only a
+/// comparison of logs saves the records.
 const SYNCED_AFTER_MS: u64 = 850;
 
 /// One broker loses power: in a healthy cluster, or after the other two have crashed, hung or been cut off from it.

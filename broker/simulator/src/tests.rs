@@ -67,6 +67,28 @@ fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
 }
 
 #[test]
+fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
+    let waypoints = ["PowerLoss(", "LoseDisk(", "FlipBits("];
+    for is_on_zookeeper in [false, true] {
+        let how = How { has_data_loss: true, has_partitions: true, is_on_zookeeper, ..How::default() };
+        all_end_well(how, 0..seed_count(SHORT_SEEDS, SEEDS), &waypoints);
+    }
+    all_end_well(
+        How { has_data_loss: true, has_transactions: true, ..How::default() },
+        0..seed_count(4, SEEDS / 2),
+        &[],
+    );
+}
+
+#[test]
+fn a_replica_that_leads_without_a_comparison_is_found() {
+    for is_on_zookeeper in [false, true] {
+        let how = How { has_data_loss: true, is_on_zookeeper, ..How::default() };
+        is_found_in(how, PlantedBug::LogsAreNotCompared, "orders-", 3);
+    }
+}
+
+#[test]
 fn a_last_replica_that_does_not_sync_before_a_power_loss_is_found() {
     is_found_in(How { has_power_loss: true, ..How::default() }, PlantedBug::LastReplicaDoesNotSync, "orders-", 0);
 }
@@ -184,10 +206,10 @@ fn groups_that_are_read_in_part_are_found() {
 fn mistakes_in_transactions_are_found() {
     for (bug, symptom, first_seed) in [
         (PlantedBug::NobodyVerifies, "teller-", 1),
-        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 10),
+        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 21),
         (PlantedBug::FailedWriteStaysPending, "does not come to rest", 1),
         (PlantedBug::UnseenIsDeleted, "teller-", 5),
-        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 181),
+        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 42),
     ] {
         is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom, first_seed);
     }

@@ -29,6 +29,9 @@ pub(crate) const TOPICS: [Topic; 2] = [
     Topic { name: "debits", partitions: 3, replicas: 3, min_insync_replicas: 2, is_unclean: false },
     Topic { name: "credits", partitions: 3, replicas: 1, min_insync_replicas: 1, is_unclean: false },
 ];
+/// For runs in which a broker loses data, which a single replica cannot survive.
+pub(crate) const REPLICATED_TOPICS: [Topic; 2] =
+    [Topic { ..TOPICS[0] }, Topic { replicas: 3, min_insync_replicas: 2, ..TOPICS[1] }];
 pub(crate) const PRODUCERS: i32 = 4;
 const TIMEOUT_MS: i32 = 2_000;
 /// Key types of FindCoordinator.

@@ -2,6 +2,7 @@
 
 mod cleanup;
 mod durability;
+mod how;
 mod old_offsets;
 mod supervisor;
 
@@ -16,7 +17,7 @@ use std::{
 use kedge_controller::Random;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_metadata_store::planted::{PlantedBug, with_bug};
+use kedge_metadata_store::planted::with_bug;
 use kedge_protocol::batch::BatchIter;
 use kedge_server::services::Broker;
 use tracing::{
@@ -29,16 +30,15 @@ use tracing_subscriber::{
     util::SubscriberInitExt,
 };
 
+pub(crate) use self::how::How;
 use crate::{
     broker::{self, Status},
     client::Client,
-    faults::{self, Kind},
     groups,
     load::{self, Producing, TOPICS, places, values},
     oracle::{Checked, Place},
     pipelining,
     plan::{self, BROKERS, CHAOS_MS, CLIENTS, Event},
-    planted::SeamBug,
     process::Process,
     quorum::{self, Agreed},
     site::{self, Setup, Site, fork, ip},
@@ -75,85 +75,6 @@ impl fmt::Display for Failure {
             write!(f, "{variable}=1 ")?;
         }
         write!(f, "cargo test -p kedge-broker-simulator one_seed -- --nocapture")
-    }
-}
-
-/// How a seed is run.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct How {
-    /// In code that has this bug.
-    pub(crate) bug: Option<PlantedBug>,
-    /// The same for a bug that is planted in the simulator.
-    pub(crate) seam_bug: Option<SeamBug>,
-    /// Replicas are taken away and given back.
-    pub(crate) has_moves: bool,
-    /// The clients are transactional producers.
-    pub(crate) has_transactions: bool,
-    /// Producers have several requests in flight.
-    pub(crate) has_pipelining: bool,
-    /// A broker loses power.
-    pub(crate) has_power_loss: bool,
-    /// The network has partial and one-way partitions, and refuses connections.
-    pub(crate) has_partitions: bool,
-    /// File operations fail.
-    pub(crate) has_file_faults: bool,
-    /// The brokers are in ZooKeeper mode.
-    pub(crate) is_on_zookeeper: bool,
-    /// The clients create and delete topics with retention and compaction configs. Needs ZooKeeper mode.
-    pub(crate) has_cleanup: bool,
-    /// The trace has the brokers' own log.
-    pub(crate) is_told: bool,
-}
-
-impl How {
-    /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 8] {
-        [
-            ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
-            ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
-            ("KEDGE_SIMULATOR_PIPELINING", &mut self.has_pipelining),
-            ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
-            ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
-            ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
-            ("KEDGE_SIMULATOR_ZOOKEEPER", &mut self.is_on_zookeeper),
-            ("KEDGE_SIMULATOR_CLEANUP", &mut self.has_cleanup),
-        ]
-    }
-
-    fn draw_plan(&self, random: &mut Random) -> plan::Plan {
-        let mut kinds = Vec::new();
-        kinds.extend(self.has_partitions.then_some(Kind::Network));
-        kinds.extend(self.has_file_faults.then_some(Kind::Files));
-        kinds.extend(self.is_on_zookeeper.then_some(Kind::ZooKeeper));
-        if self.has_power_loss {
-            plan::draw_power_loss(random)
-        } else if kinds.is_empty() {
-            plan::draw(random)
-        } else {
-            // Each of them twice as often as a fault of a process.
-            faults::draw(random, &[&kinds[..], &kinds[..], &[Kind::Process]].concat())
-        }
-    }
-
-    fn draw_properties(&self, random: &mut Random) -> String {
-        let mut properties = String::new();
-        if self.has_file_faults || self.has_cleanup {
-            // Logs roll every few batches. With one recovery thread, the same operations fail in each replay.
-            properties += "log.segment.bytes=600\nlog.index.interval.bytes=100\nnum.recovery.threads.per.data.dir=1\n";
-        }
-        if self.has_file_faults {
-            properties += "replica.high.watermark.checkpoint.interval.ms=1000\n";
-            let interval_ms = random.one_of(&[700, 60_000]);
-            properties += &format!("log.flush.offset.checkpoint.interval.ms={interval_ms}\n");
-        }
-        if self.has_cleanup {
-            properties += &cleanup::draw_properties(random);
-        }
-        if self.is_on_zookeeper {
-            properties += &format!("kedge.fast.failover.enable={}\n", random.one_in(3));
-        }
-        properties += &format!("kedge.produce.forwarding.enable={}\n", random.one_in(2));
-        properties
     }
 }
 
@@ -397,7 +318,11 @@ impl World {
     }
 
     fn transactional_topics(&self) -> &'static [load::Topic] {
-        if self.how.has_transactions { &transactions::TOPICS } else { &[] }
+        match (self.how.has_transactions, self.how.has_data_loss) {
+            (false, _) => &[],
+            (true, false) => &transactions::TOPICS,
+            (true, true) => &transactions::REPLICATED_TOPICS,
+        }
     }
 
     /// Every replica of these topics.
@@ -424,7 +349,7 @@ impl World {
             // With `min.insync.replicas=1` a record may be acknowledged while only one page cache holds it.
             let promises_one_copy =
                 TOPICS.iter().any(|topic| topic.name == place.topic && topic.min_insync_replicas == 1);
-            if self.how.has_power_loss && promises_one_copy {
+            if (self.how.has_power_loss || self.how.has_data_loss) && promises_one_copy {
                 continue;
             }
             let mut kinds = vec![("plain", Producing::Plain(-1)), ("hasty", Producing::Plain(1))];
@@ -496,6 +421,16 @@ impl World {
                 if lost_bytes > 0 {
                     self.witness.tell(format_args!("broker {broker_id} lost unsynced records: {lost_bytes} bytes"));
                 }
+            }
+            Event::LoseDisk(broker_id) | Event::FlipBits(broker_id) => {
+                self.befall(Event::Crash(broker_id));
+                self.committed.remove(&broker_id);
+                let directory = &self.site.config(broker_id).log_dirs[0];
+                let damaged = match event {
+                    Event::LoseDisk(_) => crate::failing_disk::remove_partitions(directory),
+                    _ => crate::failing_disk::flip_bits(directory, &mut self.random),
+                };
+                damaged.expect("the files can be changed");
             }
             Event::Start(broker_id) if self.brokers.contains_key(&broker_id) => {}
             Event::Start(broker_id) => self.start(broker_id),

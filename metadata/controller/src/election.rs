@@ -12,6 +12,7 @@ use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Settings, Subject,
     cluster_view::is_deletion_queued,
     configs, limits,
+    log_comparison::Waits,
     partition_change::{BrokerChange, PartitionChange, elect_new},
 };
 
@@ -39,11 +40,20 @@ pub struct ElectLeadersResult {
 ///
 /// Asked for all partitions, those that need nothing are left out of the response.
 pub fn elect_leaders(context: &mut Context<'_>, request: &ElectLeadersRequest) -> Decision<Vec<ElectLeadersResult>> {
+    elect_leaders_and_end_waits(context, &Waits::default(), request)
+}
+
+/// The same, and an unclean election also ends a partition's wait for a comparison of logs.
+pub fn elect_leaders_and_end_waits(
+    context: &mut Context<'_>,
+    waits: &Waits,
+    request: &ElectLeadersRequest,
+) -> Decision<Vec<ElectLeadersResult>> {
     let image = context.image;
     let mut decision = Decision::unchanged(Vec::new());
     let mut elected = BTreeSet::new();
     let mut one = |topic_name: &str, partition_id, list_all: bool| {
-        let result = elect_leader(image, topic_name, partition_id, request.election).map(|(at, record)| {
+        let result = elect_leader(image, waits, topic_name, partition_id, request.election).map(|(at, record)| {
             // A partition named twice is elected once.
             if elected.insert(at) {
                 decision.units.push(partition_unit(at, record));
@@ -72,6 +82,7 @@ pub fn elect_leaders(context: &mut Context<'_>, request: &ElectLeadersRequest) -
 
 fn elect_leader(
     image: &Image,
+    waits: &Waits,
     topic_name: &str,
     partition_id: PartitionId,
     election: Election,
@@ -85,6 +96,12 @@ fn elect_leader(
             format!("topic {topic_name} has no partition {partition_id}"),
         )
     })?;
+    let at = TopicIdPartition { topic_id: topic.topic_id, partition_id };
+    if election == Election::Unclean
+        && let Some(record) = waits.end(image, at)
+    {
+        return Ok((at, record));
+    }
     let (not_needed, not_available, why) = match election {
         Election::Preferred | Election::Online => {
             let why = "the preferred leader is not in the ISR or is not available";
@@ -98,7 +115,6 @@ fn elect_leader(
     if not_needed {
         return Err(ErrorCode::ELECTION_NOT_NEEDED.into());
     }
-    let at = TopicIdPartition { topic_id: topic.topic_id, partition_id };
     match PartitionChange::new(image, at, partition).election(election).build() {
         Some(record) => Ok((at, record)),
         None => Err(ApiError::new(not_available, format!("{topic_name}-{partition_id}: {why}"))),

@@ -10,9 +10,9 @@
 //! 2. A unit is committed atomically. Its [`Subject`] names what it changes, so that its outcome (committed, conflict, too large) can
 //!    be reported for the right item of the response. The units of a decision are committed in order, and every prefix of them leaves
 //!    the cluster in a valid state.
-//! 3. State that is not persisted is kept outside the image and passed in: [`liveness::Liveness`] (heartbeats) and
-//!    [`deletion::TopicDeletions`] (acknowledgements). It is built when the controller becomes active and dropped when its term as
-//!    active controller ends. If the commit of a decision that changed this state fails, that term ends too.
+//! 3. State that is not persisted is kept outside the image and passed in: [`liveness::Liveness`] (heartbeats),
+//!    [`deletion::TopicDeletions`] (acknowledgements) and [`log_comparison::Waits`]. It is built when the controller becomes active and
+//!    dropped when its term as active controller ends. If the commit of a decision that changed this state fails, that term ends too.
 //! 4. ZooKeeper mode and KRaft mode differ only by [`kedge_metadata_state::Dialect`]. Broker registration and fencing are records in
 //!    both modes. ZooKeeper does not store these records, because the ephemeral znode is the registration. In that mode the runtime
 //!    replays units of [`Subject::Broker`] into its image without committing them.
@@ -20,7 +20,7 @@
 //! Finding a broker's partitions scans all partitions. This happens when a broker joins, leaves or shuts down, and never for an
 //! ordinary heartbeat.
 //!
-//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented.
+//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented. [`log_comparison`] takes their place.
 
 pub mod acls;
 pub mod activation;
@@ -40,6 +40,7 @@ pub mod isr;
 pub mod kafka_definitions;
 pub mod limits;
 pub mod liveness;
+pub mod log_comparison;
 pub mod partitions;
 pub mod placement;
 pub mod producer_ids;

@@ -202,7 +202,7 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// The broker may lead this partition: alive, and its replica's directory has not failed.
-    fn is_acceptable(&self, broker_id: BrokerId) -> bool {
+    pub(crate) fn is_acceptable(&self, broker_id: BrokerId) -> bool {
         if self.brokers.leaving == Some(broker_id) {
             return false;
         }

@@ -46,6 +46,8 @@ pub enum PlantedBug {
     FollowerKeepsItsTail,
     /// The last in-sync replica leaves acknowledged records in the page cache.
     LastReplicaDoesNotSync,
+    /// An elected replica leads at once, although it may have lost records.
+    LogsAreNotCompared,
     /// A coordinator takes groups over without reading them to the end.
     GroupsAreReadInPart,
     /// A transaction coordinator takes a partition whose leader it does not see for deleted.

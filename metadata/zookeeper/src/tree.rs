@@ -358,6 +358,7 @@ fn partition_image(
         adding_replicas: moving(&znode.adding_replicas),
         elr: Vec::new(),
         last_known_elr: Vec::new(),
+        previous_isr: Default::default(),
         leader: PartitionImage::NO_LEADER,
         leader_recovery_state: Default::default(),
         leader_epoch: -1,

@@ -7,6 +7,7 @@ pub mod acls;
 pub mod admin;
 pub mod brokers;
 pub mod client_quotas;
+pub mod compare_logs;
 pub mod configs;
 pub mod decider;
 pub mod delegation_tokens;
@@ -165,6 +166,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     serve(&mut table, controller, 0..=1, brokers::broker_heartbeat);
     serve(&mut table, controller, 0..=0, brokers::controller_registration);
     serve(&mut table, controller, 2..=3, partitions::alter_partition);
+    serve(&mut table, controller, 0..=0, compare_logs::compare_logs);
     serve(&mut table, controller, 0..=0, partitions::assign_replicas_to_dirs);
     serve(&mut table, controller, 0..=3, acls::describe_on_controller);
     // What envelopes are opened upon.

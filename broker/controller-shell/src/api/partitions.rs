@@ -121,7 +121,10 @@ pub(crate) async fn elect_leaders(
     let topics = request.topic_partitions.clone();
     let partitions = topics.map(|topics| topics.into_iter().map(|topic| (topic.topic, topic.partitions)).collect());
     let asked = election::ElectLeadersRequest { election, partitions };
-    match controller.decide(move |context, _| election::elect_leaders(context, &asked)).await {
+    match controller
+        .decide(move |context, soft| election::elect_leaders_and_end_waits(context, &soft.waits, &asked))
+        .await
+    {
         Err(error) => refused(error.error_code()),
         Ok(results) => {
             let mut by_topic: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();

@@ -31,10 +31,13 @@ use kedge_controller::{
     deletion::{self, TopicDeletions},
     election,
     liveness::Liveness,
+    log_comparison::Waits,
     reassignment,
 };
 use kedge_metadata_state::{
-    Authority, BrokerId, Delta, Image, Record, TopicIdPartition, Touched, records::MetadataRecord,
+    Authority, BrokerId, Delta, Image, Record, TopicIdPartition, Touched,
+    image::{LeaderRecoveryState, PartitionImage},
+    records::MetadataRecord,
 };
 use kedge_metadata_store::{
     AdminNodeRequest, Candidate, CommitError, ControllerTerm, Fence, Held, MetadataStore, Observations, Observed,
@@ -75,6 +78,8 @@ pub struct SoftState {
     pub presumed_dead: PresumedDead,
     /// Acknowledged deletions (ZooKeeper).
     pub deletions: TopicDeletions,
+    /// Partitions that wait for a replica's log.
+    pub waits: Waits,
     /// What clients have left of their quotas.
     pub mutations: MutationQuotas,
     /// The move's driver has frozen the controller: heartbeats are acknowledged and change nothing.
@@ -87,6 +92,7 @@ impl SoftState {
             liveness,
             presumed_dead: PresumedDead::default(),
             deletions: TopicDeletions::default(),
+            waits: Waits::default(),
             mutations: MutationQuotas::default(),
             is_frozen: false,
         }
@@ -591,11 +597,14 @@ fn log_fencing(before: &Image, after: &Image, touched: &Touched) {
     }
 }
 
-/// Partitions that have got a leader from outside their ISR. What a move copies was decided elsewhere.
+/// Partitions that have got a leader from outside their ISR, except by a comparison of logs. What a move copies was decided elsewhere.
 fn unclean_elections(before: &Image, after: &Image, touched: &Touched) -> u64 {
     let is_unclean = |id: &&TopicIdPartition| {
         let [before, after] = [before, after].map(|image| image.topics.partition(&id.topic_id, id.partition_id));
-        matches!((before, after), (Some(before), Some(after)) if after.leader >= 0 && !before.isr.contains(&after.leader))
+        let (Some(before), Some(after)) = (before, after) else { return false };
+        let is_recovering =
+            |partition: &PartitionImage| partition.leader_recovery_state == LeaderRecoveryState::Recovering;
+        after.leader >= 0 && is_recovering(after) && !(is_recovering(before) && before.isr.contains(&after.leader))
     };
     let is_copy = before.features.zk_migration_state != after.features.zk_migration_state;
     if is_copy { 0 } else { touched.partitions.iter().filter(is_unclean).count() as u64 }

@@ -69,6 +69,7 @@ impl LogManager {
             return self.delete_future(topic_partition);
         }
         if self.placed(topic_partition).is_none() && directory_id == Some(self.dirs[future.dir].directory_id) {
+            future.log.set_may_be_incomplete(true);
             self.make_present(topic_partition, &future)?;
         }
         Ok(())
@@ -133,6 +134,7 @@ impl LogManager {
         if let Some(topic_id) = present.log.topic_id() {
             future.log.set_topic_id(topic_id)?;
         }
+        future.log.set_may_be_incomplete(present.log.may_be_incomplete());
         self.make_present(topic_partition, &future)?;
         if let Some(cleaned_to) = self.dirs[present.dir].cleaned_offset(topic_partition) {
             let dir = &self.dirs[future.dir];

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use kedge_protocol::Uuid;
 use parking_lot::{Mutex, MutexGuard};
 
-use super::high_watermarks::HighWatermarkText;
+use super::{high_watermarks::HighWatermarkText, incomplete::IncompleteLogs};
 use crate::checkpoint::{
     CLEAN_SHUTDOWN, CLEANER_OFFSET_CHECKPOINT, CleanShutdown, HIGH_WATERMARK_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT, read_clean_shutdown, read_offset_checkpoint, write_offset_checkpoint,
@@ -39,11 +39,11 @@ pub(super) struct LogDir {
 }
 
 /// What the checkpoints said at start.
-#[derive(Default)]
 pub(super) struct Checkpoints {
     pub(super) recovery_points: BTreeMap<TopicPartition, i64>,
     pub(super) log_start_offsets: BTreeMap<TopicPartition, i64>,
     pub(super) high_watermarks: BTreeMap<TopicPartition, i64>,
+    pub(super) incomplete_logs: IncompleteLogs,
 }
 
 impl LogDir {
@@ -96,6 +96,7 @@ impl LogDir {
             recovery_points: self.recovery_points.read(file_system)?,
             log_start_offsets: self.log_start_offsets.read(file_system)?,
             high_watermarks: read_offset_checkpoint(file_system, &self.path.join(HIGH_WATERMARK_CHECKPOINT))?,
+            incomplete_logs: IncompleteLogs::read(file_system, self)?,
         })
     }
 

@@ -6,6 +6,7 @@ mod damaged;
 mod duplicates;
 mod futures;
 mod high_watermarks;
+mod incomplete;
 mod log_dir;
 mod old_kafka;
 mod placed;
@@ -265,6 +266,9 @@ impl LogManager {
                 }
                 opened => opened?,
             };
+            if checkpoints.incomplete_logs.contains(&topic_partition) {
+                log.set_may_be_incomplete(true);
+            }
             log.release();
             segments_scanned += report.segments_scanned;
             bytes_truncated += report.bytes_truncated;
@@ -565,6 +569,7 @@ impl LogManager {
             Self::checkpoint_recovery_points,
             Self::checkpoint_log_start_offsets,
             Self::checkpoint_cleaned_offsets,
+            Self::checkpoint_incomplete_logs,
         ] {
             for (path, error) in checkpoint(self) {
                 self.dirs.iter().filter(|dir| dir.path == path).for_each(|dir| dir.set_offline());

@@ -10,6 +10,7 @@ use crate::error::{LogError, Result};
 use crate::files::write_atomically;
 use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
+use crate::truncated::{self, TruncatedRetention};
 
 impl LogManager {
     /// Removes deleted partitions and segments whose delay is over. Returns how many directories and files wait still.
@@ -40,6 +41,12 @@ impl LogManager {
             },
         );
         (deleted, failures)
+    }
+
+    /// Deletes expired files of [`PartitionLog::truncate_and_save`]. Returns the directories in which that failed.
+    pub fn truncated_records_pass(&self, retention: TruncatedRetention) -> Vec<(PathBuf, LogError)> {
+        let now_ms = self.clock.now_ms();
+        self.in_every_dir(|_, dir| truncated::apply_retention(self.file_system(), &dir.path, retention, now_ms))
     }
 
     /// Flushes the logs whose `flush.ms` is over or that sealed a segment since (`log.flush.scheduler.interval.ms`).
@@ -120,7 +127,7 @@ impl LogManager {
         self.in_every_dir(|_, dir| dir.write_cleaned_offsets(self.file_system()))
     }
 
-    fn offsets_in(
+    pub(super) fn offsets_in(
         &self,
         dir: usize,
         offset: impl Fn(&PartitionLog) -> Option<i64>,
@@ -146,7 +153,7 @@ impl LogManager {
     }
 
     /// Writes something into every online directory; one that fails does not keep it from the others.
-    fn in_every_dir(&self, write: impl Fn(usize, &LogDir) -> Result<()>) -> Vec<(PathBuf, LogError)> {
+    pub(super) fn in_every_dir(&self, write: impl Fn(usize, &LogDir) -> Result<()>) -> Vec<(PathBuf, LogError)> {
         let online = self.dirs.iter().enumerate().filter(|(_, dir)| dir.is_online());
         online.filter_map(|(index, dir)| Some((dir.path.clone(), write(index, dir).err()?))).collect()
     }

@@ -380,6 +380,13 @@ impl Loader {
             let truncated = segment.recover(&self.open.config, |header, batch| {
                 aborted.extend(producers.apply(header, transaction_marker(header, batch)));
                 expected_offset = header.next_offset();
+                // The file can still have an epoch in which this replica led and wrote nothing. Its log would pass for a later one.
+                let is_contradicted = |&(epoch, start_offset): &(i32, i64)| {
+                    start_offset == header.base_offset && (0..epoch).contains(&header.partition_leader_epoch)
+                };
+                if epochs.entries().last().is_some_and(is_contradicted) {
+                    *dirty |= epochs.truncate_from_end(header.base_offset);
+                }
                 // What the file says stands where the batches do not say otherwise: the first one of an epoch may be compacted away,
                 // and an epoch that seems to begin later would keep records of the leader before it on a follower.
                 let (leader_epoch, known) = (header.partition_leader_epoch, epochs.epoch_of(header.base_offset));
@@ -504,6 +511,8 @@ impl Loader {
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
             if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
+        let has_lost_records =
+            self.report.bytes_truncated > 0 || log_end_offset < self.open.recovery_point.max(self.open.high_watermark);
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
             topic_partition: self.open.topic_partition,
@@ -523,6 +532,7 @@ impl Loader {
             recovery_point: AtomicI64::new(recovery_point),
             first_unstable_offset: AtomicI64::new(i64::MAX),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
+            may_be_incomplete: AtomicBool::new(has_lost_records || !self.open.clean_shutdown),
             offline: OnceLock::new(),
             disruptions: AtomicU64::new(0),
             directory_dirty: AtomicBool::new(true),

@@ -18,6 +18,7 @@ use crate::files::write_aside;
 use crate::names::FileKind;
 use crate::producer_state::ProducerState;
 use crate::segment::Segment;
+use crate::truncated::Destination;
 
 /// The files of a segment, the one first without which the others are nothing.
 pub(super) const SEGMENT_FILES: [FileKind; 4] =
@@ -216,6 +217,18 @@ impl PartitionLog {
 
     /// Cuts the log so that it ends at `end_offset`; nothing happens if it ends there or before. Returns whether anything was cut.
     pub fn truncate_to(&self, end_offset: i64) -> Result<bool> {
+        self.truncate(end_offset, None)
+    }
+
+    /// The same, but the records are first saved in the log directory. Returns their files. After [`LogError::NotSaved`], the log is
+    /// unchanged.
+    pub fn truncate_and_save(&self, end_offset: i64) -> Result<Vec<PathBuf>> {
+        let mut saved = Vec::new();
+        self.truncate(end_offset, Some(&mut saved))?;
+        Ok(saved)
+    }
+
+    fn truncate(&self, end_offset: i64, saved: Option<&mut Vec<PathBuf>>) -> Result<bool> {
         assert!(end_offset >= 0, "truncation to {end_offset}");
         // No flush may move the recovery point past the cut while it happens.
         let _flush = self.flush_lock();
@@ -231,9 +244,31 @@ impl PartitionLog {
             Err(problem) if problem.is_damage() => return Err(problem),
             read => self.or_offline(read)?,
         };
+        // A segment that is deleted can be saved without a copy, so the first one is not merely emptied.
+        let deletes_all = saved.is_some() && self.segments()[0].base_offset >= end_offset;
+        if let Some(saved) = saved {
+            *saved = self.save_from(end_offset, deletes_all).map_err(|error| LogError::NotSaved(Box::new(error)))?;
+        }
         tracing::info!("truncating {} from {} to {end_offset}", self.topic_partition, self.log_end_offset());
-        self.or_offline(self.cut(&mut appender, end_offset, producers))?;
+        self.or_offline(match deletes_all {
+            true => self.restart_at(&mut appender, end_offset),
+            false => self.cut(&mut appender, end_offset, producers),
+        })?;
         Ok(true)
+    }
+
+    fn save_from(&self, end_offset: i64, deletes_all: bool) -> Result<Vec<PathBuf>> {
+        let mut log_dir = self.directory();
+        log_dir.pop();
+        let segments = self.segments();
+        let kept = if deletes_all { 0 } else { segments.partition_point(|segment| segment.base_offset <= end_offset) };
+        let destination = Destination {
+            file_system: self.cache.file_system(),
+            log_dir: &log_dir,
+            topic_partition: &self.topic_partition,
+            now_ms: self.cache.clock().now_ms(),
+        };
+        destination.save(segments[..kept].last().map(Arc::as_ref), end_offset, &segments[kept..])
     }
 
     fn cut(&self, appender: &mut Appender, end_offset: i64, producers: ProducerState) -> Result<()> {

@@ -61,6 +61,7 @@ pub struct PartitionLog {
     last_flush_ms: AtomicMonotonicTime,
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
+    may_be_incomplete: AtomicBool,
     /// Set when a change has stopped half-way, so that memory and disk no longer match.
     offline: OnceLock<OfflineCause>,
     /// Truncations and moves of the directory so far: a cleaning that began before one is void. Rises under the flush lock.
@@ -200,6 +201,17 @@ impl PartitionLog {
             false => 0,
         };
         (offset > 0).then_some(offset)
+    }
+
+    /// Whether this log may lack records that its replica once had. That is so for a new log, after an unclean shutdown, and if
+    /// opening it has found a loss.
+    pub fn may_be_incomplete(&self) -> bool {
+        self.may_be_incomplete.load(Ordering::Acquire)
+    }
+
+    /// Only a comparison with other replicas can tell that a log is complete. The value survives a clean shutdown.
+    pub fn set_may_be_incomplete(&self, may_be_incomplete: bool) {
+        self.may_be_incomplete.store(may_be_incomplete, Ordering::Release);
     }
 
     /// Whether a change has stopped half-way; every append and flush is refused then.

@@ -267,7 +267,7 @@ pub(crate) fn fast_directory() -> tempfile::TempDir {
     if root.is_dir() { tempfile::tempdir_in(root) } else { tempfile::tempdir() }.unwrap()
 }
 
-/// [`LogManager::create_partition`] for a topic without overrides.
+/// [`LogManager::create_partition`] for a new topic without overrides.
 pub(crate) trait CreateWithDefaults {
     fn create_with_defaults(
         &self,
@@ -285,6 +285,7 @@ impl CreateWithDefaults for LogManager {
         directory_id: Option<Uuid>,
     ) -> kedge_log::Result<Arc<PartitionLog>> {
         self.create_partition(partition, topic_id, directory_id, self.defaults())
+            .inspect(|log| log.set_may_be_incomplete(false))
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_net::context::{Operation, RequestContext, Resource};
 use kedge_protocol::{
     ErrorCode,
@@ -16,12 +16,13 @@ use kedge_protocol::{
     },
 };
 
-use crate::{ImageCell, ReplicaManager};
+use crate::{ImageCell, ReplicaManager, link::LogEnd};
 
 /// Served versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=4;
 const FIRST_LEADER_EPOCH_VERSION: i16 = 1;
 const FIRST_CURRENT_LEADER_EPOCH_VERSION: i16 = 2;
+const FIRST_REPLICA_ID_VERSION: i16 = 3;
 
 /// Answers from the replicas.
 pub fn offsets_for_leader_epochs(
@@ -32,6 +33,7 @@ pub fn offsets_for_leader_epochs(
 ) -> OffsetForLeaderEpochResponse {
     let image = images.load().image;
     let is_node = context.would_authorize(Operation::ClusterAction, Resource::Cluster);
+    let follower = follower_id(context, &request).filter(|_| is_node);
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let is_allowed = is_node || context.authorize(Operation::Describe, Resource::Topic(&topic.topic));
@@ -42,7 +44,7 @@ pub fn offsets_for_leader_epochs(
                 None => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
                 Some(topic_id) => {
                     let id = TopicIdPartition { topic_id, partition_id: asked.partition };
-                    look_up(replicas, context.api_version, id, asked)
+                    look_up(replicas, context.api_version, follower, id, asked)
                 }
             };
             respond(context.api_version, asked.partition, found)
@@ -53,15 +55,34 @@ pub fn offsets_for_leader_epochs(
     OffsetForLeaderEpochResponse { topics, ..Default::default() }
 }
 
+/// Before version 3, only the client ID `broker-ID-fetcher-N` tells a follower from a consumer.
+fn follower_id(context: &RequestContext, request: &OffsetForLeaderEpochRequest) -> Option<BrokerId> {
+    if context.api_version >= FIRST_REPLICA_ID_VERSION {
+        return Some(request.replica_id).filter(|replica_id| *replica_id >= 0);
+    }
+    context.client_id.as_deref()?.strip_prefix("broker-")?.split_once("-fetcher-")?.0.parse().ok()
+}
+
 fn look_up(
     replicas: &ReplicaManager,
     api_version: i16,
+    follower: Option<BrokerId>,
     id: TopicIdPartition,
     asked: &OffsetForLeaderPartition,
 ) -> Result<kedge_log::EpochEndOffset, ErrorCode> {
     let current_leader_epoch =
         if api_version >= FIRST_CURRENT_LEADER_EPOCH_VERSION { asked.current_leader_epoch } else { -1 };
-    replicas.find(id)?.end_offset_for(current_leader_epoch, asked.leader_epoch)
+    let partition = replicas.find(id)?;
+    // Before Kafka 2.8, or with an `inter.broker.protocol.version` below 2.7, a follower asks about its last epoch, and does not fetch
+    // until it has the answer. A question about the current epoch says nothing about the follower's log.
+    if let Some(follower) = follower.filter(|_| asked.leader_epoch != current_leader_epoch) {
+        partition.note_log_end(
+            follower,
+            current_leader_epoch,
+            LogEnd { last_epoch: asked.leader_epoch, end_offset: -1 },
+        );
+    }
+    partition.end_offset_for(current_leader_epoch, asked.leader_epoch)
 }
 
 fn respond(api_version: i16, partition: i32, found: Result<kedge_log::EpochEndOffset, ErrorCode>) -> EpochEndOffset {

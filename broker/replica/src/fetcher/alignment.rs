@@ -84,6 +84,26 @@ impl Fetcher {
         Ok(())
     }
 
+    /// Tells the replicas whose logs may be incomplete where the leader's log ends. After an error, the next round asks again.
+    pub(super) async fn find_leader_ends(
+        &self,
+        to_leader: &mut LeaderConnection,
+        round: &Changes,
+    ) -> Result<(), ClientError> {
+        let wanted = round.iter().filter_map(|(_, wanted)| wanted.as_ref());
+        let due: Vec<&Asked> = wanted.filter(|asked| asked.partition.needs_leader_end()).collect();
+        // The current epoch ends where the log does. A log in an old format has no epochs, and the answer is -1.
+        let epochs: Vec<Option<i32>> = due.iter().map(|asked| Some(asked.leader_epoch)).collect();
+        let answers = self.ends_of_epochs(to_leader, &due, &epochs).await?;
+        for Asked { partition, leader_epoch, .. } in due {
+            let of_topic = answers.get(partition.topic_name());
+            if let Some(Ok(end)) = of_topic.and_then(|of_topic| of_topic.get(&partition.id().partition_id)) {
+                partition.note_leader_end(*leader_epoch, end.end_offset);
+            }
+        }
+        Ok(())
+    }
+
     /// By topic and partition. Before version 1 an answer has no epoch.
     async fn ends_of_epochs(
         &self,

@@ -14,6 +14,7 @@ fn image(isr: &[BrokerId], partition_epoch: i32) -> PartitionImage {
         adding_replicas: vec![],
         elr: vec![],
         last_known_elr: vec![],
+        previous_isr: Default::default(),
         leader: 1,
         leader_recovery_state: Default::default(),
         leader_epoch: 5,

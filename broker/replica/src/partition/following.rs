@@ -1,8 +1,11 @@
 //! The follower's side of a replica: what a fetcher does to its log, always under the change lock and only in the epoch it fetched in.
 
+use std::path::PathBuf;
+
 use bytes::Bytes;
 use kedge_log::{EpochEndOffset, LogError, LogManager, PartitionLog};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_net::blocking::may_block;
 use tracing::{info, warn};
 
 use super::{Partition, Role};
@@ -129,15 +132,27 @@ impl Partition {
         // A peer says where; nonsense must not become a panic below.
         let end_offset = end_offset.max(0);
         let (log_end_offset, high_watermark) = (self.log().log_end_offset(), self.log().high_watermark());
-        if end_offset < high_watermark {
-            warn!(partition = self.name(), end_offset, high_watermark, "truncating below the high watermark");
+        let is_truncated = if end_offset < high_watermark {
+            let files = self.after_cut(may_block(|| self.truncate_committed(end_offset)))?;
+            warn!(partition = self.name(), end_offset, high_watermark, saved_in = ?files, "truncated below the high watermark");
             ReplicaMetrics::add(&self.context.metrics.truncations_below_high_watermark, 1);
-        }
-        if self.after_cut(self.log().truncate_to(end_offset))? {
+            true
+        } else {
+            self.after_cut(self.log().truncate_to(end_offset))?
+        };
+        if is_truncated {
             ReplicaMetrics::add(&self.context.metrics.truncations, 1);
             info!(partition = self.name(), log_end_offset, end_offset, "truncated the log");
         }
         Ok(())
+    }
+
+    /// The leader lacks these records, so this may be their only copy. Returns the files in which they are saved.
+    fn truncate_committed(&self, end_offset: i64) -> Result<Vec<PathBuf>, LogError> {
+        if self.context.truncated_retention.keeps_nothing() {
+            return self.log().truncate_to(end_offset).map(|_| Vec::new());
+        }
+        self.log().truncate_and_save(end_offset)
     }
 
     /// Takes the log that was made in another log directory, if it has caught up. It may copy the last `max_bytes` bytes: nothing is

@@ -12,6 +12,7 @@ use crate::{
     context::{is_isr_eligible, is_stale_epoch},
     idle_mark::IdleMark,
     leader::{FollowerFetch, LeaderState},
+    link::LogEnd,
 };
 
 /// Who reads.
@@ -89,6 +90,22 @@ impl Partition {
     ///
     /// With `records_progress` a follower's fetch counts as proof of what it has; a second look at the same request does not.
     pub(crate) fn read(
+        &self,
+        (reader, source): (Reader, &Source),
+        fetch: &PartitionFetch,
+        max_bytes: usize,
+        min_one_batch: bool,
+        records_progress: bool,
+    ) -> Result<PartitionRead, ErrorCode> {
+        self.read_in_role((reader, source), fetch, max_bytes, min_one_batch, records_progress).inspect_err(|_| {
+            if let Reader::Follower { broker_id, .. } = reader {
+                let end = LogEnd { last_epoch: fetch.last_fetched_epoch, end_offset: fetch.fetch_offset };
+                self.note_log_end(broker_id, fetch.current_leader_epoch, end);
+            }
+        })
+    }
+
+    fn read_in_role(
         &self,
         (reader, source): (Reader, &Source),
         fetch: &PartitionFetch,

@@ -1,5 +1,6 @@
 //! Tests of replicas on real logs in temporary directories, with a controller that does what the test says.
 
+mod candidate;
 mod configs;
 mod handlers;
 mod idle;
@@ -38,8 +39,8 @@ use super::{ReplicaConfig, ReplicaManager};
 use crate::{
     LinkCell, Linked,
     link::{
-        CommittedIsr, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError,
-        ProducerIdBlock,
+        CommittedIsr, Comparison, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply,
+        LinkError, ProducerIdBlock, Verdict,
     },
 };
 
@@ -58,6 +59,8 @@ pub(super) struct FakeLink {
     pub(super) failures: Mutex<Vec<Result<ErrorCode, LinkError>>>,
     /// Where it was told that replicas are.
     pub(super) assigned: Mutex<Vec<DirectoryAssignment>>,
+    /// The answer to every comparison of logs. Without one, this controller does not support the request.
+    pub(super) verdict: Mutex<Option<Verdict>>,
 }
 
 #[async_trait]
@@ -96,6 +99,11 @@ impl ControllerLink for FakeLink {
             },
         };
         Ok(changes.into_iter().map(reply).collect())
+    }
+
+    async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
+        let verdict = self.verdict.lock().clone().ok_or(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION))?;
+        Ok(vec![verdict; comparisons.len()])
     }
 
     async fn assign_directories(&self, assignments: Vec<DirectoryAssignment>) -> Result<(), LinkError> {

@@ -95,6 +95,10 @@ pub(super) async fn forwarding_pair() -> Pair {
     pair_of(KEDGE, TestBroker::start_forwarding).await
 }
 
+pub(super) async fn pair_started_by(start: fn(BrokerId) -> TestBroker) -> Pair {
+    pair_of(KEDGE, start).await
+}
+
 async fn pair_of(manner: Manner, start: fn(BrokerId) -> TestBroker) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
@@ -128,7 +132,7 @@ impl Pair {
         self.learn(1, record);
     }
 
-    async fn append(&self, index: usize, value: &str, acks: i16) -> Result<i64, ErrorCode> {
+    pub(super) async fn append(&self, index: usize, value: &str, acks: i16) -> Result<i64, ErrorCode> {
         let manager = &self.brokers[index].manager;
         let appended = manager.append(id(0), batch(&[value]), acks, AppendOrigin::Client, TIMEOUT).await;
         appended.map(|appended| appended.base_offset)

@@ -30,14 +30,14 @@ use kedge_protocol::{
 use kedge_replica::{
     ImageCell, SourceStamp,
     link::{
-        CommittedIsr, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError,
-        ProducerIdBlock,
+        CommittedIsr, Comparison, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply,
+        LinkError, ProducerIdBlock, Verdict,
     },
 };
 use tokio::sync::watch;
 
 use super::{
-    create_topics,
+    compare_logs, create_topics,
     way::{ActiveController, ControllerWay},
 };
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
@@ -214,6 +214,10 @@ impl ControllerLink for KRaftLink {
         };
         let (spoken, timeout) = (versions::ASSIGN_REPLICAS_TO_DIRS, self.request_timeout);
         self.producer_ids.call(spoken, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
+    }
+
+    async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
+        compare_logs(&self.isr_changes, self.request_timeout, self.broker_id, comparisons).await
     }
 
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {

@@ -8,13 +8,15 @@ pub mod zookeeper;
 use std::time::Duration;
 
 use bytes::Bytes;
+use kedge_controller_shell::api::compare_logs::CompareLogsRequest;
+use kedge_metadata_state::BrokerId;
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{CreateTopicsRequest, CreateTopicsResponse},
     wire::{Decoder, Encoder},
 };
-use kedge_replica::link::LinkError;
+use kedge_replica::link::{Comparison, LinkError, Verdict};
 
 use way::ControllerWay;
 
@@ -38,4 +40,15 @@ async fn create_topics(
     let mut answer = Encoder::new();
     response.encode(context.api_version, &mut answer).map_err(|error| unreadable(&error))?;
     Ok(answer.into_bytes())
+}
+
+/// See [`kedge_replica::link::ControllerLink::compare_logs`].
+async fn compare_logs(
+    way: &ControllerWay,
+    timeout: Duration,
+    broker_id: BrokerId,
+    comparisons: Vec<Comparison>,
+) -> Result<Vec<Verdict>, LinkError> {
+    let request = CompareLogsRequest { broker_id, comparisons };
+    Ok(way.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await?.verdicts)
 }

@@ -37,7 +37,10 @@ use kedge_protocol::{
 };
 use kedge_replica::{
     ImageCell, LinkCell,
-    link::{ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock, SHOWN_TIMEOUT},
+    link::{
+        Comparison, ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock,
+        SHOWN_TIMEOUT, Verdict,
+    },
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -48,7 +51,7 @@ use tracing::{info, warn};
 
 use self::{own_writes::OwnWrites, shown::Named};
 use super::{
-    create_topics,
+    compare_logs, create_topics,
     kraft::{by_topic, isr_replies},
     way::{ActiveController, ControllerWay},
 };
@@ -461,6 +464,10 @@ impl ControllerLink for ZooKeeperLink {
 
     async fn set_consumer_offset(&self, partition: &ConsumerPartition, offset: i64) -> Result<(), LinkError> {
         self.config.member.set_consumer_offset(partition, offset).await.map_err(offset_error)
+    }
+
+    async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
+        compare_logs(&self.isr_changes, self.config.request_timeout, self.config.broker_id, comparisons).await
     }
 
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {

@@ -194,7 +194,9 @@ families! {
             "Failed fetch requests of this broker's replica fetchers.", "";
         TRUNCATIONS = Counter "kedge_server_truncations_total" [] "Log truncations after a leader change.", "";
         TRUNCATIONS_BELOW_HIGH_WATERMARK = Counter "kedge_server_truncations_below_high_watermark_total" []
-            "Truncations that removed committed records from a follower.", "";
+            "Truncations that moved committed records out of a follower's log.", "";
+        WAITING_PARTITIONS = Gauge "kedge_server_partitions_waiting_for_broker" ["broker"]
+            "Partitions that this broker does not serve until their logs are compared. With the label, those that wait for that broker.", "";
     }
 
     "Brokers: log directories and log cleaner" {
@@ -258,7 +260,7 @@ families! {
         ZK_WRITE_BEHIND_LAG = Gauge "kafka_controller_kafkacontroller_zkwritebehindlag" []
             "Same as kedge_migration_mirror_lag.", "kafka.controller:type=KafkaController,name=ZkWriteBehindLag";
         UNCLEAN_ELECTIONS = Counter "kafka_controller_controllerstats_uncleanleaderelections_total" []
-            "Unclean leader elections (of a replica outside the ISR) that this node performed.",
+            "Unclean leader elections that this node performed.",
             "kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec";
     }
 

@@ -1,7 +1,11 @@
 //! A broker's replicas, by topic, by partition and together.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
+use kedge_metadata_state::BrokerId;
 use kedge_replica::{PartitionGauges, ReplicaManager, TopicMetrics};
 
 use super::{Page, families::*};
@@ -50,10 +54,23 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     gauge(&FETCH_SESSIONS, gauges.fetch_sessions);
     gauge(&FETCH_SESSION_PARTITIONS, gauges.fetch_session_partitions);
 
+    collect_waits(&replicas.awaited_brokers(), page);
+
     let directories = replicas.logs().dirs();
     page.put(&OFFLINE_DIRECTORIES, &[], directories.iter().filter(|directory| !directory.online).count() as f64);
     for directory in directories {
         page.count(&DIRECTORY_OFFLINE, &[&directory.path.display().to_string()], u64::from(!directory.online));
+    }
+}
+
+fn collect_waits(awaited_brokers: &[Vec<BrokerId>], page: &mut Page) {
+    page.put(&WAITING_PARTITIONS, &[], awaited_brokers.len() as f64);
+    let mut counts: BTreeMap<BrokerId, u64> = BTreeMap::new();
+    for broker_id in awaited_brokers.iter().flatten() {
+        *counts.entry(*broker_id).or_default() += 1;
+    }
+    for (broker_id, count) in counts {
+        page.count(&WAITING_PARTITIONS, &[&broker_id.to_string()], count);
     }
 }
 

@@ -2,7 +2,11 @@
 
 use std::borrow::Cow;
 
-use kedge_net::{node_api::NODE_API, request_metrics::RequestMetrics, rights::RAFT_RPC_API};
+use kedge_net::{
+    node_api::NODE_API,
+    request_metrics::RequestMetrics,
+    rights::{COMPARE_LOGS_API, RAFT_RPC_API},
+};
 use kedge_protocol::ApiKey;
 
 use super::{Page, families::*};
@@ -11,6 +15,7 @@ use super::{Page, families::*};
 fn label(key: ApiKey) -> Cow<'static, str> {
     match key {
         RAFT_RPC_API => "KedgeRaft".into(),
+        COMPARE_LOGS_API => "KedgeCompareLogs".into(),
         NODE_API => "KedgeNode".into(),
         _ if key.info().is_some() => key.name().into(),
         _ => key.0.to_string().into(),

@@ -229,6 +229,7 @@ mod tests {
             adding_replicas: adding.to_vec(),
             elr: Vec::new(),
             last_known_elr: Vec::new(),
+            previous_isr: Default::default(),
             leader: 2,
             leader_recovery_state: LeaderRecoveryState::Recovered,
             leader_epoch: 0,

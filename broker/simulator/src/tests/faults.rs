@@ -86,7 +86,7 @@ fn a_segment_that_a_failed_roll_leaves_behind_is_found() {
 
 #[test]
 fn a_failed_read_that_counts_as_no_configs_is_found() {
-    is_found(with_cleanup(), SeamBug::FailedReadMeansNoConfigs, REMOVED, 10);
+    is_found(with_cleanup(), SeamBug::FailedReadMeansNoConfigs, REMOVED, 28);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn configs_that_are_missed_during_a_start_are_found() {
 
 #[test]
 fn configs_that_are_not_read_for_a_recreated_topic_are_found() {
-    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 28);
+    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 47);
 }
 
 #[test]

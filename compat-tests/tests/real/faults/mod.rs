@@ -9,6 +9,7 @@ mod link_failures;
 mod long_chaos;
 #[cfg(feature = "long")]
 mod long_network_faults;
+mod lost_replica;
 mod n_minus_one;
 mod one_identity;
 mod power_loss;

@@ -6,6 +6,7 @@ mod configs;
 mod elections;
 mod ended;
 mod isr;
+mod log_comparison;
 mod other;
 mod placement;
 mod properties;

@@ -5,6 +5,7 @@
 pub mod cluster;
 pub mod configs;
 pub mod features;
+mod previous_isr;
 pub mod security;
 pub mod topics;
 pub(crate) mod writer;
@@ -12,6 +13,7 @@ pub(crate) mod writer;
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
 pub use configs::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage, is_true};
 pub use features::{FeaturesImage, ZkMigrationState};
+pub use previous_isr::PreviousIsr;
 pub use security::SecurityImage;
 pub use topics::{LeaderRecoveryState, PartitionImage, TopicImage, TopicsImage};
 

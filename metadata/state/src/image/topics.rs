@@ -8,6 +8,7 @@ use kedge_protocol::{
     metadata_records::{PartitionChangeRecord, PartitionRecord, TopicRecord},
 };
 
+use super::PreviousIsr;
 use crate::{BrokerId, PartitionId, ReplayError, TopicId, TopicIdPartition};
 
 /// Directory id of a replica whose directory is not known (KIP-858's MIGRATING): ZooKeeper keeps none.
@@ -170,6 +171,8 @@ pub struct PartitionImage {
     pub elr: Vec<BrokerId>,
     /// Last known eligible leader replicas (KIP-966).
     pub last_known_elr: Vec<BrokerId>,
+    /// See [`PartitionImage::last_full_isr`].
+    pub previous_isr: PreviousIsr,
     /// The leader, −1 for none.
     pub leader: BrokerId,
     /// Unclean election in progress or not.
@@ -195,6 +198,7 @@ impl PartitionImage {
             adding_replicas: record.adding_replicas.clone(),
             elr: record.eligible_leader_replicas.clone().unwrap_or_default(),
             last_known_elr: record.last_known_elr.clone().unwrap_or_default(),
+            previous_isr: PreviousIsr::default(),
             leader: record.leader,
             leader_recovery_state: recovery_state("PartitionRecord", record.leader_recovery_state)?,
             leader_epoch: record.leader_epoch,
@@ -213,7 +217,7 @@ impl PartitionImage {
             value => recovery_state("PartitionChangeRecord", value)?,
         };
         let or_kept = |change: &Option<Vec<BrokerId>>, kept: &[BrokerId]| change.clone().unwrap_or(kept.to_vec());
-        Ok(PartitionImage {
+        let merged = PartitionImage {
             directories: parallel_directories((record.topic_id, record.partition_id), &replicas, directories)?,
             replicas,
             isr: or_kept(&record.isr, &self.isr),
@@ -221,11 +225,13 @@ impl PartitionImage {
             adding_replicas: or_kept(&record.adding_replicas, &self.adding_replicas),
             elr: or_kept(&record.eligible_leader_replicas, &self.elr),
             last_known_elr: or_kept(&record.last_known_elr, &self.last_known_elr),
+            previous_isr: PreviousIsr::default(),
             leader: if leader_changes { record.leader } else { self.leader },
             leader_recovery_state,
             leader_epoch: if leader_changes { bumped("LeaderEpoch", self.leader_epoch)? } else { self.leader_epoch },
             partition_epoch: bumped("PartitionEpoch", self.partition_epoch)?,
-        })
+        };
+        Ok(PartitionImage { previous_isr: PreviousIsr::between(self, &merged), ..merged })
     }
 
     /// The absolute record that describes the partition.

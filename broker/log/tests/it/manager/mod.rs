@@ -5,6 +5,7 @@ mod cleaning;
 mod damage;
 mod descriptors;
 mod futures;
+mod lost_records;
 mod old_kafka;
 
 use std::collections::BTreeMap;

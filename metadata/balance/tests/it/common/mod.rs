@@ -175,6 +175,7 @@ pub(crate) fn settled(replicas: Vec<BrokerId>) -> PartitionImage {
         adding_replicas: Vec::new(),
         elr: Vec::new(),
         last_known_elr: Vec::new(),
+        previous_isr: Default::default(),
         leader_recovery_state: LeaderRecoveryState::Recovered,
         leader_epoch: 0,
         partition_epoch: 0,

@@ -124,6 +124,7 @@ pub(crate) fn random_partition(rng: &mut Random) -> PartitionImage {
         adding_replicas: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
         elr: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
         last_known_elr: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
+        previous_isr: Default::default(),
         replicas,
         leader_recovery_state: LeaderRecoveryState::from_value(rng.below(2) as i8).expect("0 or 1"),
         leader_epoch: rng.below(3),

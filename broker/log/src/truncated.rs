@@ -1,0 +1,143 @@
+//! Committed records that a follower had to truncate. They are kept as segment files in the log directory itself, where Apache Kafka
+//! ignores them and where they outlive the partition's directory.
+//!
+//! A file's name is `<first offset>.<topic>-<partition>.<time of the truncation in ms>.truncated.log`. It begins like a segment's,
+//! so that both `kedge dump-log` and `kafka-dump-log.sh` read it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::error::{LogError, Result};
+use crate::files::FileSystem;
+use crate::names::TopicPartition;
+use crate::segment::Segment;
+
+const SUFFIX: &str = ".truncated.log";
+/// Leaves room for the rest of the name.
+const TOPIC_CHARACTERS_MAX: usize = 180;
+const COPY_BYTES: usize = 1 << 20;
+
+/// How long the truncated records of a log directory are kept. A negative value is no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TruncatedRetention {
+    /// `kedge.truncated.records.retention.ms`.
+    pub retention_ms: i64,
+    /// `kedge.truncated.records.retention.bytes`.
+    pub retention_bytes: i64,
+}
+
+impl TruncatedRetention {
+    /// Whether the records need not be saved at all.
+    pub fn keeps_nothing(self) -> bool {
+        self.retention_ms == 0 || self.retention_bytes == 0
+    }
+}
+
+fn time_of(file_name: &str) -> Option<i64> {
+    file_name.strip_suffix(SUFFIX)?.rsplit_once('.')?.1.parse().ok()
+}
+
+/// Where the records of one truncation go.
+pub(crate) struct Destination<'a> {
+    pub(crate) file_system: &'a dyn FileSystem,
+    pub(crate) log_dir: &'a Path,
+    pub(crate) topic_partition: &'a TopicPartition,
+    pub(crate) now_ms: i64,
+}
+
+impl Destination<'_> {
+    /// Durably saves the batches of `shortened` from `end_offset` on, and all of `deleted`. Returns the files. A failure leaves none.
+    pub(crate) fn save(
+        &self,
+        shortened: Option<&Segment>,
+        end_offset: i64,
+        deleted: &[Arc<Segment>],
+    ) -> Result<Vec<PathBuf>> {
+        let mut files = Vec::new();
+        let saved = self.save_into(&mut files, shortened, end_offset, deleted);
+        if saved.is_err() {
+            // The log is still whole, and a partial copy may be what fills the disk.
+            files.iter().for_each(|path| drop(self.file_system.remove_file(path)));
+        }
+        saved.map(|()| files)
+    }
+
+    fn save_into(
+        &self,
+        files: &mut Vec<PathBuf>,
+        shortened: Option<&Segment>,
+        end_offset: i64,
+        deleted: &[Arc<Segment>],
+    ) -> Result<()> {
+        if let Some(segment) = shortened
+            && let Some(first) = segment.find(end_offset)?
+        {
+            let path = self.unused_path(first.header.base_offset)?;
+            files.push(path.clone());
+            self.copy(segment, first.position, &path)?;
+        }
+        for segment in deleted.iter().filter(|segment| segment.size_bytes() > 0) {
+            let path = self.unused_path(segment.base_offset)?;
+            files.push(path.clone());
+            // A link needs no space. It fails if the partition's directory is on another file system.
+            match self.file_system.hard_link(&segment.log.path(), &path) {
+                Ok(()) => self
+                    .file_system
+                    .open(&path, false)
+                    .and_then(|file| file.sync())
+                    .map_err(LogError::storage("sync", &path))?,
+                Err(_) => self.copy(segment, 0, &path)?,
+            }
+        }
+        self.file_system.sync_dir(self.log_dir).map_err(LogError::storage("sync", self.log_dir))
+    }
+
+    fn unused_path(&self, first_offset: i64) -> Result<PathBuf> {
+        let topic: String = self.topic_partition.topic.chars().take(TOPIC_CHARACTERS_MAX).collect();
+        let partition = self.topic_partition.partition;
+        let mut time_ms = self.now_ms;
+        loop {
+            let path = self.log_dir.join(format!("{first_offset:020}.{topic}-{partition}.{time_ms}{SUFFIX}"));
+            if !self.file_system.exists(&path)? {
+                return Ok(path);
+            }
+            time_ms += 1;
+        }
+    }
+
+    /// Copies a segment from the byte `start` to its end.
+    fn copy(&self, segment: &Segment, start: u64, path: &Path) -> Result<()> {
+        let file = self.file_system.open(path, true).map_err(LogError::storage("create", path))?;
+        let mut buffer = vec![0; COPY_BYTES];
+        for position in (start..segment.size_bytes()).step_by(COPY_BYTES) {
+            let count = segment.log.read_at(&mut buffer, position)?;
+            file.write_all_at(&[&buffer[..count]], position - start).map_err(LogError::storage("write", path))?;
+        }
+        file.sync().map_err(LogError::storage("sync", path))
+    }
+}
+
+/// Deletes the files of a log directory that are too old, and then the oldest until the rest are small enough.
+pub(crate) fn apply_retention(
+    file_system: &dyn FileSystem,
+    log_dir: &Path,
+    retention: TruncatedRetention,
+    now_ms: i64,
+) -> Result<()> {
+    let names = file_system.list(log_dir).map_err(LogError::storage("list", log_dir))?;
+    let files = names.into_iter().filter(|(_, is_directory)| !is_directory);
+    let mut files: Vec<(i64, PathBuf)> =
+        files.filter_map(|(name, _)| Some((time_of(&name)?, log_dir.join(name)))).collect();
+    files.sort();
+    let mut total_bytes: u64 = 0;
+    for (time_ms, path) in files.iter().rev() {
+        total_bytes += file_system.stat(path).map_err(LogError::storage("stat", path))?.0;
+        let is_too_old = retention.retention_ms >= 0 && now_ms.saturating_sub(*time_ms) > retention.retention_ms;
+        let is_too_large = u64::try_from(retention.retention_bytes).is_ok_and(|limit| total_bytes > limit);
+        if is_too_old || is_too_large {
+            tracing::info!("deleting {} due to the retention of truncated records", path.display());
+            file_system.remove_file(path).map_err(LogError::storage("remove", path))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! A replica that was elected although its log may be incomplete. It serves nobody until the controller has compared the logs
+//! (`docs/decisions/0029-comparing-logs.md`).
+//!
+//! A follower's fetch says where its log ends. The candidate notes that and rejects the fetch, so the follower truncates nothing.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::{
+    BrokerId, MonotonicTime,
+    image::{LeaderRecoveryState, PartitionImage},
+};
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use tracing::{info, warn};
+
+use super::{Partition, Role, RoleChange, State};
+use crate::link::{Comparison, LogEnd, Verdict};
+
+#[derive(Debug)]
+pub(super) struct Candidate {
+    image: PartitionImage,
+    /// Each leader epoch has its own wait, because the reports of an earlier one do not count.
+    since: MonotonicTime,
+    log_ends: BTreeMap<BrokerId, LogEnd>,
+    /// As the controller has last said.
+    awaited: Vec<BrokerId>,
+}
+
+impl Candidate {
+    pub(super) fn leader_epoch(&self) -> i32 {
+        self.image.leader_epoch
+    }
+
+    /// Takes metadata of the same leader epoch.
+    pub(super) fn update(&mut self, image: &PartitionImage) {
+        self.image = image.clone();
+    }
+}
+
+impl Partition {
+    /// Whether this replica must not serve as the leader without a comparison.
+    pub(super) fn needs_comparison(&self, state: &State, image: &PartitionImage) -> bool {
+        self.log().may_be_incomplete()
+            && self.comparison_timeout_ms(state, image) > 0
+            && image.leader_recovery_state == LeaderRecoveryState::Recovered
+            && !has_bug(PlantedBug::LogsAreNotCompared)
+    }
+
+    /// Zero if acknowledged records need not be on another replica.
+    fn comparison_timeout_ms(&self, state: &State, image: &PartitionImage) -> i64 {
+        let copies = state.min_insync_replicas.min(image.replicas.len());
+        if copies > 1 { self.context.comparison_timeout_ms } else { 0 }
+    }
+
+    pub(super) fn become_candidate(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
+        let since = self.context.now_ms();
+        let log = self.log();
+        // The same values as in its fetches, so that all replicas rank the logs alike.
+        let own_end = LogEnd { last_epoch: log.latest_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
+        let log_ends = BTreeMap::from([(self.context.broker_id, own_end)]);
+        let candidate = Candidate { image: image.clone(), since, log_ends, awaited: Vec::new() };
+        self.end_term(state, Role::Candidate(Box::new(candidate)));
+        self.context.comparison_queue.push(self.id);
+        RoleChange::Candidate
+    }
+
+    /// Notes where a follower's log ends, if this replica is a candidate in the follower's epoch (-1 if it sends none).
+    pub(crate) fn note_log_end(&self, follower: BrokerId, current_leader_epoch: i32, end: LogEnd) {
+        if !matches!(self.read_state().role, Role::Candidate(_)) {
+            return;
+        }
+        let mut state = self.write_state();
+        let Role::Candidate(candidate) = &mut state.role else { return };
+        let leader_epoch = candidate.leader_epoch();
+        // A follower that is still in an earlier epoch may yet fetch more from the previous leader.
+        let is_final = current_leader_epoch == leader_epoch || current_leader_epoch < 0;
+        let is_follower = follower != self.context.broker_id && candidate.image.replicas.contains(&follower);
+        if is_final && is_follower && candidate.log_ends.insert(follower, end) != Some(end) {
+            self.context.comparison_queue.push(self.id);
+        }
+    }
+
+    /// What to ask the controller. None unless this replica is a candidate.
+    pub(crate) fn comparison(&self) -> Option<Comparison> {
+        let state = self.read_state();
+        let Role::Candidate(candidate) = &state.role else { return None };
+        Some(Comparison {
+            at: self.id,
+            leader_epoch: candidate.image.leader_epoch,
+            partition_epoch: candidate.image.partition_epoch,
+            waited_ms: self.context.now_ms() - candidate.since,
+            timeout_ms: self.comparison_timeout_ms(&state, &candidate.image),
+            log_ends: candidate.log_ends.clone(),
+        })
+    }
+
+    /// Acts on the controller's answer to a comparison.
+    pub(crate) fn take_verdict(&self, comparison: &Comparison, verdict: Verdict) {
+        let mut state = self.write_state();
+        let Role::Candidate(candidate) = &mut state.role else { return };
+        if candidate.leader_epoch() != comparison.leader_epoch {
+            return;
+        }
+        match verdict {
+            Verdict::Changed => {}
+            Verdict::WaitFor(awaited) => {
+                if awaited != candidate.awaited {
+                    info!(
+                        partition = self.name(),
+                        brokers = ?awaited,
+                        "this replica may have lost records, so the partition waits for brokers that may have more"
+                    );
+                }
+                candidate.awaited = awaited;
+            }
+            Verdict::Lead => {
+                let image = candidate.image.clone();
+                self.become_leader(&mut state, &image);
+                self.finish_role_change(state);
+            }
+        }
+    }
+
+    pub(super) fn log_end_of_wait(&self, state: &State, image: &PartitionImage) {
+        if let (Role::Candidate(candidate), LeaderRecoveryState::Recovering) =
+            (&state.role, image.leader_recovery_state)
+        {
+            warn!(
+                partition = self.name(),
+                brokers = ?candidate.awaited,
+                "an unclean election has ended the wait for these brokers. Records that only they have are lost"
+            );
+        }
+    }
+
+    /// The brokers that this partition waits for. None unless this replica is a candidate.
+    pub(crate) fn awaited_brokers(&self) -> Option<Vec<BrokerId>> {
+        let Role::Candidate(candidate) = &self.read_state().role else { return None };
+        Some(candidate.awaited.clone())
+    }
+}

@@ -1,0 +1,166 @@
+//! How a replica becomes a leader, a candidate or a follower, and how it stops.
+
+use std::sync::Arc;
+
+use kedge_metadata_state::image::PartitionImage;
+use parking_lot::RwLockWriteGuard;
+use tracing::{error, info, warn};
+
+use super::{CatchUp, EpochOrder, FetcherMoves, Partition, Role, RoleChange, State};
+use crate::{leader::LeaderState, metrics::ReplicaMetrics};
+
+impl Partition {
+    /// Takes on what metadata says. A leader epoch that is already in force changes nothing about fetching and producers: only
+    /// assignment, ISR and partition epoch are set. An older one is ignored.
+    pub(crate) fn apply(
+        self: &Arc<Self>,
+        image: &PartitionImage,
+        order: EpochOrder,
+        fetchers: &dyn FetcherMoves,
+    ) -> RoleChange {
+        let mut state = self.write_state();
+        if let Some(leader_epoch) = state.role.leader_epoch()
+            && image.leader_epoch < leader_epoch
+        {
+            warn!(
+                partition = self.name(),
+                leader_epoch,
+                older = image.leader_epoch,
+                "ignoring a partition state with an older leader epoch"
+            );
+            return RoleChange::Unchanged;
+        }
+        self.log_end_of_wait(&state, image);
+        let leads = image.acting_leader() == self.context.broker_id;
+        let change = match &mut state.role {
+            // What is as it was wakes nobody: a switch of the metadata source comes by here for every partition.
+            Role::Leader(leader) if leads && image.leader_epoch == leader.leader_epoch() => {
+                let is_changed = leader.update(image, order == EpochOrder::Absolute, self.context.now_ms());
+                if !is_changed {
+                    return RoleChange::Unchanged;
+                }
+                RoleChange::Unchanged
+            }
+            Role::Candidate(candidate) if leads && image.leader_epoch == candidate.leader_epoch() => {
+                candidate.update(image);
+                return RoleChange::Unchanged;
+            }
+            Role::Follower { leader, leader_epoch, is_added, .. }
+                if image.leader_epoch == *leader_epoch && image.acting_leader() == *leader =>
+            {
+                *is_added = image.adding_replicas.contains(&self.context.broker_id);
+                return RoleChange::Unchanged;
+            }
+            _ if leads => self.take_election(&mut state, image, fetchers),
+            _ => self.become_follower(&mut state, image, fetchers),
+        };
+        self.finish_role_change(state);
+        change
+    }
+
+    pub(super) fn finish_role_change(&self, state: RwLockWriteGuard<'_, State>) {
+        if let Role::Leader(leader) = &state.role {
+            self.advance_high_watermark(leader, state.min_insync_replicas);
+        }
+        self.queue_sync_if_last(&state);
+        drop(state);
+        self.wake_all();
+    }
+
+    fn take_election(&self, state: &mut State, image: &PartitionImage, fetchers: &dyn FetcherMoves) -> RoleChange {
+        fetchers.unfollow(self.id);
+        if self.needs_comparison(state, image) {
+            self.become_candidate(state, image)
+        } else {
+            self.become_leader(state, image)
+        }
+    }
+
+    pub(super) fn become_leader(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
+        // From now on, the other replicas have to match this log.
+        self.log().set_may_be_incomplete(false);
+        self.log().assign_leader_epoch(image.leader_epoch);
+        let log_end_offset = self.log().log_end_offset();
+        let now_ms = self.context.now_ms();
+        let leader = match &state.role {
+            Role::Leader(before) => before.reelected(image, log_end_offset, now_ms),
+            _ => LeaderState::new(self.context.broker_id, image, log_end_offset, now_ms),
+        };
+        state.role = Role::Leader(leader);
+        ReplicaMetrics::add(&self.context.metrics.became_leader, 1);
+        info!(
+            partition = self.name(), leader_epoch = image.leader_epoch, log_end_offset, isr = ?image.isr,
+            "this broker leads"
+        );
+        RoleChange::Leader(image.leader_epoch)
+    }
+
+    fn become_follower(
+        self: &Arc<Self>,
+        state: &mut State,
+        image: &PartitionImage,
+        fetchers: &dyn FetcherMoves,
+    ) -> RoleChange {
+        let own_id = self.context.broker_id;
+        let is_added = image.adding_replicas.contains(&own_id);
+        let leader = image.acting_leader();
+        self.end_term(
+            state,
+            Role::Follower { leader, leader_epoch: image.leader_epoch, is_added, catch_up: CatchUp::default() },
+        );
+        if !image.can_change() {
+            fetchers.unfollow(self.id);
+            error!(
+                partition = self.name(),
+                leader_epoch = image.leader_epoch,
+                partition_epoch = image.partition_epoch,
+                "the partition is offline, because its epochs cannot rise. Its metadata is damaged, and its log is kept"
+            );
+        } else if leader == PartitionImage::NO_LEADER {
+            fetchers.unfollow(self.id);
+            // Apache's words: operators look for them.
+            let problem = "cannot become follower since the new leader -1 is unavailable";
+            info!(partition = self.name(), leader_epoch = image.leader_epoch, "{problem}: the partition has no leader");
+        } else {
+            self.forget_uncommitted_without_epochs();
+            fetchers.follow(self, image.leader, image.leader_epoch, is_added && !image.isr.contains(&own_id));
+            info!(
+                partition = self.name(),
+                leader = image.leader,
+                leader_epoch = image.leader_epoch,
+                "this broker follows"
+            );
+        }
+        ReplicaMetrics::add(&self.context.metrics.became_follower, 1);
+        RoleChange::Follower
+    }
+
+    /// Takes a role other than the leader's. Requests whose records are committed can still be acknowledged.
+    pub(super) fn end_term(&self, state: &mut State, role: Role) {
+        state.last_led = self.committed(state).or(state.last_led);
+        state.role = role;
+        state.term += 1;
+    }
+
+    /// A log without any leader epoch cannot be compared with the leader's; only what was committed is surely the same.
+    fn forget_uncommitted_without_epochs(&self) {
+        let high_watermark = self.log().high_watermark();
+        if self.log().latest_leader_epoch().is_none()
+            && self.log().log_end_offset() > high_watermark
+            && let Err(error) = self.after_cut(self.log().truncate_to(high_watermark))
+        {
+            warn!(partition = self.name(), %error, "cannot truncate to the high watermark");
+        }
+    }
+
+    /// Gives the role up: the replica is removed, or its log failed.
+    pub(crate) fn stop(&self, fetchers: &dyn FetcherMoves) {
+        let mut state = self.write_state();
+        fetchers.unfollow(self.id);
+        // Config changes no longer reach this log, so it must not go on with outdated ones.
+        self.log().forget_config();
+        self.end_term(&mut state, Role::Idle);
+        drop(state);
+        self.wake_all();
+    }
+}

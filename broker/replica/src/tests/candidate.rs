@@ -1,0 +1,138 @@
+//! A replica that is elected with a log that may be incomplete, against a real follower.
+
+use kedge_metadata_state::image::LeaderRecoveryState;
+use kedge_protocol::{
+    ApiKey,
+    messages::{
+        OffsetForLeaderEpochRequest,
+        offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
+    },
+};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    replication::{Pair, TIMEOUT, led_by, pair_started_by},
+    *,
+};
+use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::offsets_for_leader_epochs, link::LogEnd};
+
+fn comparing(broker_id: BrokerId) -> TestBroker {
+    let defaults = ReplicaConfig::for_test(broker_id);
+    TestBroker::start_with(ReplicaConfig { comparison_timeout_ms: 300_000, min_insync_replicas: 2, ..defaults })
+}
+
+async fn until(is_done: impl Fn() -> bool) {
+    let poll = async {
+        while !is_done() {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(TIMEOUT, poll).await.unwrap();
+}
+
+fn replica(broker: &TestBroker) -> Arc<crate::Partition> {
+    broker.manager.find(id(0)).unwrap()
+}
+
+/// Broker 2 has two committed records. Broker 1 has lost them, and is elected in epoch 2.
+async fn after_a_loss(verdict: Option<Verdict>) -> Pair {
+    let pair = pair_started_by(comparing).await;
+    pair.learn_both(&led_by(2, 0, &[1, 2], 0));
+    for value in ["a", "b"] {
+        pair.append(1, value, -1).await.unwrap();
+    }
+    pair.learn_both(&led_by(-1, 1, &[1], 1));
+    let log = replica(&pair.brokers[0]).log();
+    log.truncate_fully_and_start_at(0).unwrap();
+    log.set_may_be_incomplete(true);
+    *pair.brokers[0].link.verdict.lock() = verdict;
+    pair.learn_both(&led_by(1, 2, &[1], 2));
+    pair
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_candidate_serves_nobody_and_is_complete_once_it_has_caught_up() {
+    let pair = after_a_loss(Some(Verdict::WaitFor(vec![2]))).await;
+    let candidate = replica(&pair.brokers[0]);
+    until(|| candidate.comparison().unwrap().log_ends.len() == 2 && candidate.awaited_brokers() != Some(Vec::new()))
+        .await;
+    let expected = [(1, LogEnd::EMPTY), (2, LogEnd { last_epoch: 0, end_offset: 2 })];
+    assert_eq!(candidate.comparison().unwrap().log_ends, expected.into());
+    assert_eq!(pair.brokers[0].manager.awaited_brokers(), [[2]]);
+    assert_eq!(pair.append(0, "c", 1).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    assert_eq!(pair.brokers[0].manager.read_committed_local(id(0), 0, 100), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+
+    pair.learn_both(&led_by(2, 3, &[2], 3));
+    until(|| !candidate.log().may_be_incomplete()).await;
+    assert_eq!(pair.brokers.each_ref().map(TestBroker::log_end_offset), [2, 2]);
+    pair.learn_both(&led_by(1, 4, &[1, 2], 9));
+    assert_eq!(candidate.led_epoch(), Some(4), "a complete replica leads at once");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn under_a_controller_that_cannot_compare_the_follower_saves_what_it_truncates() {
+    let pair = after_a_loss(None).await;
+    let follower = &pair.brokers[1];
+    until(|| follower.manager.metrics().truncations_below_high_watermark.load(Ordering::Relaxed) == 1).await;
+    assert_eq!(follower.log_end_offset(), 0);
+    let saved = std::fs::read(follower.dir.path().join("00000000000000000000.orders-0.1700000000000.truncated.log"));
+    assert_eq!(saved.unwrap().len(), 2 * batch(&["a"]).len());
+}
+
+#[tokio::test]
+async fn only_a_report_in_the_candidates_epoch_counts() {
+    let broker = comparing(1).with_cluster([0; 3]);
+    broker.learn([partition_record(id(0), 1, 5, &[1], 9)]);
+    for (follower, leader_epoch) in [(2, 4), (3, 5), (4, 5)] {
+        replica(&broker).note_log_end(follower, leader_epoch, LogEnd::EMPTY);
+    }
+    let comparison = replica(&broker).comparison().unwrap();
+    assert_eq!(Vec::from_iter(comparison.log_ends.keys()), [&1, &3]);
+
+    broker.clock.advance(700);
+    broker.learn([partition_record(id(0), 1, 6, &[1], 10)]);
+    replica(&broker).take_verdict(&comparison, Verdict::Lead);
+    let again = replica(&broker).comparison().expect("the verdict was for the previous epoch");
+    assert_eq!((again.log_ends.len(), again.waited_ms), (1, 0), "the wait begins again");
+}
+
+#[tokio::test]
+async fn an_old_follower_reports_its_epoch_by_asking_where_that_ended() {
+    let broker = comparing(1).with_cluster([0; 3]);
+    let image = Arc::new(broker.learn([partition_record(id(0), 1, 5, &[1], 9)]));
+    let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
+    let images = ImageCell::new(Published { image, stamp });
+    let askers = [(2, "rdkafka", -2, 1), (2, "broker-2-fetcher-0", -2, 3), (3, "any", 3, 4), (4, "any", 3, 5)];
+    for (api_version, client_id, replica_id, leader_epoch) in askers {
+        let context = RequestContext::for_test(ApiKey::OFFSET_FOR_LEADER_EPOCH, api_version);
+        let context = RequestContext { client_id: Some(client_id.into()), ..context };
+        let partitions = vec![OffsetForLeaderPartition { partition: 0, current_leader_epoch: 5, leader_epoch }];
+        let topics = vec![OffsetForLeaderTopic { topic: TOPIC_NAME.to_owned(), partitions }];
+        offsets_for_leader_epochs(
+            &broker.manager,
+            &images,
+            &context,
+            OffsetForLeaderEpochRequest { replica_id, topics },
+        );
+    }
+    let unknown_end = |last_epoch| LogEnd { last_epoch, end_offset: -1 };
+    let expected = [(1, LogEnd::EMPTY), (2, unknown_end(3)), (3, unknown_end(4))];
+    assert_eq!(replica(&broker).comparison().unwrap().log_ends, expected.into());
+}
+
+#[tokio::test]
+async fn a_replica_leads_at_once_where_no_other_can_have_more() {
+    let elected = || state(id(0), 1, 5, &[1], 9);
+    let unclean = PartitionRecord { leader_recovery_state: LeaderRecoveryState::Recovering as i8, ..elected() };
+    let cases = [
+        ("a new partition", vec![partition_record(id(0), 1, 0, &[1, 2, 3], 0)]),
+        ("a single replica", vec![with_replicas(&[1], elected())]),
+        ("an unclean election", vec![with_replicas(&[1, 2], unclean)]),
+        ("a minimum of 1", vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
+    ];
+    for (case, records) in cases {
+        let broker = comparing(1).with_cluster([0; 3]);
+        broker.learn(records);
+        assert!(replica(&broker).led_epoch().is_some(), "{case}");
+    }
+}

@@ -1,0 +1,229 @@
+//! CompareLogs: chooses the leader of a partition whose elected leader may have lost records
+//! (`docs/decisions/0029-comparing-logs.md`).
+//!
+//! That broker does not serve the partition yet. It reports where its own log ends, and where those of the followers end that have
+//! tried to fetch from it. It repeats the request until it may lead, or until another replica is elected.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::{
+    BrokerId, Image, TopicIdPartition,
+    image::{LeaderRecoveryState, PartitionImage},
+    records::PartitionChangeRecord,
+};
+
+use crate::{
+    Context, Decision, configs::is_unclean_leader_election_enabled, election::partition_unit,
+    partition_change::PartitionChange,
+};
+
+/// How long a replica whose broker is active is waited for, although the other reports suffice. It matters only if several
+/// replicas have lost records.
+const ACTIVE_REPLICA_WAIT_MS: i64 = 3_000;
+
+/// Where a log ends. The greater of two is the more complete one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogEnd {
+    /// The latest leader epoch in the log, or -1.
+    pub last_epoch: i32,
+    /// The log end offset, or -1 if the follower did not say.
+    pub end_offset: i64,
+}
+
+impl LogEnd {
+    /// That of a log that never had a record.
+    pub const EMPTY: LogEnd = LogEnd { last_epoch: -1, end_offset: 0 };
+}
+
+/// One partition of a CompareLogs request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Comparison {
+    /// The partition.
+    pub at: TopicIdPartition,
+    /// The epoch in which the sender was elected.
+    pub leader_epoch: i32,
+    /// The partition epoch that the sender knows.
+    pub partition_epoch: i32,
+    /// The time since that epoch began on the sender.
+    pub waited_ms: i64,
+    /// Its `kedge.log.comparison.timeout.ms`.
+    pub timeout_ms: i64,
+    /// The replicas that have reported in this leader epoch, and the sender.
+    pub log_ends: BTreeMap<BrokerId, LogEnd>,
+}
+
+/// One partition of the response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The sender serves the partition.
+    Lead,
+    /// These replicas may have more records.
+    WaitFor(Vec<BrokerId>),
+    /// The partition has changed, by this request or before it. The sender's metadata will show how.
+    Changed,
+}
+
+/// The last comparison of each partition that waits, so that an unclean election can end the wait. It is not persisted.
+#[derive(Debug, Default)]
+pub struct Waits(BTreeMap<TopicIdPartition, Comparison>);
+
+impl Waits {
+    /// An unclean election of the most complete replica that has reported. None if the partition does not wait.
+    pub(crate) fn end(&self, image: &Image, at: TopicIdPartition) -> Option<PartitionChangeRecord> {
+        let comparison = self.0.get(&at)?;
+        let partition = current(image, comparison)?;
+        let election = Election { image, partition, comparison };
+        election.record(election.most_complete_available(), LeaderRecoveryState::Recovering)
+    }
+}
+
+/// Returns a verdict for each comparison, in order.
+pub fn compare_logs(
+    context: &mut Context<'_>,
+    waits: &mut Waits,
+    broker_id: BrokerId,
+    comparisons: &[Comparison],
+) -> Decision<Vec<Verdict>> {
+    let image = context.image;
+    waits.0.retain(|_, comparison| current(image, comparison).is_some());
+    let mut changes = BTreeMap::new();
+    let mut judge = |comparison: &Comparison| {
+        let at = comparison.at;
+        let Some(partition) = current(image, comparison).filter(|it| it.leader == broker_id) else {
+            return Verdict::Changed;
+        };
+        waits.0.remove(&at);
+        let topic_name = &image.topics.by_id[&at.topic_id].name;
+        let may_wait = comparison.waited_ms < comparison.timeout_ms
+            && !is_unclean_leader_election_enabled(image, context.settings, topic_name);
+        let election = Election { image, partition, comparison };
+        match election.choose(may_wait) {
+            Ok((leader, LeaderRecoveryState::Recovered)) if leader == broker_id => Verdict::Lead,
+            Ok((leader, recovery_state)) => {
+                // A delayed request must not replace a leader that has committed records since, for which it needs a larger ISR.
+                if comparison.partition_epoch == partition.partition_epoch {
+                    changes.extend(election.record(leader, recovery_state).map(|record| (at, record)));
+                }
+                Verdict::Changed
+            }
+            Err(awaited) => {
+                waits.0.insert(at, comparison.clone());
+                Verdict::WaitFor(awaited)
+            }
+        }
+    };
+    let response = comparisons.iter().map(&mut judge).collect();
+    let units = changes.into_iter().map(|(at, record)| partition_unit(at, record)).collect();
+    Decision { units, response }
+}
+
+/// The partition, if it is still in the leader epoch of the comparison.
+fn current<'a>(image: &'a Image, comparison: &Comparison) -> Option<&'a PartitionImage> {
+    let partition = image.topics.partition(&comparison.at.topic_id, comparison.at.partition_id)?;
+    (partition.leader_epoch == comparison.leader_epoch).then_some(partition)
+}
+
+struct Election<'a> {
+    image: &'a Image,
+    partition: &'a PartitionImage,
+    comparison: &'a Comparison,
+}
+
+impl Election<'_> {
+    /// The leader and whether its election is unclean, or the replicas to wait for.
+    fn choose(&self, may_wait: bool) -> Result<(BrokerId, LeaderRecoveryState), Vec<BrokerId>> {
+        if self.has_committed_nothing() {
+            return Ok((self.partition.leader, LeaderRecoveryState::Recovered));
+        }
+        let leader = self.most_complete_available();
+        let awaited = self.may_have_more_than(leader);
+        if may_wait && !awaited.is_empty() {
+            return Err(awaited);
+        }
+        if self.comparison.waited_ms < ACTIVE_REPLICA_WAIT_MS.min(self.comparison.timeout_ms) {
+            let mut active = self.silent(self.electable());
+            active.retain(|replica| self.can_lead(*replica));
+            if !active.is_empty() {
+                return Err(active);
+            }
+        }
+        Ok((leader, if awaited.is_empty() { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering }))
+    }
+
+    /// The ISR has had one member since the partition was created, or since an unclean election.
+    fn has_committed_nothing(&self) -> bool {
+        let PartitionImage { isr, leader_epoch, partition_epoch, leader_recovery_state, .. } = self.partition;
+        let is_new = *leader_epoch == 0 && *partition_epoch == 0;
+        isr.len() == 1 && (is_new || *leader_recovery_state == LeaderRecoveryState::Recovering)
+    }
+
+    fn may_have_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
+        if !self.has_enough_reports() {
+            return self.silent(&self.holders());
+        }
+        let leader_end = self.candidates().find(|(replica, _)| *replica == leader).map(|(_, end)| end);
+        self.candidates().filter(|(_, end)| Some(*end) > leader_end).map(|(replica, _)| replica).collect()
+    }
+
+    /// Makes a replica the leader and the only member of the ISR. The others rejoin when they have caught up with it.
+    fn record(&self, leader: BrokerId, recovery_state: LeaderRecoveryState) -> Option<PartitionChangeRecord> {
+        let at = self.comparison.at;
+        let bump = self.partition.leader_epoch_bump(at.topic_id, at.partition_id)?;
+        Some(PartitionChangeRecord {
+            leader,
+            isr: Some(vec![leader]),
+            leader_recovery_state: recovery_state as i8,
+            ..bump
+        })
+    }
+
+    /// The replicas among which one has every committed record.
+    fn holders(&self) -> Vec<BrokerId> {
+        self.partition.last_full_isr().unwrap_or_else(|| self.partition.replicas.clone())
+    }
+
+    /// At most one replica has lost records, so any two members of the last full ISR suffice. If that ISR is not known, all must report.
+    fn has_enough_reports(&self) -> bool {
+        match self.partition.last_full_isr() {
+            Some(members) => members.len() - self.silent(&members).len() >= 2,
+            None => self.silent(&self.partition.replicas).is_empty(),
+        }
+    }
+
+    fn silent(&self, replicas: &[BrokerId]) -> Vec<BrokerId> {
+        replicas.iter().copied().filter(|replica| !self.comparison.log_ends.contains_key(replica)).collect()
+    }
+
+    /// An ISR of several members can commit records without any change here, so only its members stay safe to elect.
+    fn electable(&self) -> &[BrokerId] {
+        if self.partition.isr.len() > 1 { &self.partition.isr } else { &self.partition.replicas }
+    }
+
+    /// The reports that count. A replica that left the ISR earlier can have a later epoch and still lack committed records, so it
+    /// counts only if its log continues that of the best holder.
+    fn candidates(&self) -> impl Iterator<Item = (BrokerId, LogEnd)> {
+        let holders = self.holders();
+        let report = |replica: &BrokerId| Some((*replica, *self.comparison.log_ends.get(replica)?));
+        let holder_ends = || holders.iter().filter_map(report).map(|(_, end)| end);
+        let best = holder_ends().max().unwrap_or(LogEnd::EMPTY);
+        // A log whose records have all expired has no epoch. A log that ends earlier would issue its offsets again.
+        let expired_end = holder_ends().filter(|end| end.last_epoch < 0 && end.end_offset > 0).max();
+        let takes_any = best == LogEnd::EMPTY || !self.has_enough_reports();
+        let counts = move |(replica, end): &(BrokerId, LogEnd)| {
+            (takes_any || holders.contains(replica) || end.last_epoch == best.last_epoch)
+                && expired_end.is_none_or(|expired| end.end_offset >= expired.end_offset)
+        };
+        self.electable().iter().filter_map(report).filter(counts)
+    }
+
+    /// Of equal logs, that of the present leader.
+    fn most_complete_available(&self) -> BrokerId {
+        let present = self.partition.leader;
+        let available = self.candidates().filter(|(replica, _)| *replica == present || self.can_lead(*replica));
+        available.max_by_key(|(replica, end)| (*end, *replica == present)).map_or(present, |(replica, _)| replica)
+    }
+
+    fn can_lead(&self, replica: BrokerId) -> bool {
+        PartitionChange::new(self.image, self.comparison.at, self.partition).is_acceptable(replica)
+    }
+}

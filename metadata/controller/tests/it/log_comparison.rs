@@ -1,0 +1,181 @@
+//! Who leads after an elected replica may have lost records, and how long the partition waits.
+
+mod model;
+
+use kedge_controller::{
+    Election, brokers, configs,
+    election::{ElectLeadersRequest, elect_leaders_and_end_waits},
+    log_comparison::{Comparison, LogEnd, Verdict, Waits, compare_logs},
+};
+use kedge_metadata_state::{BrokerId, ErrorCode, TopicIdPartition, image::LeaderRecoveryState};
+
+use crate::cluster::{Cluster, unclean_elections};
+
+const TIMEOUT_MS: i64 = 300_000;
+const A_WHILE_MS: i64 = 10_000;
+
+/// A broker, the last epoch of its log, and its log end offset.
+type Report = (BrokerId, i32, i64);
+
+struct Case {
+    cluster: Cluster,
+    waits: Waits,
+}
+
+impl Case {
+    /// The brokers 3, 2 and 1 have stopped in this order. Broker 1 is back and leads, and so are `others`.
+    fn after_an_outage(others: &[BrokerId]) -> Case {
+        let mut cluster = Cluster::zookeeper_with(1..=3);
+        cluster.create("t", &[&[1, 2, 3]]);
+        for broker_id in [3, 2, 1] {
+            cluster.quietly(|context, _| brokers::broker_down(context, broker_id, i64::MAX));
+        }
+        [1].iter().chain(others).for_each(|broker_id| cluster.ephemeral_up(*broker_id, 2_000));
+        Case { cluster, waits: Waits::default() }
+    }
+
+    fn comparison(&self, waited_ms: i64, reports: &[Report]) -> Comparison {
+        let partition = self.cluster.partition("t", 0);
+        Comparison {
+            at: TopicIdPartition { topic_id: self.cluster.image.topics.by_name["t"], partition_id: 0 },
+            leader_epoch: partition.leader_epoch,
+            partition_epoch: partition.partition_epoch,
+            waited_ms,
+            timeout_ms: TIMEOUT_MS,
+            log_ends: reports
+                .iter()
+                .map(|&(id, last_epoch, end_offset)| (id, LogEnd { last_epoch, end_offset }))
+                .collect(),
+        }
+    }
+
+    fn send(&mut self, broker_id: BrokerId, comparison: Comparison) -> Verdict {
+        let waits = &mut self.waits;
+        self.cluster.quietly(|context, _| compare_logs(context, waits, broker_id, &[comparison])).response.remove(0)
+    }
+
+    /// The replica that leads afterwards, or those that are waited for.
+    fn compare(&mut self, waited_ms: i64, reports: &[Report]) -> Result<BrokerId, Vec<BrokerId>> {
+        match self.send(self.leader(), self.comparison(waited_ms, reports)) {
+            Verdict::WaitFor(awaited) => Err(awaited),
+            Verdict::Lead | Verdict::Changed => Ok(self.leader()),
+        }
+    }
+
+    fn leader(&self) -> BrokerId {
+        self.cluster.partition("t", 0).leader
+    }
+
+    fn elect_uncleanly(&mut self) -> Result<(), ErrorCode> {
+        let request =
+            ElectLeadersRequest { election: Election::Unclean, partitions: Some(vec![("t".to_owned(), vec![0])]) };
+        let waits = &self.waits;
+        let mut results =
+            self.cluster.quietly(|context, _| elect_leaders_and_end_waits(context, waits, &request)).response;
+        results.remove(0).result.map_err(|error| error.error_code)
+    }
+}
+
+#[test]
+fn the_most_complete_log_leads_alone_and_the_election_is_clean() {
+    let mut case = Case::after_an_outage(&[2, 3]);
+    assert_eq!(case.compare(0, &[(1, 0, 10), (2, 1, 1_000), (3, 0, 900)]), Ok(2));
+    let partition = case.cluster.partition("t", 0);
+    assert_eq!((&partition.isr[..], partition.leader_recovery_state), (&[2][..], LeaderRecoveryState::Recovered));
+    assert_eq!(partition.last_full_isr(), Some(vec![2, 1]), "broker 2 may have to compare too");
+}
+
+#[test]
+fn of_equal_logs_the_elected_one_leads_without_a_change() {
+    let mut case = Case::after_an_outage(&[2, 3]);
+    let before = case.cluster.image.clone();
+    assert_eq!(case.send(1, case.comparison(0, &[(1, 1, 50), (2, 1, 50), (3, 1, 50)])), Verdict::Lead);
+    assert_eq!(case.cluster.image, before);
+}
+
+#[test]
+fn only_the_replica_that_left_the_isr_last_is_waited_for() {
+    let mut case = Case::after_an_outage(&[3]);
+    assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50), (3, 0, 40)]), Err(vec![2]));
+    assert_eq!(Case::after_an_outage(&[2]).compare(0, &[(1, 1, 50), (2, 1, 50)]), Ok(1));
+}
+
+#[test]
+fn without_the_previous_isr_every_replica_is_waited_for() {
+    let mut case = Case::after_an_outage(&[2]);
+    case.cluster.set_partition("t", 0, |partition| partition.previous_isr = Default::default());
+    assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50), (2, 1, 50)]), Err(vec![3]));
+}
+
+#[test]
+fn an_active_broker_is_given_a_moment_and_wins_if_its_log_continues_the_best() {
+    let reports = [(1, 1, 10), (2, 1, 20)];
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &reports), Err(vec![3]));
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(A_WHILE_MS, &reports), Ok(2));
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, 1, 10), (2, 1, 20), (3, 1, 30)]), Ok(3));
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, 1, 10), (2, 1, 20), (3, 2, 30)]), Ok(2));
+}
+
+#[test]
+fn a_longer_log_on_a_broker_that_cannot_lead_is_waited_for_until_the_timeout() {
+    let mut case = Case::after_an_outage(&[3]);
+    let reports = [(1, 0, 10), (2, 1, 50), (3, 1, 40)];
+    assert_eq!(case.compare(TIMEOUT_MS - 1, &reports), Err(vec![2]));
+    assert_eq!(case.compare(TIMEOUT_MS, &reports), Ok(3));
+    assert_eq!(case.cluster.partition("t", 0).leader_recovery_state, LeaderRecoveryState::Recovering);
+    assert_eq!(case.compare(0, &[(3, 1, 40)]), Ok(3), "the partition does not wait a second time");
+}
+
+#[test]
+fn a_partition_that_was_created_with_one_running_replica_does_not_wait() {
+    let mut case = Case { cluster: Cluster::zookeeper_with(1..=3), waits: Waits::default() };
+    case.cluster.create("t", &[&[1, 2, 3]]);
+    assert_eq!(case.compare(A_WHILE_MS, &[(1, -1, 0)]), Err(vec![2, 3]));
+    case.cluster.set_partition("t", 0, |partition| partition.isr = vec![1]);
+    assert_eq!(case.compare(0, &[(1, -1, 0)]), Ok(1));
+}
+
+#[test]
+fn a_log_whose_records_have_expired_is_not_replaced_by_one_that_ends_earlier() {
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, -1, 1_000), (2, 1, 990), (3, 0, 500)]), Ok(1));
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, 1, 990), (2, -1, 1_000), (3, 0, 500)]), Ok(2));
+}
+
+#[test]
+fn an_unclean_election_ends_the_wait_with_the_best_log_there_is() {
+    for (reports, leader) in [(&[(1, -1, 0), (3, 0, 40)], 3), (&[(1, 1, 50), (3, 0, 40)], 1)] {
+        let mut case = Case::after_an_outage(&[3]);
+        assert_eq!(case.elect_uncleanly(), Err(ErrorCode::ELECTION_NOT_NEEDED));
+        let leader_epoch = case.cluster.partition("t", 0).leader_epoch;
+        assert_eq!(case.compare(A_WHILE_MS, reports), Err(vec![2]));
+        assert_eq!(case.elect_uncleanly(), Ok(()));
+        let partition = case.cluster.partition("t", 0);
+        assert_eq!((partition.leader, partition.leader_epoch), (leader, leader_epoch + 1));
+        assert_eq!(partition.leader_recovery_state, LeaderRecoveryState::Recovering);
+        assert_eq!(case.elect_uncleanly(), Err(ErrorCode::ELECTION_NOT_NEEDED));
+    }
+}
+
+#[test]
+fn a_topic_that_allows_unclean_elections_waits_only_for_active_brokers() {
+    let mut case = Case::after_an_outage(&[3]);
+    case.cluster
+        .quietly(|context, _| configs::incremental_alter_configs(context, &unclean_elections("t", true), false));
+    assert_eq!(case.compare(0, &[(1, -1, 0)]), Err(vec![3]));
+    assert_eq!(case.compare(0, &[(1, -1, 0), (3, 0, 40)]), Ok(3));
+}
+
+#[test]
+fn an_outdated_request_elects_nobody() {
+    let mut case = Case::after_an_outage(&[2, 3]);
+    let current = case.comparison(0, &[(1, 0, 10), (2, 1, 50), (3, 0, 40)]);
+    let outdated = [
+        (1, Comparison { leader_epoch: current.leader_epoch - 1, ..current.clone() }),
+        (1, Comparison { partition_epoch: current.partition_epoch - 1, ..current.clone() }),
+        (3, current),
+    ];
+    for (broker_id, comparison) in outdated {
+        assert_eq!(case.send(broker_id, comparison), Verdict::Changed);
+        assert_eq!(case.leader(), 1);
+    }
+}

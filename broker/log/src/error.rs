@@ -46,6 +46,12 @@ pub enum LogError {
         /// What was found.
         problem: String,
     },
+    /// A write did not begin, because it would use the reserve of its log directory. It can be tried again.
+    #[error("log directory {} is full", path.display())]
+    DiskFull {
+        /// The log directory.
+        path: PathBuf,
+    },
     /// A truncation did not begin. The disk may only lack the space for a copy, so the log directory stays online.
     #[error("cannot save the committed records that have to be truncated: {0}")]
     NotSaved(Box<LogError>),
@@ -165,6 +171,7 @@ impl LogError {
             LogError::Storage { .. }
             | LogError::Offline { .. }
             | LogError::NoLogDir { .. }
+            | LogError::DiskFull { .. }
             | LogError::NotSaved(_)
             | LogError::Damaged { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,

@@ -17,7 +17,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::{FileSystem, OsFileSystem, RawFile, Volume};
+use crate::{DiskSpace, FileSystem, OsFileSystem, RawFile, Volume};
 
 /// A call of [`FileSystem`], [`RawFile`] or [`Volume`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +52,11 @@ pub trait Faults: Send + Sync + 'static {
 
     /// Called after a file was opened, read or closed.
     fn after(&self, _operation: Operation, _path: &Path) {}
+
+    /// The size of the file system, if it is to have one.
+    fn space(&self, _path: &Path) -> Option<DiskSpace> {
+        None
+    }
 
     /// How many bytes of a write that has just failed reach the file.
     fn torn_bytes(&self, _size_bytes: usize) -> usize {
@@ -179,6 +184,10 @@ impl<F: Faults> FileSystem for FaultyFileSystem<F> {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.faults.before(Operation::SyncDir, path)?;
         OsFileSystem.stat(path).map(drop)
+    }
+
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.faults.space(path).ok_or_else(|| io::ErrorKind::Unsupported.into())
     }
 
     fn volume(&self, _path: &Path) -> Option<Box<dyn Volume>> {

@@ -22,6 +22,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use crate::clock::Clock;
 use crate::deletions::Deletions;
 use crate::error::{LogError, Result};
+use crate::reserve::DiskSpace;
 use crate::volume::{self, Volume};
 
 /// An open file with positional reads and writes.
@@ -75,6 +76,11 @@ pub trait FileSystem: Send + Sync {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(error) => Err(LogError::storage("stat", path)(error)),
         }
+    }
+
+    /// The size of the file system that holds the path.
+    fn space(&self, _path: &Path) -> io::Result<DiskSpace> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Gives a file a second name.
@@ -185,6 +191,12 @@ impl FileSystem for OsFileSystem {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         File::open(path)?.sync_all()
+    }
+
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        let space = rustix::fs::statvfs(path)?;
+        let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
+        Ok(DiskSpace { total_bytes: bytes(space.f_blocks), usable_bytes: bytes(space.f_bavail) })
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -391,6 +403,10 @@ impl FileSystem for FileCache {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.with_room(|below| below.sync_dir(path))
+    }
+
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.file_system.space(path)
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {

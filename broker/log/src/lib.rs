@@ -52,6 +52,7 @@ mod meta_properties;
 mod names;
 mod partition_log;
 mod producer_state;
+mod reserve;
 mod scan;
 mod segment;
 mod transaction_index;
@@ -66,7 +67,7 @@ pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
 pub use lock::{is_log_dir_locked, lock_log_dir};
-pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenReport, WantedLog};
+pub use manager::{CleanerGauges, LogDirInfo, LogDirSpace, LogManager, LogManagerConfig, OpenReport, WantedLog};
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
 pub use names::{DirectoryKind, TopicPartition, VOTER_DIR, directory_kind};
 pub use partition_log::{
@@ -77,6 +78,7 @@ pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
     ProducerStateError,
 };
+pub use reserve::{DiskSpace, Reserve};
 pub use truncated::TruncatedRetention;
 pub use verifications::Guard;
 pub use volume::Volume;

@@ -43,6 +43,8 @@ pub(crate) struct Destination<'a> {
     pub(crate) log_dir: &'a Path,
     pub(crate) topic_partition: &'a TopicPartition,
     pub(crate) now_ms: i64,
+    /// Fails if the disk has no room for a copy of that many bytes.
+    pub(crate) check_space: &'a dyn Fn(usize) -> Result<()>,
 }
 
 impl Destination<'_> {
@@ -107,6 +109,7 @@ impl Destination<'_> {
 
     /// Copies a segment from the byte `start` to its end.
     fn copy(&self, segment: &Segment, start: u64, path: &Path) -> Result<()> {
+        (self.check_space)((segment.size_bytes() - start) as usize)?;
         let file = self.file_system.open(path, true).map_err(LogError::storage("create", path))?;
         let mut buffer = vec![0; COPY_BYTES];
         for position in (start..segment.size_bytes()).step_by(COPY_BYTES) {

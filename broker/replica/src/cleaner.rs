@@ -166,6 +166,10 @@ impl ReplicaManager {
                 warn!(%partition, %problem, "[LogCleaner] cleaning is postponed: out of file descriptors");
                 false
             }
+            Some((partition, Err(problem @ kedge_log::LogError::DiskFull { .. }))) => {
+                warn!(%partition, %problem, "[LogCleaner] cleaning is postponed");
+                false
+            }
             Some((partition, Err(problem))) => {
                 error!(
                     %partition, %problem,

@@ -199,6 +199,7 @@ pub fn log_manager(config: &KafkaConfig) -> LogManagerConfig {
         },
         open_files_max: Descriptors::of_process().log_files,
         producer_expiration_ms: i64::from(config.producer_id_expiration_ms),
+        reserve_bytes: u64::try_from(config.kedge_log_dir_reserve_bytes).ok(),
         ..LogManagerConfig::new(config.log_dirs.clone())
     }
 }

@@ -104,8 +104,8 @@ impl LogManager {
     /// Cleans the compacted log with the largest share of dirty bytes that is due; several threads may call it at once. None if no log
     /// is due. Otherwise the partition, and what [`crate::PartitionLog::clean`] says.
     ///
-    /// `pause_after` says how long to rest after so many bytes. A log whose failure is neither the disk's nor a want of file
-    /// descriptors is not tried again before the next start.
+    /// `pause_after` says how long to rest after so many bytes. A log whose failure is neither the disk's nor a want of space or
+    /// file descriptors is not tried again before the next start.
     pub fn clean_filthiest(
         &self,
         memory: CleanerMemory,
@@ -148,7 +148,7 @@ impl LogManager {
 
     /// Cleans a log no more that failed for a reason that will not go away.
     fn leave_alone(&self, topic_partition: &TopicPartition, error: &LogError) {
-        if !error.is_storage() && !error.is_out_of_descriptors() {
+        if !error.is_storage() && !error.is_out_of_descriptors() && !matches!(error, LogError::DiskFull { .. }) {
             self.cleaning.state().uncleanable.insert(topic_partition.clone());
         }
     }

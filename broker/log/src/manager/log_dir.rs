@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use kedge_protocol::Uuid;
@@ -18,6 +19,7 @@ use crate::files::FileSystem;
 use crate::lock::lock_log_dir;
 use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
+use crate::reserve::Reserve;
 use crate::volume::Volume;
 
 /// A log directory.
@@ -28,6 +30,7 @@ pub(super) struct LogDir {
     /// The marker of the stop before this start; it is gone from disk once anything is loaded.
     pub(super) clean_shutdown: Option<CleanShutdown>,
     online: AtomicBool,
+    pub(super) reserve: Option<Arc<Reserve>>,
     pub(super) log_start_offsets: KnownCheckpoint,
     pub(super) recovery_points: KnownCheckpoint,
     cleaned_offsets: KnownCheckpoint,
@@ -36,6 +39,17 @@ pub(super) struct LogDir {
     volume: Mutex<Option<Box<dyn Volume>>>,
     /// Holding the descriptor holds the lock.
     _lock: File,
+}
+
+/// How close a log directory is to rejecting records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogDirSpace {
+    /// Its path in `log.dirs`.
+    pub path: PathBuf,
+    /// What is free on its file system, including the reserve.
+    pub usable_bytes: u64,
+    /// What producers have to leave free.
+    pub reserve_bytes: u64,
 }
 
 /// What the checkpoints said at start.
@@ -48,7 +62,12 @@ pub(super) struct Checkpoints {
 
 impl LogDir {
     /// Creates the directory if needed, takes its lock, reads its identity, and notes the clean-shutdown marker.
-    pub(super) fn open(file_system: &dyn FileSystem, path: &Path, new_id: &dyn Fn() -> Uuid) -> Result<LogDir> {
+    pub(super) fn open(
+        file_system: &dyn FileSystem,
+        path: &Path,
+        reserve_bytes: Option<u64>,
+        new_id: &dyn Fn() -> Uuid,
+    ) -> Result<LogDir> {
         file_system.create_dir_all(path).map_err(LogError::storage("create", path))?;
         let lock = lock_log_dir(path)?;
         let meta_properties = MetaProperties::read(file_system, path)?;
@@ -62,6 +81,7 @@ impl LogDir {
             clean_shutdown,
             high_watermarks: Mutex::default(),
             online: AtomicBool::new(true),
+            reserve: Reserve::new(file_system, path.to_path_buf(), reserve_bytes)?.map(Arc::new),
             log_start_offsets: checkpoint(LOG_START_OFFSET_CHECKPOINT),
             recovery_points: checkpoint(RECOVERY_POINT_CHECKPOINT),
             cleaned_offsets: checkpoint(CLEANER_OFFSET_CHECKPOINT),
@@ -78,6 +98,12 @@ impl LogDir {
         let marker = self.path.join(CLEAN_SHUTDOWN);
         file_system.remove_file(&marker).map_err(LogError::storage("remove", &marker))?;
         file_system.sync_dir(&self.path).map_err(LogError::storage("sync", &self.path))
+    }
+
+    pub(super) fn space(&self, file_system: &dyn FileSystem) -> Option<LogDirSpace> {
+        let usable_bytes = file_system.space(&self.path).ok()?.usable_bytes;
+        let reserve_bytes = self.reserve.as_ref().map_or(0, |reserve| reserve.bytes());
+        Some(LogDirSpace { path: self.path.clone(), usable_bytes, reserve_bytes })
     }
 
     pub(super) fn is_online(&self) -> bool {

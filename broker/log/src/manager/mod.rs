@@ -19,7 +19,7 @@ use std::sync::{Arc, atomic::AtomicBool};
 use kedge_protocol::Uuid;
 use parking_lot::{Mutex, RwLock};
 
-pub use self::{bulk::WantedLog, cleaning::CleanerGauges};
+pub use self::{bulk::WantedLog, cleaning::CleanerGauges, log_dir::LogDirSpace};
 use self::{
     cleaning::Cleaning,
     damaged::DamagedLog,
@@ -51,6 +51,8 @@ pub struct LogManagerConfig {
     pub idle_file_ms: i64,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
+    /// `kedge.log.dir.reserve.bytes`, if it is set.
+    pub reserve_bytes: Option<u64>,
 }
 
 impl LogManagerConfig {
@@ -63,6 +65,7 @@ impl LogManagerConfig {
             open_files_max: 4_096,
             idle_file_ms: 60_000,
             producer_expiration_ms: 86_400_000,
+            reserve_bytes: None,
         }
     }
 }
@@ -137,7 +140,7 @@ impl LogManager {
         let mut report = OpenReport::default();
         let mut dirs = Vec::new();
         for path in &config.dirs {
-            match LogDir::open(cache.file_system(), path, &*new_id) {
+            match LogDir::open(cache.file_system(), path, config.reserve_bytes, &*new_id) {
                 Ok(dir) => dirs.push(Arc::new(dir)),
                 Err(error @ LogError::Locked { .. }) => return Err(error),
                 Err(error) => {
@@ -299,6 +302,7 @@ impl LogManager {
         OpenLog {
             config: self.defaults(),
             producer_expiration_ms: self.producer_expiration_ms,
+            reserve: log_dir.reserve.clone(),
             recovery_point_lowered: Some(Arc::new(move |topic_partition, recovery_point| {
                 log_dir.lower_checkpoints(cache.file_system(), &[topic_partition], recovery_point)
             })),
@@ -331,6 +335,11 @@ impl LogManager {
             partitions_count: 0,
         }));
         infos
+    }
+
+    /// Measures the online log directories. One that cannot be measured is left out.
+    pub fn spaces(&self) -> Vec<LogDirSpace> {
+        self.dirs.iter().filter(|dir| dir.is_online()).filter_map(|dir| dir.space(self.file_system())).collect()
     }
 
     /// Ids of the log directories that can be used, in the order of `log.dirs`.

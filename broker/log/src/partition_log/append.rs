@@ -17,6 +17,7 @@ use crate::error::{LogError, Result};
 use crate::files::{FileSystem, write_whole};
 use crate::names::FileKind;
 use crate::producer_state::{Admission, AppendOrigin, EndedTransaction, ProducerState};
+use crate::reserve::Writer;
 use crate::segment::{AppendSet, Segment};
 use crate::verifications::Guard;
 
@@ -115,6 +116,8 @@ impl PartitionLog {
         if let Some(guard) = guard.filter(|_| !appender.producers.is_open(produced.header.producer_id)) {
             appender.verifications.admit(&produced.header, guard)?;
         }
+        let writer = if origin == AppendOrigin::Client { Writer::Producer } else { Writer::Coordinator };
+        self.check_space(writer, records.len())?;
 
         let base_offset = self.log_end_offset();
         let (head, body) = records.split_at(HEADER_SIZE_BYTES);
@@ -153,6 +156,8 @@ impl PartitionLog {
         let now_ms = self.cache.clock().now_ms();
         let headers = check_replicated(records)?;
         let (Some(first), Some(last)) = (headers.first(), headers.last()) else { return Ok(None) };
+        let is_internal = ["__consumer_offsets", "__transaction_state"].contains(&self.topic_partition.topic.as_str());
+        self.check_space(if is_internal { Writer::Coordinator } else { Writer::Copy }, records.len())?;
 
         let mut appender = self.appender();
         self.check_online()?;

@@ -15,6 +15,7 @@ use crate::cleaner::{
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
 use crate::producer_state::ProducerEntry;
+use crate::reserve::Writer;
 use crate::scan::BatchScanner;
 use crate::segment::{Segment, SegmentWriter};
 
@@ -254,6 +255,7 @@ impl Cleaning<'_> {
                     }
                 };
                 let header = BatchHeader::parse_any(bytes).map_err(|source| corrupt(segment, batch, source))?;
+                self.log.check_space(Writer::Copy, bytes.len())?;
                 writer.push(&header, bytes)?;
                 match (self.pace)(bytes.len()) {
                     true => Ok(true),

@@ -19,6 +19,7 @@ use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::LeaderEpochCache;
 use crate::names::{FileKind, TopicPartition};
 use crate::producer_state::ProducerState;
+use crate::reserve::Reserve;
 use crate::segment::Segment;
 use crate::transaction_index;
 
@@ -49,6 +50,8 @@ pub struct OpenLog {
     pub producer_expiration_ms: i64,
     /// Keeps the checkpoints of recovery points and of cleaned offsets honest; None where the caller keeps no such file.
     pub recovery_point_lowered: Option<RecoveryPointLowered>,
+    /// That of its log directory.
+    pub reserve: Option<Arc<Reserve>>,
 }
 
 impl OpenLog {
@@ -65,6 +68,7 @@ impl OpenLog {
             high_watermark: 0,
             producer_expiration_ms: 86_400_000,
             recovery_point_lowered: None,
+            reserve: None,
         }
     }
 }
@@ -524,6 +528,7 @@ impl Loader {
             topic_id: RwLock::new(topic_id),
             producer_expiration_ms: self.open.producer_expiration_ms,
             recovery_point_lowered: self.open.recovery_point_lowered,
+            reserve: self.open.reserve,
             segments: RwLock::new(Arc::new(self.segments.into_values().collect())),
             log_start_offset: AtomicI64::new(log_start_offset),
             checkpointed_log_start_offset: self.open.log_start_offset,

@@ -17,6 +17,7 @@ use crate::error::{LogError, Result};
 use crate::files::write_aside;
 use crate::names::FileKind;
 use crate::producer_state::ProducerState;
+use crate::reserve::Writer;
 use crate::segment::Segment;
 use crate::truncated::Destination;
 
@@ -267,6 +268,7 @@ impl PartitionLog {
             log_dir: &log_dir,
             topic_partition: &self.topic_partition,
             now_ms: self.cache.clock().now_ms(),
+            check_space: &|size_bytes| self.check_space(Writer::Copy, size_bytes),
         };
         destination.save(segments[..kept].last().map(Arc::as_ref), end_offset, &segments[kept..])
     }

@@ -34,6 +34,7 @@ use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::{EpochEndOffset, LeaderEpochCache};
 use crate::names::TopicPartition;
 use crate::producer_state::{EndTransaction, ProducerEntry, ProducerState};
+use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
 use crate::verifications::{Guard, Verifications};
 
@@ -48,6 +49,7 @@ pub struct PartitionLog {
     topic_id: RwLock<Option<Uuid>>,
     producer_expiration_ms: i64,
     recovery_point_lowered: Option<RecoveryPointLowered>,
+    reserve: Option<Arc<Reserve>>,
     /// Never empty, ordered by base offset; the last one is active.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     log_start_offset: AtomicI64,
@@ -330,6 +332,12 @@ impl PartitionLog {
             }
             OfflineCause::Damage(problem) => LogError::Damaged { path, problem: problem.clone() },
         })
+    }
+
+    /// [`LogError::DiskFull`] if the disk has no room for this write.
+    fn check_space(&self, writer: Writer, size_bytes: usize) -> Result<()> {
+        let Some(reserve) = &self.reserve else { return Ok(()) };
+        reserve.admit(self.cache.file_system(), self.cache.clock().monotonic_now(), writer, size_bytes)
     }
 
     fn note_leader_epoch(&self, leader_epoch: i32, start_offset: i64) {

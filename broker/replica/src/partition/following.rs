@@ -59,15 +59,11 @@ impl Partition {
             }
             appended => appended,
         };
+        // A full disk has to hear of deleted records, which may be what makes room again.
+        if matches!(appended, Ok(_) | Err(LogError::DiskFull { .. })) {
+            self.follow_offsets(leader_high_watermark, leader_log_start_offset)?;
+        }
         let size_bytes = appended?.map_or(0, |info| info.size_bytes);
-        if self.log().set_high_watermark(leader_high_watermark).is_some() {
-            self.high_watermark_moved.wake();
-        }
-        let log_start_offset = leader_log_start_offset.min(self.log().high_watermark());
-        if log_start_offset > self.log().log_start_offset() {
-            self.log().advance_log_start_offset(log_start_offset)?;
-            self.high_watermark_moved.wake();
-        }
         ReplicaMetrics::add(&self.context.metrics.replicated_bytes, size_bytes as u64);
         if let Role::Follower { is_added: true, .. } = state.role {
             ReplicaMetrics::add(&self.context.metrics.reassignment_bytes_in, size_bytes as u64);
@@ -76,6 +72,18 @@ impl Partition {
             self.context.throttles.follower.record(size_bytes);
         }
         Ok(size_bytes)
+    }
+
+    fn follow_offsets(&self, leader_high_watermark: i64, leader_log_start_offset: i64) -> Result<(), LogError> {
+        if self.log().set_high_watermark(leader_high_watermark).is_some() {
+            self.high_watermark_moved.wake();
+        }
+        let log_start_offset = leader_log_start_offset.min(self.log().high_watermark());
+        if log_start_offset > self.log().log_start_offset() {
+            self.log().advance_log_start_offset(log_start_offset)?;
+            self.high_watermark_moved.wake();
+        }
+        Ok(())
     }
 
     /// Cuts what the leader does not have, as far as one answer tells; the next fetch finds out the rest (KIP-595).

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use kedge_log::{LogDirInfo, PartitionLog, TopicPartition};
+use kedge_log::{FileSystem, LogDirInfo, OsFileSystem, PartitionLog, TopicPartition};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_net::{
     blocking::may_block,
@@ -118,7 +118,6 @@ fn offset_lag(replicas: &ReplicaManager, topic_partition: &TopicPartition, log: 
 
 /// Total and usable bytes of the file system that a path is on; what root alone may fill is not usable.
 fn space_of(path: &Path) -> std::io::Result<(i64, i64)> {
-    let space = rustix::fs::statvfs(path)?;
-    let bytes = |blocks: u64| i64::try_from(blocks.saturating_mul(space.f_frsize)).unwrap_or(i64::MAX);
-    Ok((bytes(space.f_blocks), bytes(space.f_bavail)))
+    let space = OsFileSystem.space(path)?;
+    Ok([space.total_bytes, space.usable_bytes].map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX)).into())
 }

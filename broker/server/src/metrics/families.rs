@@ -204,6 +204,10 @@ families! {
             "Number of offline log directories.", "kafka.log:type=LogManager,name=OfflineLogDirectoryCount";
         DIRECTORY_OFFLINE = Gauge "kafka_log_logmanager_logdirectoryoffline" ["logDirectory"]
             "1 if the log directory is offline.", "kafka.log:type=LogManager,name=LogDirectoryOffline";
+        DIRECTORY_USABLE = Gauge "kedge_log_directory_usable_bytes" ["logDirectory"]
+            "Free space on the log directory's file system.", "";
+        DIRECTORY_RESERVE = Gauge "kedge_log_directory_reserve_bytes" ["logDirectory"]
+            "The free space below which the log directory rejects produced records.", "";
         MAX_DIRTY = Gauge "kafka_log_logcleanermanager_max_dirty_percent" []
             "Highest percentage (0 to 100) of uncleaned bytes in any compacted log.",
             "kafka.log:type=LogCleanerManager,name=max-dirty-percent";

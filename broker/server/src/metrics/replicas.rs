@@ -61,6 +61,11 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     for directory in directories {
         page.count(&DIRECTORY_OFFLINE, &[&directory.path.display().to_string()], u64::from(!directory.online));
     }
+    for space in replicas.logs().spaces() {
+        let path = space.path.display().to_string();
+        page.count(&DIRECTORY_USABLE, &[&path], space.usable_bytes);
+        page.count(&DIRECTORY_RESERVE, &[&path], space.reserve_bytes);
+    }
 }
 
 fn collect_waits(awaited_brokers: &[Vec<BrokerId>], page: &mut Page) {

@@ -4,6 +4,7 @@ mod bulk;
 mod cleaning;
 mod damage;
 mod descriptors;
+mod full_disk;
 mod futures;
 mod lost_records;
 mod old_kafka;

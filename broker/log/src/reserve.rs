@@ -1,0 +1,129 @@
+//! Keeps a part of each log directory's file system free, so that a full disk does not become a failed one.
+//!
+//! Writers stop one after the other as the space runs out. The last quarter of the reserve is left for what cannot be refused:
+//! checkpoints, indexes, recovery, and a metadata log on the same file system.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
+
+use crate::error::{LogError, Result};
+use crate::files::FileSystem;
+
+/// The default reserve is this, or a tenth of a smaller file system.
+const DEFAULT_BYTES: u64 = 1 << 30;
+/// Others write to the file system too, so it is measured again after this time, and after this share of the reserve was written.
+const MEASURE_INTERVAL_MS: i64 = 100;
+const MEASUREMENTS_PER_RESERVE: u64 = 32;
+
+/// The size of a file system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// All of it.
+    pub total_bytes: u64,
+    /// What is free, without the blocks that only root may use.
+    pub usable_bytes: u64,
+}
+
+/// Who wants to write. Each value is the number of quarters of the reserve that it has to leave free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Writer {
+    Producer = 4,
+    /// Followers go on for longer than producers, so that what a leader has accepted can be committed. So do compaction and moves
+    /// between log directories.
+    Copy = 2,
+    /// Offset commits and transaction markers, without which consumers would stop too.
+    Coordinator = 1,
+}
+
+/// The reserve of one log directory.
+#[derive(Debug)]
+pub struct Reserve {
+    log_dir: PathBuf,
+    reserve_bytes: u64,
+    /// As last measured.
+    usable_bytes: AtomicU64,
+    measured_at: AtomicMonotonicTime,
+    /// What was asked for since then.
+    admitted_bytes: AtomicU64,
+    rejects_producers: AtomicBool,
+}
+
+impl Reserve {
+    /// `configured_bytes` is `kedge.log.dir.reserve.bytes`, if it is set. None if there is no reserve, or if the file system has no size.
+    pub(crate) fn new(
+        file_system: &dyn FileSystem,
+        log_dir: PathBuf,
+        configured_bytes: Option<u64>,
+    ) -> Result<Option<Reserve>> {
+        let space = match file_system.space(&log_dir) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => return Ok(None),
+            space => space.map_err(LogError::storage("measure", &log_dir))?,
+        };
+        let reserve_bytes = configured_bytes.unwrap_or(DEFAULT_BYTES.min(space.total_bytes / 10));
+        Ok((reserve_bytes > 0 && space.total_bytes > 0).then(|| Reserve {
+            log_dir,
+            reserve_bytes,
+            usable_bytes: AtomicU64::new(space.usable_bytes),
+            measured_at: AtomicMonotonicTime::new(MonotonicTime::LONG_AGO),
+            admitted_bytes: AtomicU64::new(0),
+            rejects_producers: AtomicBool::new(false),
+        }))
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.reserve_bytes
+    }
+
+    /// [`LogError::DiskFull`] if this write would use a part of the reserve that is not the writer's.
+    pub(crate) fn admit(
+        &self,
+        file_system: &dyn FileSystem,
+        now: MonotonicTime,
+        writer: Writer,
+        size_bytes: usize,
+    ) -> Result<()> {
+        let size_bytes = size_bytes as u64;
+        let floor_bytes = self.reserve_bytes / 4 * writer as u64;
+        let admitted_bytes = self.admitted_bytes.fetch_add(size_bytes, Ordering::Relaxed) + size_bytes;
+        let is_recent = admitted_bytes <= self.reserve_bytes / MEASUREMENTS_PER_RESERVE
+            && now < self.measured_at.load(Ordering::Relaxed) + MEASURE_INTERVAL_MS;
+        let has_room = (is_recent && self.usable_bytes.load(Ordering::Relaxed) >= floor_bytes + admitted_bytes)
+            || self.measure(file_system, now, size_bytes)? >= floor_bytes + size_bytes;
+        if writer == Writer::Producer && self.rejects_producers.load(Ordering::Relaxed) == has_room {
+            self.log_change(has_room);
+        }
+        if has_room { Ok(()) } else { Err(LogError::DiskFull { path: self.log_dir.clone() }) }
+    }
+
+    /// Returns the usable bytes, before a write of `size_bytes`.
+    fn measure(&self, file_system: &dyn FileSystem, now: MonotonicTime, size_bytes: u64) -> Result<u64> {
+        self.admitted_bytes.store(size_bytes, Ordering::Relaxed);
+        let usable_bytes =
+            file_system.space(&self.log_dir).map_err(LogError::storage("measure", &self.log_dir))?.usable_bytes;
+        self.usable_bytes.store(usable_bytes, Ordering::Relaxed);
+        self.measured_at.store(now, Ordering::Relaxed);
+        Ok(usable_bytes)
+    }
+
+    fn log_change(&self, has_room: bool) {
+        let directory = self.log_dir.display();
+        let reserve_bytes = self.reserve_bytes;
+        let usable_bytes = self.usable_bytes.load(Ordering::Relaxed);
+        // Small batches may still fit where large ones do not, which is no change yet.
+        if has_room && usable_bytes > reserve_bytes + reserve_bytes / MEASUREMENTS_PER_RESERVE {
+            if self.rejects_producers.swap(false, Ordering::Relaxed) {
+                tracing::info!(usable_bytes, "log directory {directory} accepts records again");
+            }
+        } else if !has_room && !self.rejects_producers.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                usable_bytes,
+                reserve_bytes,
+                "log directory {directory} is full, and rejects records until space is freed. See \"A disk is full\" in \
+                 docs/troubleshooting.md"
+            );
+        }
+    }
+}

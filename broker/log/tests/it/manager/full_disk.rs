@@ -1,0 +1,125 @@
+//! Who may still write as a disk fills up.
+
+use std::io;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
+use kedge_log::{AppendOptions, AppendOrigin, CleanerMemory, DiskSpace, PartitionLog};
+
+use super::*;
+
+const TOTAL_BYTES: u64 = 10 << 20;
+const RESERVE_BYTES: u64 = TOTAL_BYTES / 10;
+
+/// A disk of which the logs and a ballast use a part.
+struct SmallDisk {
+    ballast_bytes: AtomicU64,
+}
+
+fn used_bytes(path: &Path) -> u64 {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| used_bytes(&entry.unwrap().path())).sum(),
+        Err(_) => path.metadata().unwrap().len(),
+    }
+}
+
+impl Faults for SmallDisk {
+    fn before(&self, _: Operation, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn space(&self, log_dir: &Path) -> Option<DiskSpace> {
+        let usable_bytes = TOTAL_BYTES - self.ballast_bytes.load(Ordering::Relaxed) - used_bytes(log_dir);
+        Some(DiskSpace { total_bytes: TOTAL_BYTES, usable_bytes })
+    }
+}
+
+struct Case {
+    bench: Bench,
+    disk: Arc<SmallDisk>,
+    manager: LogManager,
+}
+
+impl Case {
+    fn new(reserve_bytes: Option<u64>) -> Case {
+        let bench = Bench::fast();
+        let disk = Arc::new(SmallDisk { ballast_bytes: AtomicU64::new(0) });
+        let file_system = Arc::new(FaultyFileSystem { faults: disk.clone(), page_cache: Arc::default() });
+        let config = LogManagerConfig { reserve_bytes, ..bench.config(&["a"]) };
+        let manager = bench.try_open_on(file_system, config).unwrap().0;
+        Case { bench, disk, manager }
+    }
+
+    fn log(&self, topic: &str, config: LogConfig) -> Arc<PartitionLog> {
+        self.manager.create_partition(&TopicPartition::new(topic, 0), None, None, config).unwrap()
+    }
+
+    fn usable_bytes(&self) -> u64 {
+        self.disk.space(&self.bench.path("a")).unwrap().usable_bytes
+    }
+
+    fn leave(&self, usable_bytes: u64) {
+        self.disk
+            .ballast_bytes
+            .store(TOTAL_BYTES - used_bytes(&self.bench.path("a")) - usable_bytes, Ordering::Relaxed);
+        self.bench.clock.advance(100);
+    }
+}
+
+fn write(log: &PartitionLog, origin: Option<AppendOrigin>) -> Result<(), LogError> {
+    let mut records = batch(START_MS, 1, 5_000, None).to_vec();
+    kedge_protocol::batch::patch(&mut records, if origin.is_some() { 0 } else { log.log_end_offset() }, 0);
+    match origin {
+        Some(origin) => log.append_as_leader(&records.into(), AppendOptions { origin, ..of_client(0) }).map(drop),
+        None => log.append_as_follower(&records.into()).map(drop),
+    }
+}
+
+#[test]
+fn writers_stop_in_turn_and_resume_by_themselves() {
+    let case = Case::new(None);
+    let [orders, offsets] = ["orders", "__consumer_offsets"].map(|topic| case.log(topic, LogConfig::default()));
+    let writers = [
+        (&orders, Some(AppendOrigin::Client), RESERVE_BYTES),
+        (&orders, None, RESERVE_BYTES / 2),
+        (&orders, Some(AppendOrigin::Coordinator), RESERVE_BYTES / 4),
+        (&offsets, None, RESERVE_BYTES / 4),
+    ];
+    for (log, origin, floor_bytes) in writers {
+        case.leave(floor_bytes + 200_000);
+        // The clock stands still, so only the bytes that were written lead to a new measurement.
+        let refusal = std::iter::repeat_with(|| write(log, origin)).take(100).find_map(Result::err).unwrap();
+        assert!(matches!(refusal, LogError::DiskFull { .. }) && !refusal.is_storage(), "{refusal}");
+        assert_eq!(refusal.error_code(), kedge_protocol::ErrorCode::KAFKA_STORAGE_ERROR);
+        assert!(case.usable_bytes().abs_diff(floor_bytes) < 6_000, "{} of {floor_bytes}", case.usable_bytes());
+        case.disk.ballast_bytes.store(0, Ordering::Relaxed);
+        write(log, origin).unwrap();
+    }
+}
+
+#[test]
+fn the_reserve_can_be_set_or_turned_off() {
+    for (reserve_bytes, is_accepted) in [(Some(0), true), (Some(100_000), true), (Some(600_000), false), (None, false)]
+    {
+        let case = Case::new(reserve_bytes);
+        let log = case.log("orders", LogConfig::default());
+        case.leave(500_000);
+        assert_eq!(write(&log, Some(AppendOrigin::Client)).is_ok(), is_accepted, "{reserve_bytes:?}");
+    }
+}
+
+#[test]
+fn compaction_waits_for_space() {
+    let case = Case::new(None);
+    let log = case.log("orders", LogConfig { cleanup_compact: true, ..LogConfig::default() });
+    (0..3).for_each(|_| write(&log, Some(AppendOrigin::Client)).unwrap());
+    log.set_high_watermark(3);
+    log.roll().unwrap();
+    let clean = || case.manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).unwrap().1;
+    case.leave(RESERVE_BYTES / 2);
+    assert!(matches!(clean(), Err(LogError::DiskFull { .. })));
+    assert_eq!(case.usable_bytes(), RESERVE_BYTES / 2, "the partial output is removed");
+    case.leave(RESERVE_BYTES);
+    assert_eq!(clean().unwrap().unwrap().cleaned_to, 3);
+}

@@ -1,9 +1,9 @@
 //! Snapshots: two files each, `<end offset>-<leader epoch>.checkpoint` in Kafka's format (KIP-630) and `.kedge` beside it.
 //!
 //! The checkpoint is what observers fetch: a SnapshotHeader control batch, data batches, a SnapshotFooter control batch, offsets
-//! from 0. The `.kedge` file holds what Kafka has no place for: the Raft log id and membership that the snapshot stands for, and
-//! the sidecar. A snapshot exists once its `.kedge` file does. Both are cut at a stable batch end only, never inside a
-//! metadata transaction, and are the same on every node.
+//! from 0. The `.kedge` file holds what Kafka has no place for: the Raft log id and membership that the snapshot stands for, the
+//! sidecar, and the previous ISRs. A snapshot exists once its `.kedge` file does. Both are cut at a stable batch end only,
+//! never inside a metadata transaction, and are the same on every node.
 
 use std::{
     fs, io,
@@ -11,7 +11,9 @@ use std::{
 };
 
 use bytes::{BufMut, Bytes};
-use kedge_metadata_state::{Dialect, Image, MetadataVersion, Record, SidecarRecord, voters::VoterSet};
+use kedge_metadata_state::{
+    Dialect, Image, MetadataVersion, Record, SidecarRecord, image::StoredPreviousIsr, voters::VoterSet,
+};
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchBuilder, ControlType};
 use serde::{Deserialize, Serialize};
@@ -76,6 +78,9 @@ struct Companion {
     format: u32,
     point: Point,
     sidecar: Vec<SidecarRecord>,
+    /// Older versions ignore them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    previous_isrs: Vec<StoredPreviousIsr>,
     checkpoint_size_bytes: u64,
     checkpoint_crc32c: u32,
 }
@@ -84,7 +89,9 @@ impl Companion {
     /// The image in its `.checkpoint`. The voters there are those of its point.
     fn image(&self, checkpoint: &Bytes) -> Result<Image, CodecError> {
         let (records, _) = read_records(checkpoint)?;
-        image_of(records, &self.sidecar)
+        let mut image = image_of(records, &self.sidecar)?;
+        image.topics.restore_previous_isrs(&self.previous_isrs);
+        Ok(image)
     }
 }
 
@@ -242,13 +249,13 @@ pub(crate) fn sidecar_records(image: &Image) -> Vec<SidecarRecord> {
 /// Writes a snapshot's two files.
 pub(crate) fn write(dir: &Path, image: &Image, point: &Point, crash: &CrashPoints) -> io::Result<StoredSnapshot> {
     let checkpoint = checkpoint_bytes(image, point).map_err(io_error)?;
-    write_files(dir, point, &sidecar_records(image), &checkpoint, crash)
+    write_files(dir, point, image, &checkpoint, crash)
 }
 
 fn write_files(
     dir: &Path,
     point: &Point,
-    sidecar: &[SidecarRecord],
+    image: &Image,
     checkpoint: &[u8],
     crash: &CrashPoints,
 ) -> io::Result<StoredSnapshot> {
@@ -256,7 +263,8 @@ fn write_files(
     let companion = Companion {
         format: point.format(),
         point: point.clone(),
-        sidecar: sidecar.to_vec(),
+        sidecar: sidecar_records(image),
+        previous_isrs: image.topics.previous_isrs(),
         checkpoint_size_bytes: checkpoint.len() as u64,
         checkpoint_crc32c: crc32c::crc32c(checkpoint),
     };
@@ -380,7 +388,6 @@ pub(crate) fn pack(snapshot: &StoredSnapshot) -> io::Result<Vec<u8>> {
 /// Understands a received snapshot without writing anything.
 pub(crate) struct Received {
     pub(crate) loaded: Loaded,
-    sidecar: Vec<SidecarRecord>,
     checkpoint: Bytes,
 }
 
@@ -393,10 +400,46 @@ pub(crate) fn unpack(packed: Bytes) -> Result<Received, CodecError> {
     companion.point.validate()?;
     verify(&companion, &checkpoint)?;
     let image = companion.image(&checkpoint)?;
-    Ok(Received { loaded: Loaded { point: companion.point, image }, sidecar: companion.sidecar, checkpoint })
+    Ok(Received { loaded: Loaded { point: companion.point, image }, checkpoint })
 }
 
 /// Writes a received snapshot's files.
 pub(crate) fn write_received(dir: &Path, received: &Received, crash: &CrashPoints) -> io::Result<StoredSnapshot> {
-    write_files(dir, &received.loaded.point, &received.sidecar, &received.checkpoint, crash)
+    write_files(dir, &received.loaded.point, &received.loaded.image, &received.checkpoint, crash)
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_metadata_state::{
+        Uuid,
+        records::{MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord},
+    };
+
+    use super::*;
+
+    #[test]
+    fn the_last_full_isr_survives_a_snapshot_and_its_transfer() {
+        let topic_id = Uuid::from_bytes([7; 16]);
+        let records: [MetadataRecord; 3] = [
+            TopicRecord { name: "orders".to_owned(), topic_id }.into(),
+            PartitionRecord {
+                topic_id,
+                partition_id: 0,
+                directories: vec![Uuid::default(); 3],
+                replicas: vec![1, 2, 3],
+                isr: vec![1, 3],
+                leader: 1,
+                ..Default::default()
+            }
+            .into(),
+            PartitionChangeRecord { topic_id, partition_id: 0, isr: Some(vec![1]), ..Default::default() }.into(),
+        ];
+        let image = image_of(records.map(Record::Metadata).into(), &[]).unwrap();
+        let [leader, follower] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let crash = CrashPoints::default();
+        let written = write(leader.path(), &image, &Point::default(), &crash).unwrap();
+        let received = unpack(pack(&written).unwrap().into()).unwrap();
+        let loaded = load(&write_received(follower.path(), &received, &crash).unwrap()).unwrap();
+        assert_eq!(loaded.image.topics.partition(&topic_id, 0).unwrap().last_full_isr(), Some(vec![1, 3]));
+    }
 }

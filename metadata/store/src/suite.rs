@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use kedge_metadata_state::{
     BrokerId, Record,
-    records::{MetadataRecord, NoOpRecord, ProducerIdsRecord},
+    records::{MetadataRecord, NoOpRecord, PartitionChangeRecord, ProducerIdsRecord},
 };
 
 pub use self::security::{
@@ -144,6 +144,7 @@ macro_rules! contract_suite {
             a_server_killed_during_commits_loses_nothing,
             a_server_killed_during_a_campaign_is_survived,
             a_reopened_store_loads_everything,
+            a_reopened_store_knows_the_last_full_isr,
         }
     };
     (@cases $harness:ty: $($case:ident,)*) => {
@@ -590,4 +591,20 @@ pub async fn a_reopened_store_loads_everything<H: Harness>() {
     let node_id = ruler.node_id;
     let reopened = ruler.harness.open(node_id).await;
     eventually_loads(&*reopened, &ruler.expected).await;
+}
+
+/// No record says which replicas left the ISR last, and images are equal without it.
+pub async fn a_reopened_store_knows_the_last_full_isr<H: Harness>() {
+    let mut ruler = Ruler::crown(H::start().await).await;
+    ruler.commit_all(vec![topic_unit(1, "orders", 1)]).await;
+    for isr in [vec![1, 3], vec![1]] {
+        let change =
+            PartitionChangeRecord { topic_id: topic_id(1), partition_id: 0, isr: Some(isr), ..Default::default() };
+        ruler.commit_all(vec![unit(vec![MetadataRecord::PartitionChange(change).into()])]).await;
+    }
+    let reopened = ruler.harness.open(ruler.node_id).await;
+    eventually_loads(&*reopened, &ruler.expected).await;
+    let (image, ..) = reopened.load().await.expect("it has just loaded");
+    let partition = image.topics.partition(&topic_id(1), 0).expect("it was created");
+    assert_eq!(partition.last_full_isr(), Some(vec![1, 3]));
 }

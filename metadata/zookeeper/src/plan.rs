@@ -358,6 +358,11 @@ impl<'a> Planner<'a> {
             controller_epoch: self.input.controller_epoch,
             isr: partition.isr.clone(),
             leader_recovery_state: partition.leader_recovery_state,
+            // Dual-write skips changes that cancel each other out, so what it wrote here could be outdated.
+            previous_isr: match self.input.mode {
+                PlanMode::Authority => partition.previous_isr.clone(),
+                PlanMode::Mirror => Default::default(),
+            },
         }
     }
 

@@ -366,6 +366,7 @@ fn partition_image(
     };
     if let Some((state, partition_epoch)) = state {
         partition.isr = state.isr;
+        partition.previous_isr = state.previous_isr;
         partition.leader = state.leader;
         partition.leader_recovery_state = state.leader_recovery_state;
         partition.leader_epoch = state.leader_epoch;

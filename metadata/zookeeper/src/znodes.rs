@@ -1,8 +1,8 @@
 //! Every znode of Kafka's tree: its path, how it is written and how it is read (Kafka's `ZkData`). Pure.
 //!
 //! Documents are written byte for byte as Apache Kafka 3.9 writes them, key order included (`tests/fixtures` holds a tree
-//! that a real cluster wrote). Readers take whatever Kafka's own take: unknown keys are ignored, integers must be
-//! integers, strings must be strings. A reader's error says what is wrong; the caller adds the path.
+//! that a real cluster wrote). [`StateZnode`] can have one more key. Readers take whatever Kafka's own take:
+//! unknown keys are ignored, integers must be integers, strings must be strings. A reader's error says what is wrong; the caller adds the path.
 //!
 //! **Null data.** Kafka creates structural znodes with null data, which zookeeper-client can neither write nor tell from
 //! empty data. Empty is as good everywhere (nobody reads it) but at `/latest_producer_id_block`, where an Apache broker
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, PartitionId, TopicId,
-    image::{BrokerRegistration, Endpoint, LeaderRecoveryState},
+    image::{BrokerRegistration, Endpoint, LeaderRecoveryState, PreviousIsr},
     sidecar::ReassignmentRequest,
 };
 use kedge_metadata_store::{BadContent, ControllerZnode, Progress, Registration};
@@ -271,6 +271,8 @@ fn decode_assignment(document: &Map<String, Value>, key: &str) -> Result<Assignm
 
 // ---- /brokers/topics/<T>/partitions/<P>/state --------------------------------------------------------------------------
 
+const PREVIOUS_ISR_KEY: &str = "kedge_previous_isr";
+
 /// `state` of a partition. The partition epoch is the znode's dataVersion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateZnode {
@@ -285,6 +287,8 @@ pub struct StateZnode {
     pub isr: Vec<BrokerId>,
     /// Written only when it is not RECOVERED (3.2 and later).
     pub leader_recovery_state: LeaderRecoveryState,
+    /// Kedge's own key, written only if it is known. Apache Kafka ignores it, and drops it with its next change.
+    pub previous_isr: PreviousIsr,
 }
 
 impl StateZnode {
@@ -296,8 +300,12 @@ impl StateZnode {
         };
         let StateZnode { leader, leader_epoch, controller_epoch, isr, .. } = self;
         let (leader_epoch, isr) = (format!(r#""leader_epoch":{leader_epoch}"#), format!(r#""isr":[{}]"#, joined(isr)));
+        let previous = match self.previous_isr.0.as_slice() {
+            [] => String::new(),
+            replicas => format!(r#","{PREVIOUS_ISR_KEY}":[{}]"#, joined(replicas)),
+        };
         format!(
-            r#"{{"controller_epoch":{controller_epoch},"leader":{leader},"version":1,{recovery}{leader_epoch},{isr}}}"#
+            r#"{{"controller_epoch":{controller_epoch},"leader":{leader},"version":1,{recovery}{leader_epoch},{isr}{previous}}}"#
         )
         .into_bytes()
     }
@@ -315,6 +323,8 @@ impl StateZnode {
             isr: document.get("isr").and_then(ints).ok_or("isr is missing or not a list of broker IDs")?,
             leader_recovery_state: leader_recovery_state
                 .ok_or_else(|| format!("leader_recovery_state {recovery} is not 0 or 1"))?,
+            // If it is unknown, a comparison of logs waits for more replicas.
+            previous_isr: PreviousIsr(document.get(PREVIOUS_ISR_KEY).and_then(ints).unwrap_or_default()),
         })
     }
 }

@@ -13,7 +13,7 @@ pub(crate) mod writer;
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
 pub use configs::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage, is_true};
 pub use features::{FeaturesImage, ZkMigrationState};
-pub use previous_isr::PreviousIsr;
+pub use previous_isr::{PreviousIsr, StoredPreviousIsr};
 pub use security::SecurityImage;
 pub use topics::{LeaderRecoveryState, PartitionImage, TopicImage, TopicsImage};
 

@@ -52,8 +52,12 @@ async fn change_isr(zk: &dyn Zk, proposed: &LeaderAndIsr) -> Result<Option<Leade
             }));
         }
         // The controller epoch stays that of the election.
-        let next =
-            StateZnode { isr: proposed.isr.clone(), leader_recovery_state: LeaderRecoveryState::Recovered, ..state };
+        let next = StateZnode {
+            isr: proposed.isr.clone(),
+            leader_recovery_state: LeaderRecoveryState::Recovered,
+            previous_isr: Default::default(),
+            ..state
+        };
         match zk.multi(vec![Op::set(&path, next.encode(), Some(partition_epoch))]).await.map_err(|failed| failed.error)
         {
             Ok(_) => return Ok(Some(LeaderAndIsr { partition_epoch: partition_epoch + 1, ..proposed.clone() })),

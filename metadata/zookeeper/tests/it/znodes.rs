@@ -249,6 +249,7 @@ fn documents_a_healthy_cluster_rarely_shows() {
         controller_epoch: 3,
         isr: vec![2],
         leader_recovery_state: LeaderRecoveryState::Recovering,
+        previous_isr: Default::default(),
     };
     let endpoint = |name: &str, host: &str, security_protocol| Endpoint {
         listener_name: name.to_owned(),

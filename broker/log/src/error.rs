@@ -196,6 +196,11 @@ impl LogError {
         matches!(self, LogError::Storage { .. } | LogError::Offline { .. }) && !self.is_out_of_descriptors()
     }
 
+    /// Whether a write was rejected to keep the reserve of its log directory.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, LogError::DiskFull { .. })
+    }
+
     /// Whether a file has the wrong content, although the disk works.
     pub(crate) fn is_damage(&self) -> bool {
         matches!(self, LogError::Corrupt { .. } | LogError::InvalidFile { .. })

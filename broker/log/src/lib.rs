@@ -52,6 +52,7 @@ mod meta_properties;
 mod names;
 mod partition_log;
 mod producer_state;
+mod rejected_batches;
 mod reserve;
 mod scan;
 mod segment;

@@ -1,9 +1,8 @@
 //! Keeps a part of each log directory's file system free, so that a full disk does not become a failed one.
 //!
-//! Writers stop one after the other as the space runs out. The last quarter of the reserve is left for what cannot be refused:
+//! Writers stop one after the other as the space runs out. The last eighth of the reserve is left for what cannot be refused:
 //! checkpoints, indexes, recovery, and a metadata log on the same file system.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -12,8 +11,8 @@ use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 
-/// The default reserve is this, or a tenth of a smaller file system.
-const DEFAULT_BYTES: u64 = 1 << 30;
+/// The default reserve is this, or a tenth of a smaller file system. It leaves the cleaner room for a segment of the default size.
+const DEFAULT_BYTES: u64 = 2 << 30;
 /// Others write to the file system too, so it is measured again after this time, and after this share of the reserve was written.
 const MEASURE_INTERVAL_MS: i64 = 100;
 const MEASUREMENTS_PER_RESERVE: u64 = 32;
@@ -27,15 +26,29 @@ pub struct DiskSpace {
     pub usable_bytes: u64,
 }
 
-/// Who wants to write. Each value is the number of quarters of the reserve that it has to leave free.
+/// Who wants to write, in the order in which they stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Writer {
-    Producer = 4,
-    /// Followers go on for longer than producers, so that what a leader has accepted can be committed. So do compaction and moves
-    /// between log directories.
-    Copy = 2,
+    Producer,
+    /// Followers go on for longer than producers, so that what a leader has accepted can be committed. So do moves between log
+    /// directories, and the copies of truncated records.
+    Copy,
     /// Offset commits and transaction markers, without which consumers would stop too.
-    Coordinator = 1,
+    Coordinator,
+    /// Compaction gives back at least what it takes, and nothing else makes room in a compacted topic.
+    Cleaner,
+}
+
+impl Writer {
+    /// What it has to leave free.
+    fn floor_bytes(self, reserve_bytes: u64) -> u64 {
+        match self {
+            Writer::Producer => reserve_bytes,
+            Writer::Copy => reserve_bytes / 2,
+            Writer::Coordinator => reserve_bytes / 4,
+            Writer::Cleaner => reserve_bytes / 8,
+        }
+    }
 }
 
 /// The reserve of one log directory.
@@ -49,6 +62,7 @@ pub struct Reserve {
     /// What was asked for since then.
     admitted_bytes: AtomicU64,
     rejects_producers: AtomicBool,
+    cannot_measure: AtomicBool,
 }
 
 impl Reserve {
@@ -58,11 +72,24 @@ impl Reserve {
         log_dir: PathBuf,
         configured_bytes: Option<u64>,
     ) -> Result<Option<Reserve>> {
+        if configured_bytes == Some(0) {
+            return Ok(None);
+        }
         let space = match file_system.space(&log_dir) {
-            Err(error) if error.kind() == io::ErrorKind::Unsupported => return Ok(None),
-            space => space.map_err(LogError::storage("measure", &log_dir))?,
+            Ok(space) => space,
+            Err(error) => {
+                tracing::warn!(%error, "cannot measure log directory {}, so it has no reserve", log_dir.display());
+                return Ok(None);
+            }
         };
         let reserve_bytes = configured_bytes.unwrap_or(DEFAULT_BYTES.min(space.total_bytes / 10));
+        if space.total_bytes > 0 && reserve_bytes >= space.total_bytes {
+            return Err(LogError::InvalidConfig {
+                key: "kedge.log.dir.reserve.bytes".to_owned(),
+                value: reserve_bytes.to_string(),
+                what: "it must be less than the size of each log directory's file system",
+            });
+        }
         Ok((reserve_bytes > 0 && space.total_bytes > 0).then(|| Reserve {
             log_dir,
             reserve_bytes,
@@ -70,6 +97,7 @@ impl Reserve {
             measured_at: AtomicMonotonicTime::new(MonotonicTime::LONG_AGO),
             admitted_bytes: AtomicU64::new(0),
             rejects_producers: AtomicBool::new(false),
+            cannot_measure: AtomicBool::new(false),
         }))
     }
 
@@ -86,26 +114,33 @@ impl Reserve {
         size_bytes: usize,
     ) -> Result<()> {
         let size_bytes = size_bytes as u64;
-        let floor_bytes = self.reserve_bytes / 4 * writer as u64;
+        let floor_bytes = writer.floor_bytes(self.reserve_bytes);
         let admitted_bytes = self.admitted_bytes.fetch_add(size_bytes, Ordering::Relaxed) + size_bytes;
         let is_recent = admitted_bytes <= self.reserve_bytes / MEASUREMENTS_PER_RESERVE
             && now < self.measured_at.load(Ordering::Relaxed) + MEASURE_INTERVAL_MS;
-        let has_room = (is_recent && self.usable_bytes.load(Ordering::Relaxed) >= floor_bytes + admitted_bytes)
-            || self.measure(file_system, now, size_bytes)? >= floor_bytes + size_bytes;
+        let has_room = match is_recent {
+            true => self.usable_bytes.load(Ordering::Relaxed) >= floor_bytes + admitted_bytes,
+            false => self.measure(file_system, now, size_bytes) >= floor_bytes + size_bytes,
+        };
         if writer == Writer::Producer && self.rejects_producers.load(Ordering::Relaxed) == has_room {
             self.log_change(has_room);
         }
         if has_room { Ok(()) } else { Err(LogError::DiskFull { path: self.log_dir.clone() }) }
     }
 
-    /// Returns the usable bytes, before a write of `size_bytes`.
-    fn measure(&self, file_system: &dyn FileSystem, now: MonotonicTime, size_bytes: u64) -> Result<u64> {
+    /// Returns the usable bytes, before a write of `size_bytes`. If the file system does not answer, its last answer stands: a
+    /// disk that has failed shows in the write itself.
+    fn measure(&self, file_system: &dyn FileSystem, now: MonotonicTime, size_bytes: u64) -> u64 {
         self.admitted_bytes.store(size_bytes, Ordering::Relaxed);
-        let usable_bytes =
-            file_system.space(&self.log_dir).map_err(LogError::storage("measure", &self.log_dir))?.usable_bytes;
-        self.usable_bytes.store(usable_bytes, Ordering::Relaxed);
+        let space = file_system.space(&self.log_dir);
+        let failed_before = self.cannot_measure.swap(space.is_err(), Ordering::Relaxed);
+        match space {
+            Ok(space) => self.usable_bytes.store(space.usable_bytes, Ordering::Relaxed),
+            Err(_) if failed_before => {}
+            Err(error) => tracing::warn!(%error, "cannot measure log directory {}", self.log_dir.display()),
+        }
         self.measured_at.store(now, Ordering::Relaxed);
-        Ok(usable_bytes)
+        self.usable_bytes.load(Ordering::Relaxed)
     }
 
     fn log_change(&self, has_room: bool) {

@@ -114,6 +114,8 @@ impl Destination<'_> {
         let mut buffer = vec![0; COPY_BYTES];
         for position in (start..segment.size_bytes()).step_by(COPY_BYTES) {
             let count = segment.log.read_at(&mut buffer, position)?;
+            // Other copies may have begun since the first check.
+            (self.check_space)(count)?;
             file.write_all_at(&[&buffer[..count]], position - start).map_err(LogError::storage("write", path))?;
         }
         file.sync().map_err(LogError::storage("sync", path))

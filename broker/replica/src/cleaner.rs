@@ -141,7 +141,7 @@ async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttl
 }
 
 impl ReplicaManager {
-    /// Returns whether a log was cleaned further than before. If not, another try at once would have the same result.
+    /// Returns whether another try at once can have another result: a log was cleaned further than before, or is left out now.
     fn clean_filthiest(&self, config: &CleanerConfig, throttle: &Throttle) -> bool {
         let started_at = Instant::now();
         let pause_after = |bytes| throttle.pause_after(bytes, config.io_bytes_per_second_max);
@@ -166,9 +166,9 @@ impl ReplicaManager {
                 warn!(%partition, %problem, "[LogCleaner] cleaning is postponed: out of file descriptors");
                 false
             }
-            Some((partition, Err(problem @ kedge_log::LogError::DiskFull { .. }))) => {
+            Some((partition, Err(problem))) if problem.is_disk_full() => {
                 warn!(%partition, %problem, "[LogCleaner] cleaning is postponed");
-                false
+                true
             }
             Some((partition, Err(problem))) => {
                 error!(

@@ -70,6 +70,8 @@ const INTERRUPT_GRACE: Duration = Duration::from_millis(20);
 /// For how long fetches are then left alone. The next one has to connect and to name everything: if it was cut short as well, and the
 /// one after it, nothing would be replicated while topics are created.
 const INTERRUPT_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest pause of a partition whose log directory is full. Each try downloads records that it may have to drop.
+const DISK_FULL_BACKOFF: Duration = Duration::from_secs(5);
 /// Bytes of records that take milliseconds to check and write.
 const MANY_BYTES: usize = 256 << 10;
 /// Largest response to a fetch that fills replicas: it shares disks and network with others.
@@ -536,6 +538,7 @@ impl Fetcher {
     fn note(&self, asked: &Asked, result: Result<(), LogError>) {
         match result {
             Ok(()) => self.followed().succeeded(asked.partition.id()),
+            Err(error) if error.is_disk_full() => self.back_off(asked, &error.to_string(), DISK_FULL_BACKOFF),
             Err(error) => {
                 self.set_back(asked, &error.to_string());
                 if error.is_storage() {
@@ -546,7 +549,10 @@ impl Fetcher {
     }
 
     fn set_back(&self, asked: &Asked, reason: &str) {
-        let longest = self.shared.config.replica_fetch_backoff;
+        self.back_off(asked, reason, self.shared.config.replica_fetch_backoff);
+    }
+
+    fn back_off(&self, asked: &Asked, reason: &str, longest: Duration) {
         let failures = self.followed().failed(asked.partition.id(), asked.leader_epoch, longest, Instant::now());
         if failures == Some(3) {
             // Not before: a new leader may need a moment to learn of its role.

@@ -56,6 +56,10 @@ impl From<AppendFailure> for ProduceFailure {
             AppendFailure::Log(LogError::Producer(error)) => {
                 ProduceFailure { message: Some(error.to_string()), ..ProduceFailure::from(code) }
             }
+            AppendFailure::Log(LogError::DiskFull { .. }) => ProduceFailure {
+                message: Some("The leader's log directory is full.".to_owned()),
+                ..ProduceFailure::from(code)
+            },
             AppendFailure::Refused(_) | AppendFailure::Log(_) => ProduceFailure::from(code),
         }
     }

@@ -1,9 +1,10 @@
 //! Which log is cleaned next, which are left alone, and how far each was cleaned (Kafka's `LogCleanerManager`).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use kedge_protocol::MonotonicTime;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::{LogManager, Placed};
@@ -14,6 +15,8 @@ use crate::partition_log::PartitionLog;
 
 /// A look at all logs lines up another one for every so many that there are: what a cleaning costs does not grow with their number.
 const LOOKS_PER_CLEANING: usize = 100;
+/// How long a log is not cleaned after its output did not fit on the disk. It stays the filthiest, and the others need their turn.
+const DISK_FULL_PAUSE_MS: i64 = 300_000;
 
 /// What `/metrics` shows of the cleaner.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -37,6 +40,7 @@ pub(super) struct Cleaning {
 struct State {
     in_progress: BTreeSet<TopicPartition>,
     uncleanable: BTreeSet<TopicPartition>,
+    paused_until: BTreeMap<TopicPartition, MonotonicTime>,
     /// Those that were due at the last look, each with its directory; the next one last.
     lined_up: Vec<(TopicPartition, usize)>,
     is_stopped: bool,
@@ -66,7 +70,9 @@ impl Cleaning {
 
     /// A partition is gone; one that comes under its name is another.
     pub(super) fn forget(&self, topic_partition: &TopicPartition) {
-        self.state().uncleanable.remove(topic_partition);
+        let mut state = self.state();
+        state.uncleanable.remove(topic_partition);
+        state.paused_until.remove(topic_partition);
     }
 }
 
@@ -146,11 +152,20 @@ impl LogManager {
         Some((topic_partition, cleaned))
     }
 
-    /// Cleans a log no more that failed for a reason that will not go away.
+    /// Stops cleaning a log that has failed: for a while if the disk is full, and for good if the reason will not go away.
     fn leave_alone(&self, topic_partition: &TopicPartition, error: &LogError) {
-        if !error.is_storage() && !error.is_out_of_descriptors() && !matches!(error, LogError::DiskFull { .. }) {
+        if error.is_disk_full() {
+            let until = self.clock.monotonic_now() + DISK_FULL_PAUSE_MS;
+            self.cleaning.state().paused_until.insert(topic_partition.clone(), until);
+        } else if !error.is_storage() && !error.is_out_of_descriptors() {
             self.cleaning.state().uncleanable.insert(topic_partition.clone());
         }
+    }
+
+    fn is_left_alone(&self, topic_partition: &TopicPartition) -> bool {
+        let state = self.cleaning.state();
+        state.uncleanable.contains(topic_partition)
+            || state.paused_until.get(topic_partition).is_some_and(|until| self.clock.monotonic_now() < *until)
     }
 
     fn claim_filthiest(&self) -> std::result::Result<Option<(Claim<'_>, Candidate)>, FailedLog> {
@@ -190,7 +205,7 @@ impl LogManager {
         let may_be_cleaned = |placed: &Placed| {
             placed.log.is_compacted()
                 && self.future_log(topic_partition).is_none()
-                && !self.cleaning.state().uncleanable.contains(topic_partition)
+                && !self.is_left_alone(topic_partition)
         };
         let Some(placed) = self.placed(topic_partition).filter(may_be_cleaned) else { return Ok(None) };
         let (cleaned_to, topic_partition) =

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kedge_protocol::Uuid;
+use kedge_protocol::{MonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{high_watermarks::HighWatermarkText, incomplete::IncompleteLogs};
@@ -19,7 +19,7 @@ use crate::files::FileSystem;
 use crate::lock::lock_log_dir;
 use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
-use crate::reserve::Reserve;
+use crate::reserve::{Reserve, Writer};
 use crate::volume::Volume;
 
 /// A log directory.
@@ -104,6 +104,11 @@ impl LogDir {
         let usable_bytes = file_system.space(&self.path).ok()?.usable_bytes;
         let reserve_bytes = self.reserve.as_ref().map_or(0, |reserve| reserve.bytes());
         Some(LogDirSpace { path: self.path.clone(), usable_bytes, reserve_bytes })
+    }
+
+    /// Whether it rejects produced records.
+    pub(super) fn is_full(&self, file_system: &dyn FileSystem, now: MonotonicTime) -> bool {
+        self.reserve.as_ref().is_some_and(|reserve| reserve.admit(file_system, now, Writer::Producer, 0).is_err())
     }
 
     pub(super) fn is_online(&self) -> bool {

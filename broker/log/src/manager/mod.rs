@@ -142,7 +142,7 @@ impl LogManager {
         for path in &config.dirs {
             match LogDir::open(cache.file_system(), path, config.reserve_bytes, &*new_id) {
                 Ok(dir) => dirs.push(Arc::new(dir)),
-                Err(error @ LogError::Locked { .. }) => return Err(error),
+                Err(error @ (LogError::Locked { .. } | LogError::InvalidConfig { .. })) => return Err(error),
                 Err(error) => {
                     tracing::error!("log directory {} is offline: {error}", path.display());
                     report.offline_dirs.push((path.clone(), error.to_string()));
@@ -447,10 +447,12 @@ impl LogManager {
         Ok(None)
     }
 
-    /// The directory of a new log: the one that is wanted, or that with the lowest of `counts`.
+    /// The directory of a new log: the one that is wanted, or that with the lowest of `counts` among those that are not full.
     fn place(&self, directory_id: Option<Uuid>, counts: &[usize]) -> Result<usize> {
         let is_wanted = |dir: &LogDir| dir.is_online() && directory_id.is_none_or(|wanted| wanted == dir.directory_id);
-        let dir = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir])).min_by_key(|dir| counts[*dir]);
+        let wanted = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir]));
+        let now = self.clock.monotonic_now();
+        let dir = wanted.min_by_key(|dir| (self.dirs[*dir].is_full(self.file_system(), now), counts[*dir]));
         let named = || directory_id.map_or("(any)".to_owned(), |directory_id| directory_id.to_string());
         dir.ok_or_else(|| LogError::NoLogDir { directory: named() })
     }

@@ -116,8 +116,12 @@ impl PartitionLog {
         if let Some(guard) = guard.filter(|_| !appender.producers.is_open(produced.header.producer_id)) {
             appender.verifications.admit(&produced.header, guard)?;
         }
-        let writer = if origin == AppendOrigin::Client { Writer::Producer } else { Writer::Coordinator };
-        self.check_space(writer, records.len())?;
+        match origin {
+            AppendOrigin::Client => {
+                self.check_space_for_client(&mut appender, &produced.header, records.len(), now_ms)?
+            }
+            _ => self.check_space(Writer::Coordinator, records.len())?,
+        }
 
         let base_offset = self.log_end_offset();
         let (head, body) = records.split_at(HEADER_SIZE_BYTES);
@@ -131,6 +135,7 @@ impl PartitionLog {
         self.write_set(&mut appender, config, &[&head, body], &[header], now_ms)?;
         self.note_leader_epoch(leader_epoch, base_offset);
         appender.verifications.appended(&header);
+        appender.rejected_batches.appended(&header);
         let aborted = appender.producers.apply(&header, marker);
         self.add_aborted(aborted)?;
         self.publish(&appender, header.next_offset());
@@ -144,6 +149,22 @@ impl PartitionLog {
             log_start_offset: self.log_start_offset(),
             size_bytes: records.len(),
             is_duplicate: false,
+        })
+    }
+
+    /// Rejects a client's batch if the disk is full, and keeps the producer's later batches behind it.
+    fn check_space_for_client(
+        &self,
+        appender: &mut Appender,
+        header: &BatchHeader,
+        size_bytes: usize,
+        now_ms: i64,
+    ) -> Result<()> {
+        appender.rejected_batches.admit(header)?;
+        self.check_space(Writer::Producer, size_bytes).inspect_err(|_| {
+            if header.has_producer_id() && !appender.producers.producers().contains_key(&header.producer_id) {
+                appender.rejected_batches.rejected(header, now_ms);
+            }
         })
     }
 
@@ -186,6 +207,7 @@ impl PartitionLog {
                     false => self.note_leader_epoch(header.partition_leader_epoch, header.base_offset),
                 }
                 appender.verifications.appended(header);
+                appender.rejected_batches.appended(header);
                 let aborted = appender.producers.apply(header, transaction_marker(header, batch));
                 self.add_aborted(aborted)?;
             }

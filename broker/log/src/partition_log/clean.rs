@@ -255,7 +255,7 @@ impl Cleaning<'_> {
                     }
                 };
                 let header = BatchHeader::parse_any(bytes).map_err(|source| corrupt(segment, batch, source))?;
-                self.log.check_space(Writer::Copy, bytes.len())?;
+                self.log.check_space(Writer::Cleaner, bytes.len())?;
                 writer.push(&header, bytes)?;
                 match (self.pace)(bytes.len()) {
                     true => Ok(true),

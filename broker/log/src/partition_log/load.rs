@@ -545,6 +545,7 @@ impl Loader {
             epochs: RwLock::new(LeaderEpochs { cache: self.epochs, dirty: self.epochs_dirty }),
             appender: Mutex::new(Appender {
                 verifications: Default::default(),
+                rejected_batches: Default::default(),
                 producers,
                 snapshots: self.snapshots,
                 outdated_snapshots: self.outdated_snapshots,

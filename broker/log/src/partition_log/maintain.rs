@@ -406,6 +406,7 @@ impl PartitionLog {
         let mut appender = self.appender();
         appender.producers.expire(now_ms, self.producer_expiration_ms);
         appender.verifications.expire(now_ms, self.producer_expiration_ms);
+        appender.rejected_batches.expire(now_ms, self.producer_expiration_ms);
     }
 
     /// Writes the topic id into `partition.metadata`, or checks it. [`LogError::InconsistentTopicId`] if another one is there.

@@ -34,6 +34,7 @@ use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::{EpochEndOffset, LeaderEpochCache};
 use crate::names::TopicPartition;
 use crate::producer_state::{EndTransaction, ProducerEntry, ProducerState};
+use crate::rejected_batches::RejectedBatches;
 use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
 use crate::verifications::{Guard, Verifications};
@@ -88,6 +89,7 @@ struct LeaderEpochs {
 struct Appender {
     producers: ProducerState,
     verifications: Verifications,
+    rejected_batches: RejectedBatches,
     /// Offsets of the `.snapshot` files.
     snapshots: BTreeSet<i64>,
     /// Those of files that the start did not need, or did not believe; all are in the last segment. They go with the next roll or the

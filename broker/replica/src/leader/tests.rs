@@ -143,6 +143,16 @@ fn a_caught_up_replica_is_proposed_and_joins() {
     assert_eq!(leader.settle(5, proposal.number, &committed(&[1], 12)), ProposalOutcome::Stale);
 }
 
+#[test]
+fn a_follower_that_cannot_append_stays_out_although_it_has_the_high_watermark() {
+    let mut leader = leader(&[1]);
+    fetch(&mut leader, 3, 110, 120, START_MS);
+    fetch(&mut leader, 3, 110, 120, START_MS + 1_000);
+    assert!(!leader.propose_expansion(3, 110, &everyone));
+    fetch(&mut leader, 3, 111, 120, START_MS + 2_000);
+    assert!(leader.propose_expansion(3, 110, &everyone));
+}
+
 /// The controller can refuse it only if it is told who caught up, not who fetches now.
 #[test]
 fn a_replica_that_lost_its_log_does_not_join_on_the_strength_of_its_former_self() {

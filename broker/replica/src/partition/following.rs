@@ -63,13 +63,14 @@ impl Partition {
         if matches!(appended, Ok(_) | Err(LogError::DiskFull { .. })) {
             self.follow_offsets(leader_high_watermark, leader_log_start_offset)?;
         }
+        // What could not be appended has crossed the network too.
+        if self.is_throttled.as_follower() {
+            self.context.throttles.follower.record(records.len());
+        }
         let size_bytes = appended?.map_or(0, |info| info.size_bytes);
         ReplicaMetrics::add(&self.context.metrics.replicated_bytes, size_bytes as u64);
         if let Role::Follower { is_added: true, .. } = state.role {
             ReplicaMetrics::add(&self.context.metrics.reassignment_bytes_in, size_bytes as u64);
-        }
-        if self.is_throttled.as_follower() {
-            self.context.throttles.follower.record(size_bytes);
         }
         Ok(size_bytes)
     }
@@ -142,7 +143,7 @@ impl Partition {
         let (log_end_offset, high_watermark) = (self.log().log_end_offset(), self.log().high_watermark());
         let is_truncated = if end_offset < high_watermark {
             let files = self.after_cut(may_block(|| self.truncate_committed(end_offset)))?;
-            warn!(partition = self.name(), end_offset, high_watermark, saved_in = ?files, "truncated below the high watermark");
+            warn!(partition = self.name(), log_end_offset, end_offset, high_watermark, saved_in = ?files, "truncating below the high watermark");
             ReplicaMetrics::add(&self.context.metrics.truncations_below_high_watermark, 1);
             true
         } else {

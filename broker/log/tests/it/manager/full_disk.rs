@@ -1,7 +1,7 @@
 //! Who may still write as a disk fills up.
 
 use std::io;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
@@ -12,9 +12,11 @@ use super::*;
 const TOTAL_BYTES: u64 = 10 << 20;
 const RESERVE_BYTES: u64 = TOTAL_BYTES / 10;
 
-/// A disk of which the logs and a ballast use a part.
+/// One disk for each log directory. The ballast is on that of `a`.
+#[derive(Default)]
 struct SmallDisk {
     ballast_bytes: AtomicU64,
+    cannot_be_measured: AtomicBool,
 }
 
 fn used_bytes(path: &Path) -> u64 {
@@ -30,8 +32,10 @@ impl Faults for SmallDisk {
     }
 
     fn space(&self, log_dir: &Path) -> Option<DiskSpace> {
-        let usable_bytes = TOTAL_BYTES - self.ballast_bytes.load(Ordering::Relaxed) - used_bytes(log_dir);
-        Some(DiskSpace { total_bytes: TOTAL_BYTES, usable_bytes })
+        let ballast_bytes = if log_dir.ends_with("a") { self.ballast_bytes.load(Ordering::Relaxed) } else { 0 };
+        let usable_bytes = TOTAL_BYTES - ballast_bytes - used_bytes(log_dir);
+        (!self.cannot_be_measured.load(Ordering::Relaxed))
+            .then_some(DiskSpace { total_bytes: TOTAL_BYTES, usable_bytes })
     }
 }
 
@@ -43,12 +47,16 @@ struct Case {
 
 impl Case {
     fn new(reserve_bytes: Option<u64>) -> Case {
+        Case::open(&["a"], reserve_bytes).unwrap()
+    }
+
+    fn open(log_dirs: &[&str], reserve_bytes: Option<u64>) -> Result<Case, LogError> {
         let bench = Bench::fast();
-        let disk = Arc::new(SmallDisk { ballast_bytes: AtomicU64::new(0) });
+        let disk = Arc::new(SmallDisk::default());
         let file_system = Arc::new(FaultyFileSystem { faults: disk.clone(), page_cache: Arc::default() });
-        let config = LogManagerConfig { reserve_bytes, ..bench.config(&["a"]) };
-        let manager = bench.try_open_on(file_system, config).unwrap().0;
-        Case { bench, disk, manager }
+        let config = LogManagerConfig { reserve_bytes, ..bench.config(log_dirs) };
+        let manager = bench.try_open_on(file_system, config)?.0;
+        Ok(Case { bench, disk, manager })
     }
 
     fn log(&self, topic: &str, config: LogConfig) -> Arc<PartitionLog> {
@@ -90,10 +98,10 @@ fn writers_stop_in_turn_and_resume_by_themselves() {
         case.leave(floor_bytes + 200_000);
         // The clock stands still, so only the bytes that were written lead to a new measurement.
         let refusal = std::iter::repeat_with(|| write(log, origin)).take(100).find_map(Result::err).unwrap();
-        assert!(matches!(refusal, LogError::DiskFull { .. }) && !refusal.is_storage(), "{refusal}");
+        assert!(refusal.is_disk_full() && !refusal.is_storage(), "{refusal}");
         assert_eq!(refusal.error_code(), kedge_protocol::ErrorCode::KAFKA_STORAGE_ERROR);
         assert!(case.usable_bytes().abs_diff(floor_bytes) < 6_000, "{} of {floor_bytes}", case.usable_bytes());
-        case.disk.ballast_bytes.store(0, Ordering::Relaxed);
+        case.leave(2 * RESERVE_BYTES);
         write(log, origin).unwrap();
     }
 }
@@ -110,16 +118,64 @@ fn the_reserve_can_be_set_or_turned_off() {
 }
 
 #[test]
-fn compaction_waits_for_space() {
+fn a_reserve_as_large_as_the_disk_is_refused() {
+    let refusal = Case::open(&["a"], Some(TOTAL_BYTES)).err().unwrap();
+    assert!(refusal.to_string().contains("kedge.log.dir.reserve.bytes"), "{refusal}");
+}
+
+#[test]
+fn the_last_measurement_stands_while_the_disk_cannot_be_measured() {
     let case = Case::new(None);
-    let log = case.log("orders", LogConfig { cleanup_compact: true, ..LogConfig::default() });
-    (0..3).for_each(|_| write(&log, Some(AppendOrigin::Client)).unwrap());
-    log.set_high_watermark(3);
-    log.roll().unwrap();
-    let clean = || case.manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).unwrap().1;
-    case.leave(RESERVE_BYTES / 2);
-    assert!(matches!(clean(), Err(LogError::DiskFull { .. })));
-    assert_eq!(case.usable_bytes(), RESERVE_BYTES / 2, "the partial output is removed");
+    let log = case.log("orders", LogConfig::default());
+    case.disk.cannot_be_measured.store(true, Ordering::Relaxed);
+    case.bench.clock.advance(100);
+    write(&log, Some(AppendOrigin::Client)).unwrap();
+}
+
+#[test]
+fn a_later_batch_does_not_overtake_the_rejected_first_batch_of_a_producer() {
+    let case = Case::new(None);
+    let log = case.log("orders", LogConfig::default());
+    let send = |sequence| log.append_as_leader(&batch(START_MS, 1, 10, Some((7, 0, sequence))), of_client(0));
     case.leave(RESERVE_BYTES);
-    assert_eq!(clean().unwrap().unwrap().cleaned_to, 3);
+    assert!(send(0).unwrap_err().is_disk_full());
+    case.leave(2 * RESERVE_BYTES);
+    assert_eq!(send(1).unwrap_err().error_code(), kedge_protocol::ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_eq!([0, 1].map(|sequence| send(sequence).unwrap().first_offset), [0, 1]);
+}
+
+#[test]
+fn a_new_partition_avoids_a_full_log_directory() {
+    let case = Case::open(&["a", "b"], None).unwrap();
+    case.leave(RESERVE_BYTES / 2);
+    for topic in ["orders", "payments"] {
+        assert!(case.log(topic, LogConfig::default()).directory().starts_with(case.bench.path("b")));
+    }
+}
+
+#[test]
+fn a_log_that_has_no_room_to_be_compacted_waits_and_lets_the_others_go_first() {
+    let case = Case::new(None);
+    for (topic, value_bytes) in [("large", 50_000), ("small", 10)] {
+        let log = case.log(topic, LogConfig { cleanup_compact: true, ..LogConfig::default() });
+        for _ in 0..3 {
+            log.append_as_leader(&batch(START_MS, 1, value_bytes, None), of_client(0)).unwrap();
+        }
+        log.set_high_watermark(3);
+        log.roll().unwrap();
+    }
+    let clean = || {
+        let (partition, cleaned) = case.manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO)?;
+        Some((partition.topic.to_string(), cleaned.map(drop).map_err(|error| error.is_disk_full())))
+    };
+    let usable_bytes = RESERVE_BYTES / 8 + 20_000;
+    case.leave(usable_bytes);
+    assert_eq!(clean(), Some(("large".to_owned(), Err(true))));
+    assert_eq!(case.usable_bytes(), usable_bytes, "the partial output is removed");
+    case.leave(usable_bytes);
+    assert_eq!(clean(), Some(("small".to_owned(), Ok(()))));
+    case.leave(RESERVE_BYTES);
+    assert_eq!(clean(), None);
+    case.bench.clock.advance(300_000);
+    assert_eq!(clean(), Some(("large".to_owned(), Ok(()))));
 }

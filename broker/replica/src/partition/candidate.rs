@@ -13,7 +13,10 @@ use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use tracing::{info, warn};
 
 use super::{Partition, Role, RoleChange, State};
-use crate::link::{Comparison, LogEnd, Verdict};
+use crate::{
+    link::{Comparison, LogEnd, Verdict},
+    metrics::IsrGauges,
+};
 
 #[derive(Debug)]
 pub(super) struct Candidate {
@@ -28,6 +31,17 @@ pub(super) struct Candidate {
 impl Candidate {
     pub(super) fn leader_epoch(&self) -> i32 {
         self.image.leader_epoch
+    }
+
+    /// It counts as a leader, so that the alerts for a small ISR fire while it waits.
+    pub(super) fn isr_gauges(&self, min_insync_replicas: usize) -> IsrGauges {
+        let PartitionImage { replicas, isr, adding_replicas, removing_replicas, .. } = &self.image;
+        IsrGauges {
+            replicas: replicas.len().saturating_sub(adding_replicas.len()),
+            in_sync: isr.len(),
+            min_in_sync: min_insync_replicas.min(replicas.len()),
+            is_reassigning: !adding_replicas.is_empty() || !removing_replicas.is_empty(),
+        }
     }
 
     /// Takes metadata of the same leader epoch.
@@ -104,9 +118,10 @@ impl Partition {
             Verdict::Changed => {}
             Verdict::WaitFor(awaited) => {
                 if awaited != candidate.awaited {
-                    info!(
+                    warn!(
                         partition = self.name(),
                         brokers = ?awaited,
+                        unclean_election_in_ms = (comparison.timeout_ms - comparison.waited_ms).max(0),
                         "this replica may have lost records, so the partition waits for brokers that may have more"
                     );
                 }
@@ -121,13 +136,21 @@ impl Partition {
     }
 
     pub(super) fn log_end_of_wait(&self, state: &State, image: &PartitionImage) {
-        if let (Role::Candidate(candidate), LeaderRecoveryState::Recovering) =
-            (&state.role, image.leader_recovery_state)
-        {
+        let Role::Candidate(candidate) = &state.role else { return };
+        if image.leader_recovery_state == LeaderRecoveryState::Recovering {
             warn!(
                 partition = self.name(),
+                leader = image.leader,
+                log_ends = ?candidate.log_ends,
                 brokers = ?candidate.awaited,
                 "an unclean election has ended the wait for these brokers. Records that only they have are lost"
+            );
+        } else if image.leader != self.context.broker_id && candidate.log_ends.contains_key(&image.leader) {
+            info!(
+                partition = self.name(),
+                leader = image.leader,
+                log_ends = ?candidate.log_ends,
+                "the comparison of logs has ended, and another replica leads"
             );
         }
     }

@@ -11,7 +11,11 @@ impl Partition {
     /// How many replicas there are and how many are in sync; None unless led here.
     pub(crate) fn isr_gauges(&self) -> Option<IsrGauges> {
         let state = self.read_state();
-        let Role::Leader(leader) = &state.role else { return None };
+        let leader = match &state.role {
+            Role::Leader(leader) => leader,
+            Role::Candidate(candidate) => return Some(candidate.isr_gauges(state.min_insync_replicas)),
+            _ => return None,
+        };
         Some(IsrGauges {
             replicas: leader.replication_factor(),
             in_sync: leader.isr().len(),

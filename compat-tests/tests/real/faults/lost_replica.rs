@@ -49,14 +49,18 @@ fn restart_and_wait_for_broker_2(broker: &mut Kedge) {
     wait_for("partitions that wait for broker 2", || {
         broker.metrics().contains(WAITING_FOR_2) && broker.metric(WAITING_FOR_2) >= f64::from(PARTITIONS)
     });
+    assert!(broker.metric("kafka_server_replicamanager_underminisrpartitioncount") >= f64::from(PARTITIONS));
     broker.process.wait_for_log_line(&["waits for brokers", "orders-0", "2"], SOON).unwrap();
 }
 
 fn nothing_is_lost(name: &str, mode: Mode, lose_records: fn(&mut Cluster)) {
-    let (mut cluster, load) = with_one_broker_left(name, mode);
+    let (mut cluster, mut load) = with_one_broker_left(name, mode);
     lose_records(&mut cluster);
     restart_and_wait_for_broker_2(&mut cluster.brokers[0]);
-    cluster.brokers[1..].iter_mut().for_each(Kedge::respawn);
+    // Broker 3 left the ISR earlier, so it is not needed. On ZooKeeper, only a new controller can know that here.
+    cluster.brokers[1].restart();
+    load.wait_for_more(100, SOON);
+    cluster.brokers[2].respawn();
     assert_recovered(&mut cluster, load);
     for broker in &cluster.brokers {
         assert_eq!(broker.metric("kedge_server_truncations_below_high_watermark_total"), 0.0);

@@ -9,6 +9,8 @@ mod link_failures;
 #[cfg(feature = "long")]
 mod long_chaos;
 #[cfg(feature = "long")]
+mod long_lost_replica;
+#[cfg(feature = "long")]
 mod long_network_faults;
 mod lost_replica;
 mod n_minus_one;

@@ -17,12 +17,15 @@ struct Arguments {
     #[arg(long, value_name = "N", required_unless_present = "run")]
     seed: Option<u64>,
     /// Takes the seed and the scenario from this row of compat-tests/src/chaos/set.txt
-    #[arg(long, value_name = "N", conflicts_with_all = ["seed", "minutes", "Scenario"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["seed", "minutes", "data_loss", "Scenario"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=set::size() as u64))]
     run: Option<u64>,
     /// Adds rounds, so that they take about this long. A replay needs the same value
     #[arg(long, value_name = "M", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=1440))]
     minutes: u32,
+    /// In most rounds, one broker loses its logs, their ends, or its power, under any other faults
+    #[arg(long)]
+    data_loss: bool,
     /// Also does this damage, so that the run has to fail
     #[arg(long, value_name = "DAMAGE")]
     plant: Option<Plant>,
@@ -43,10 +46,15 @@ fn command() -> clap::Command {
 fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
     let Some(seed) = arguments.seed else { return arguments.run.and_then(set::run).expect("clap has checked it") };
     let given = |id: &str| Some(matches.get_raw(id)?.next()?.to_string_lossy().into_owned());
-    match Scenario::choose(seed, given) {
-        Ok(scenario) => Schedule::new(scenario, seed, Duration::from_secs(60) * arguments.minutes),
-        Err(error) => command().error(ErrorKind::ArgumentConflict, error).exit(),
+    let scenario = Scenario::choose(seed, given)
+        .unwrap_or_else(|error| command().error(ErrorKind::ArgumentConflict, error).exit());
+    let duration = Duration::from_secs(60) * arguments.minutes;
+    if !arguments.data_loss {
+        return Schedule::new(scenario, seed, duration);
     }
+    let needs = "--data-loss needs --brokers 3, a route with Kedge brokers, and --faults other than clock";
+    Schedule::with_data_loss(scenario, seed, duration)
+        .unwrap_or_else(|| command().error(ErrorKind::ArgumentConflict, needs).exit())
 }
 
 fn main() -> ExitCode {
@@ -59,6 +67,9 @@ fn main() -> ExitCode {
     // The first line has the flags that repeat the run.
     if arguments.minutes > 0 {
         print!("--minutes={} ", arguments.minutes);
+    }
+    if arguments.data_loss {
+        print!("--data-loss ");
     }
     if let Some(plant) = arguments.plant.and_then(|plant| plant.to_possible_value()) {
         print!("--plant={} ", plant.get_name());

@@ -2,7 +2,8 @@
 //!
 //! Each task begins on a healthy cluster. Most are rounds, which run one command under up to three overlapping faults, and end them all.
 //! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. A power loss is
-//! combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy.
+//! combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy. A schedule
+//! [with data loss](Schedule::with_data_loss) drops that restriction while Kedge runs all brokers and the active controller.
 
 mod draw;
 mod procedure;
@@ -58,6 +59,10 @@ pub enum Action {
     Kill(Node),
     /// SIGKILL, and the broker's disks lose what was not synced.
     CutPower(Node),
+    /// SIGKILL, and the directories of the broker's partitions are deleted. Its metadata log stays.
+    EraseLogs(Node),
+    /// SIGKILL, and the last segment of each of the broker's partitions loses its second half.
+    ShortenLogs(Node),
     /// Starts a node that was killed.
     Start(Node),
     /// A step of a rolling restart: SIGTERM, a new process, and a wait until it is ready.
@@ -173,10 +178,20 @@ pub struct Schedule {
 impl Schedule {
     /// The scenario's procedure, with further rounds if its own take less than `duration`.
     pub fn new(scenario: Scenario, seed: u64, duration: Duration) -> Schedule {
-        let is_round = |task: &&Task| matches!(task.work, Work::Round(_));
-        let n_needed = procedure::tasks(scenario, seed, 0).iter().filter(is_round).count();
+        Schedule::draw(scenario, seed, duration, false)
+    }
+
+    /// As [`Self::new`], but in most rounds one broker loses records, under any other faults. `None` if no round can have that.
+    pub fn with_data_loss(scenario: Scenario, seed: u64, duration: Duration) -> Option<Schedule> {
+        let schedule = Schedule::draw(scenario, seed, duration, true);
+        (schedule != Schedule::new(scenario, seed, duration)).then_some(schedule)
+    }
+
+    fn draw(scenario: Scenario, seed: u64, duration: Duration, loses_data: bool) -> Schedule {
+        let tasks = |n_spare_rounds| procedure::tasks(scenario, seed, n_spare_rounds, loses_data);
+        let n_needed = tasks(0).iter().filter(|task| matches!(task.work, Work::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
-        Schedule { scenario, seed, tasks: procedure::tasks(scenario, seed, n_wanted.saturating_sub(n_needed)) }
+        Schedule { scenario, seed, tasks: tasks(n_wanted.saturating_sub(n_needed)) }
     }
 }
 
@@ -212,6 +227,8 @@ impl Action {
             Action::Pause(_) => Some("pauses"),
             Action::Kill(_) => Some("kills"),
             Action::CutPower(_) => Some("power losses"),
+            Action::EraseLogs(_) => Some("losses of all logs of a broker"),
+            Action::ShortenLogs(_) => Some("losses of the ends of a broker's logs"),
             Action::Restart(_) => Some("restarts with a controlled shutdown"),
             Action::SetClock(..) => Some("steps of a wall clock"),
             Action::Run(command, _) => Some(command.words()),
@@ -252,6 +269,8 @@ impl fmt::Display for Action {
             Action::Resume(node) => write!(f, "resume {node}"),
             Action::Kill(node) => write!(f, "kill {node}"),
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
+            Action::EraseLogs(node) => write!(f, "kill {node} and erase its logs"),
+            Action::ShortenLogs(node) => write!(f, "kill {node} and shorten its logs"),
             Action::Start(node) => write!(f, "start {node}"),
             Action::Restart(node) => write!(f, "restart {node}"),
             Action::SetClock(node, ahead) => write!(f, "set the clock of {node} to +{} s", ahead.as_secs()),

@@ -100,6 +100,8 @@ impl Nodes<'_> {
                     return Ok(Action::Kill(node).kind());
                 }
             }
+            Action::EraseLogs(node) => self.server_of(node).erase_logs(),
+            Action::ShortenLogs(node) => self.server_of(node).shorten_logs(),
             Action::Start(node) => match zookeeper_index(self.roles[&node]) {
                 Some(index) => self.zookeeper.respawn_server(index).unwrap(),
                 None => self.server_of(node).start(),

@@ -1,6 +1,7 @@
 //! One broker or controller of a run: its process, its disks and its clock, and the programs and files that it has run with.
 
 use std::{
+    fs,
     path::PathBuf,
     process::Command,
     time::{Duration, Instant},
@@ -200,6 +201,34 @@ impl Server {
         self.kill();
         self.disks.iter_mut().for_each(|disk| disk.cut_power().unwrap());
         !self.disks.is_empty()
+    }
+
+    pub(super) fn erase_logs(&mut self) {
+        self.kill();
+        self.partition_directories().iter().for_each(|directory| fs::remove_dir_all(directory).unwrap());
+    }
+
+    pub(super) fn shorten_logs(&mut self) {
+        self.kill();
+        for directory in self.partition_directories() {
+            let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+            if let Some(path) = files.filter(|path| path.extension().is_some_and(|it| it == "log")).max() {
+                let segment = fs::File::options().write(true).open(path).unwrap();
+                segment.set_len(segment.metadata().unwrap().len() / 2).unwrap();
+            }
+        }
+    }
+
+    /// Without that of the metadata log.
+    fn partition_directories(&self) -> Vec<PathBuf> {
+        let entries = self.config().log_dirs().flat_map(|log_dir| fs::read_dir(log_dir).unwrap());
+        let is_partition = |path: &PathBuf| {
+            let name = path.file_name().unwrap().to_string_lossy();
+            let parts = name.rsplit_once('-');
+            path.is_dir()
+                && parts.is_some_and(|(topic, index)| topic != "__cluster_metadata" && index.parse::<u32>().is_ok())
+        };
+        entries.map(|entry| entry.unwrap().path()).filter(is_partition).collect()
     }
 
     /// Returns whether the node's program has such a clock.

@@ -28,6 +28,7 @@ enum Kind {
     Kill,
     PowerLoss,
     RollingRestart,
+    DataLoss,
 }
 
 const KINDS: [Kind; 7] =
@@ -47,6 +48,8 @@ pub(super) struct Targets {
     pub(super) n_zookeeper_servers: usize,
     /// They lack Kedge's safeguards against a power loss that coincides with another fault.
     pub(super) has_apache_brokers: bool,
+    /// One broker may lose records, whatever else fails.
+    pub(super) may_lose_data: bool,
 }
 
 impl Targets {
@@ -146,6 +149,9 @@ impl Draw {
     }
 
     fn next_kind(&mut self, targets: Targets) -> Kind {
+        if targets.may_lose_data && !self.random.one_in(4) {
+            return Kind::DataLoss;
+        }
         loop {
             match self.unused_kinds.iter().position(|kind| targets.permit(*kind)) {
                 Some(index) => return self.unused_kinds.remove(index),
@@ -181,6 +187,11 @@ impl Round<'_> {
         match kind {
             Kind::RollingRestart => self.add_rolling_restart(victim),
             Kind::PowerLoss => self.add_power_loss(time),
+            Kind::DataLoss if self.random.one_in(2) => self.add_data_loss_of_last_replica(),
+            Kind::DataLoss => {
+                let broker = self.victim(&self.targets.brokers());
+                self.add_overlapping_faults(kind, time, Some(broker));
+            }
             _ => self.add_overlapping_faults(kind, time, victim),
         }
         self.into_steps()
@@ -233,6 +244,19 @@ impl Round<'_> {
         }
     }
 
+    /// The other brokers fail first and return last, so that the one that loses records is the only candidate for leader.
+    fn add_data_loss_of_last_replica(&mut self) {
+        let broker = self.victim(&self.targets.brokers());
+        for other in self.targets.brokers().into_iter().filter(|other| *other != broker) {
+            let kind = self.random.one_of(&[Kind::Pause, Kind::Kill]);
+            let start_ms = self.start_ms + self.random.within(0..1_000);
+            let end_ms = LAST_STEP_MS - self.random.within(0..1_500);
+            self.add_process_fault(kind, other, start_ms..end_ms);
+        }
+        let start_ms = self.start_ms + self.random.within(1_000..9_000);
+        self.add_process_fault(Kind::DataLoss, broker, start_ms..start_ms + 200);
+    }
+
     fn add_clock_step(&mut self, node: Node, time: Range<u64>) {
         let ahead = self.random.one_of(&CLOCK_STEPS);
         self.add(time.start, Action::SetClock(node, ahead));
@@ -280,6 +304,10 @@ impl Round<'_> {
     fn add_process_fault(&mut self, kind: Kind, node: Node, time: Range<u64>) {
         let (begin, end) = match kind {
             Kind::Pause => (Action::Pause(node), Action::Resume(node)),
+            Kind::DataLoss => {
+                let losses: [fn(Node) -> Action; 3] = [Action::CutPower, Action::EraseLogs, Action::ShortenLogs];
+                (self.random.one_of(&losses)(node), Action::Start(node))
+            }
             _ => (Action::Kill(node), Action::Start(node)),
         };
         self.add(time.start, begin);

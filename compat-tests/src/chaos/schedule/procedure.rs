@@ -10,8 +10,8 @@ use crate::chaos::{
 };
 
 /// The tasks of a run with `n_spare_rounds` more rounds than its procedure needs.
-pub(super) fn tasks(scenario: Scenario, seed: u64, n_spare_rounds: usize) -> Vec<Task> {
-    let mut procedure = Procedure::new(scenario, seed, n_spare_rounds);
+pub(super) fn tasks(scenario: Scenario, seed: u64, n_spare_rounds: usize, loses_data: bool) -> Vec<Task> {
+    let mut procedure = Procedure::new(scenario, seed, n_spare_rounds, loses_data);
     match scenario.route {
         Route::Offline => procedure.convert(),
         _ => procedure.migrate(),
@@ -40,6 +40,7 @@ struct Procedure {
     state: State,
     targets: Targets,
     n_spare_rounds: usize,
+    loses_data: bool,
     /// The last release has known faults, so running nodes get neither faults nor mistakes while they have it.
     runs_last_release: bool,
     has_previous_file: bool,
@@ -47,12 +48,13 @@ struct Procedure {
 }
 
 impl Procedure {
-    fn new(scenario: Scenario, seed: u64, n_spare_rounds: usize) -> Procedure {
+    fn new(scenario: Scenario, seed: u64, n_spare_rounds: usize, loses_data: bool) -> Procedure {
         let targets = Targets {
             n_brokers: scenario.brokers,
             n_controllers: if scenario.has_separate_controllers() { scenario.n_voters() } else { 0 },
             n_zookeeper_servers: scenario.zookeeper_servers,
             has_apache_brokers: scenario.begins_on_apache(),
+            may_lose_data: false,
         };
         Procedure {
             scenario,
@@ -61,6 +63,7 @@ impl Procedure {
             state: State::first(&scenario),
             targets,
             n_spare_rounds,
+            loses_data,
             runs_last_release: scenario.later_step == LaterStep::Upgrade,
             has_previous_file: false,
             has_previous_program: false,
@@ -212,6 +215,9 @@ impl Procedure {
     }
 
     fn faults(&mut self, state_changes: &[&'static str]) -> Vec<Step> {
+        let has_apache_voter = matches!(self.state, State::ApacheFollows | State::ApacheLeads | State::ApacheAlone);
+        let compares_logs = !self.targets.has_apache_brokers && !has_apache_voter;
+        self.targets.may_lose_data = self.loses_data && compares_logs && self.targets.n_brokers > 1;
         match self.scenario.faults {
             _ if self.runs_last_release => Vec::new(),
             Faults::Clock => self.draw.clock_step(self.targets),

@@ -22,6 +22,11 @@ fn all_rounds() -> Vec<Vec<Step>> {
     schedules().flat_map(|schedule| rounds(&schedule).cloned().collect::<Vec<_>>()).collect()
 }
 
+fn rounds_with_data_loss() -> Vec<Vec<Step>> {
+    let schedules = schedules().filter_map(|it| Schedule::with_data_loss(it.scenario, it.seed, Duration::ZERO));
+    schedules.flat_map(|schedule| rounds(&schedule).cloned().collect::<Vec<_>>()).collect()
+}
+
 /// A change here also changes what the seeds of earlier failures replay.
 #[test]
 fn a_seed_always_gives_the_same_schedule() {
@@ -78,7 +83,7 @@ fn a_command_comes_before_the_change_of_state_that_a_round_waits_for() {
 
 #[test]
 fn every_fault_ends_within_its_round() {
-    for steps in all_rounds() {
+    for steps in [all_rounds(), rounds_with_data_loss()].concat() {
         assert!(steps.is_sorted_by_key(|step| step.at));
         assert!(steps.iter().all(|step| step.at <= Duration::from_millis(draw::LAST_STEP_MS)));
         // By node, or `None` for the network: the action that has to end its fault.
@@ -89,7 +94,7 @@ fn every_fault_ends_within_its_round() {
                     !peers.is_empty() && !peers.contains(node) && awaited.insert(None, Action::Heal).is_none()
                 }
                 Action::Pause(node) => awaited.insert(Some(node), Action::Resume(*node)).is_none(),
-                Action::Kill(node) | Action::CutPower(node) => {
+                Action::Kill(node) | Action::CutPower(node) | Action::EraseLogs(node) | Action::ShortenLogs(node) => {
                     awaited.insert(Some(node), Action::Start(*node)).is_none()
                 }
                 Action::SetClock(node, ahead) if ahead.is_zero() => {
@@ -122,6 +127,15 @@ fn a_power_loss_leaves_one_replica_healthy() {
             _ => assert!(!faults.iter().any(|action| matches!(action, Action::CutPower(_))), "{steps:?}"),
         }
     }
+}
+
+#[test]
+fn at_most_one_broker_loses_data_in_a_round() {
+    let is_loss =
+        |step: &&Step| matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_));
+    let counts: BTreeSet<_> =
+        rounds_with_data_loss().iter().map(|steps| steps.iter().filter(is_loss).count()).collect();
+    assert_eq!(counts, [0, 1].into());
 }
 
 #[test]

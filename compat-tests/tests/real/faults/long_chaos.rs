@@ -34,6 +34,36 @@ runs! {
     offline: run_31 run_32 run_33 run_34 run_35 run_36;
 }
 
+/// Two scenarios of the set, with rounds in which a broker loses records.
+mod data_loss {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn assert_passes(number: u64) {
+        let site = TestSite::new(&format!("chaos-data-loss-{number}")).unwrap();
+        let scenario = set::run(number).unwrap().scenario;
+        let schedule = Schedule::with_data_loss(scenario, number, Duration::from_secs(180)).unwrap();
+        if let Some(summary) = run_or_skip(&site, &schedule, None) {
+            assert!(summary.anomalies.is_empty(), "{summary}");
+        }
+    }
+
+    mod kedge {
+        #[test]
+        fn run_03() {
+            super::assert_passes(3);
+        }
+    }
+
+    mod combined {
+        #[test]
+        fn run_13() {
+            super::assert_passes(13);
+        }
+    }
+}
+
 /// Runs no task, so that the planted damage is the only cause of anomalies.
 fn assert_found(plant: Plant, is_expected: impl Fn(&Anomaly) -> bool) {
     let site = TestSite::new(&format!("chaos-{plant:?}")).unwrap();

@@ -33,7 +33,9 @@ def main(settings: dict[str, str], history: int, topic: str, name: str) -> None:
             report("failed", name, sequence, error)
 
     producer = confluent_kafka.Producer(settings)
-    consumer = confluent_kafka.Consumer(settings | {"group.id": name, "auto.offset.reset": "earliest"})
+    # Without this, a consumer that stops reading logs nothing that shows whether it or a broker is at fault.
+    debug = {"debug": "broker,metadata,cgrp"}
+    consumer = confluent_kafka.Consumer(settings | debug | {"group.id": name, "auto.offset.reset": "earliest"})
     consumer.subscribe([topic])
     is_producing = True
     for sequence in itertools.count():

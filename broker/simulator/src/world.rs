@@ -173,6 +173,8 @@ struct World {
     brokers: BTreeMap<BrokerId, Node>,
     /// Where the logs of brokers that are down end.
     ends: BTreeMap<(BrokerId, Place), i64>,
+    /// Where a broker's logs ended before it last lost records, in a run with data loss.
+    ends_before_loss: BTreeMap<(BrokerId, Place), i64>,
     /// The high watermarks that they had.
     committed: BTreeMap<BrokerId, BTreeMap<Place, i64>>,
     /// When brokers that have exited are started again.
@@ -212,6 +214,7 @@ impl World {
             metadata,
             brokers: BTreeMap::new(),
             ends: BTreeMap::new(),
+            ends_before_loss: BTreeMap::new(),
             committed: BTreeMap::new(),
             restarts: BTreeMap::new(),
             cut: BTreeSet::new(),
@@ -413,8 +416,7 @@ impl World {
                 self.brokers.remove(&broker_id);
             }
             Event::PowerLoss(broker_id) => {
-                self.befall(Event::Crash(broker_id));
-                self.committed.remove(&broker_id);
+                self.crash_before_loss(broker_id);
                 let directory = &self.site.config(broker_id).log_dirs[0];
                 let lost_bytes = crate::failing_disk::lose_power(&self.site.page_cache, directory, &mut self.random)
                     .expect("the files can be cut");
@@ -423,8 +425,7 @@ impl World {
                 }
             }
             Event::LoseDisk(broker_id) | Event::FlipBits(broker_id) => {
-                self.befall(Event::Crash(broker_id));
-                self.committed.remove(&broker_id);
+                self.crash_before_loss(broker_id);
                 let directory = &self.site.config(broker_id).log_dirs[0];
                 let damaged = match event {
                     Event::LoseDisk(_) => crate::failing_disk::remove_partitions(directory),
@@ -525,11 +526,23 @@ impl World {
         }
     }
 
-    /// Whatever is acknowledged under acks=all is on `min.insync.replicas` brokers by then.
+    fn crash_before_loss(&mut self, broker_id: BrokerId) {
+        self.befall(Event::Crash(broker_id));
+        self.committed.remove(&broker_id);
+        if self.how.has_data_loss {
+            self.ends_before_loss =
+                self.ends.iter().filter(|((id, _), _)| *id == broker_id).map(|(at, end)| (*at, *end)).collect();
+        }
+    }
+
+    /// Whatever is acknowledged under acks=all has reached `min.insync.replicas` brokers by then. One of them may have lost it since
+    /// its fetch, which a leader that was paused reads only later.
     fn check_acknowledged(&self) -> Checked {
         for (place, last_offset) in self.witness.take_acknowledged() {
             let topic = TOPICS.iter().find(|topic| topic.name == place.topic).expect("a topic of ours");
-            let holders = BROKERS.into_iter().filter(|broker_id| self.end(*broker_id, place) > last_offset).count();
+            let had_it =
+                |broker_id| self.ends_before_loss.get(&(broker_id, place)).is_some_and(|end| *end > last_offset);
+            let holders = BROKERS.into_iter().filter(|id| self.end(*id, place) > last_offset || had_it(*id)).count();
             if holders < topic.min_insync_replicas {
                 return Err(format!("{place} acknowledged {last_offset}, which {holders} brokers have"));
             }

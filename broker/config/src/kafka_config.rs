@@ -291,6 +291,10 @@ kafka_config! {
         kedge_truncated_records_retention_ms: i64 = "kedge.truncated.records.retention.ms", "604800000", at_least(-1), ReadOnly;
         /// How many bytes of them each log directory keeps.
         kedge_truncated_records_retention_bytes: i64 = "kedge.truncated.records.retention.bytes", "-1", at_least(-1), ReadOnly;
+        /// How often each log is scrubbed; -1 turns the background scrub off.
+        kedge_scrub_interval_ms: i64 = "kedge.scrub.interval.ms", "604800000", at_least(-1), ReadOnly;
+        /// The most that scrubs and repairs read per second.
+        kedge_scrub_max_bytes_per_second: i64 = "kedge.scrub.max.bytes.per.second", "104857600", at_least(65536), ReadOnly;
         /// How often it is looked at which logs are due to be flushed.
         log_flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms", "9223372036854775807", ANY, ReadOnly;
         /// How often recovery points are saved.

@@ -5,9 +5,9 @@ use kedge_metadata_state::Image;
 use kedge_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
 /// Committed offsets and group metadata.
-pub const GROUP_METADATA_TOPIC: &str = "__consumer_offsets";
+pub const GROUP_METADATA_TOPIC: &str = kedge_log::OFFSETS_TOPIC;
 /// The state of transactional ids.
-pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
+pub const TRANSACTION_STATE_TOPIC: &str = kedge_log::TRANSACTION_STATE_TOPIC;
 
 /// Whether clients see the topic as internal.
 pub fn is_internal(topic_name: &str) -> bool {

@@ -7,6 +7,7 @@ use kedge_protocol::batch::{BatchError, ProduceError};
 use kedge_protocol::{ErrorCode, Uuid};
 
 use crate::files::is_out_of_descriptors;
+use crate::names::FileKind;
 use crate::producer_state::ProducerStateError;
 
 /// An operation on a log, a log directory or one of their files failed.
@@ -37,6 +38,20 @@ pub enum LogError {
         position: u64,
         /// What is wrong there.
         source: BatchError,
+    },
+    /// A read has come to records that a scrub has found to be damaged.
+    #[error("the offsets {} to {} in {} are damaged, and not repaired yet", offsets.start, offsets.end - 1, path.display())]
+    KnownDamage {
+        /// The segment.
+        path: PathBuf,
+        /// What cannot be read.
+        offsets: std::ops::Range<i64>,
+    },
+    /// Retention, a truncation or a deletion has removed the segments that a repair was writing again.
+    #[error("the log in {} has changed during its repair", path.display())]
+    Changed {
+        /// Directory of the partition.
+        path: PathBuf,
     },
     /// A log could not be opened or truncated, although the disk works. Only its replica is offline.
     #[error("the log in {} is damaged, and stays offline until the next start: {problem}", path.display())]
@@ -173,6 +188,8 @@ impl LogError {
             | LogError::NoLogDir { .. }
             | LogError::DiskFull { .. }
             | LogError::NotSaved(_)
+            | LogError::KnownDamage { .. }
+            | LogError::Changed { .. }
             | LogError::Damaged { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,
             LogError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
@@ -203,7 +220,13 @@ impl LogError {
 
     /// Whether a file has the wrong content, although the disk works.
     pub(crate) fn is_damage(&self) -> bool {
-        matches!(self, LogError::Corrupt { .. } | LogError::InvalidFile { .. })
+        matches!(self, LogError::Corrupt { .. } | LogError::KnownDamage { .. } | LogError::InvalidFile { .. })
+    }
+
+    /// The base offset of the segment in which this error has met damage that no scrub has marked yet.
+    pub fn corrupt_segment(&self) -> Option<i64> {
+        let LogError::Corrupt { path, .. } = self else { return None };
+        FileKind::parse(path.file_name()?.to_str()?).map(|(_, base_offset)| base_offset)
     }
 
     /// Whether the process, or the system, had no file descriptor left. The disk is well; try again later.

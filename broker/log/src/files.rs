@@ -634,3 +634,27 @@ pub(crate) fn read_full(file: &dyn RawFile, buffer: &mut [u8], position: u64) ->
     }
     Ok(filled)
 }
+
+/// Fills `buffer`. Blocks that the disk cannot read, and bytes after the end of the file, are zeros.
+pub(crate) fn read_or_zero(file: &dyn RawFile, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    const BLOCK_BYTES: u64 = 4_096;
+    let is_bad_sector = |error: &io::Error| rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::IO);
+    let end = position + buffer.len() as u64;
+    match read_full(file, buffer, position) {
+        Ok(count) => buffer[count..].fill(0),
+        Err(error) if !is_bad_sector(&error) => return Err(error),
+        Err(_) => {
+            for block_start in (position - position % BLOCK_BYTES..end).step_by(BLOCK_BYTES as usize) {
+                let start = block_start.max(position);
+                let block =
+                    &mut buffer[(start - position) as usize..(end.min(block_start + BLOCK_BYTES) - position) as usize];
+                match read_full(file, block, start) {
+                    Ok(count) => block[count..].fill(0),
+                    Err(error) if is_bad_sector(&error) => block.fill(0),
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+    }
+    Ok(buffer.len())
+}

@@ -287,6 +287,17 @@ impl<E: IndexEntry> Index<E> {
         Ok(())
     }
 
+    /// All entries.
+    pub(crate) fn entries(&self) -> Result<Vec<E>> {
+        let inner = self.lock()?;
+        let mut entries = match inner.written.expect("loaded before use") {
+            0 => Vec::new(),
+            written => self.read_block(0, written)?,
+        };
+        entries.extend(&inner.pending);
+        Ok(entries)
+    }
+
     /// Empties the index and creates the file if it is not there. What that holds is cut by the next flush: a recovery of thousands of
     /// logs would wait for each cut, and until the flush whatever comes is verified anyway.
     pub(crate) fn reset(&self) -> Result<()> {

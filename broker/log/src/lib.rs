@@ -7,6 +7,7 @@
 //! - [`LogManager`]: all `log.dirs` of a broker. It opens and recovers logs, creates and deletes partitions, writes
 //!   checkpoints, runs the periodic passes (retention, flush, idle, deletion) and shuts down cleanly.
 //! - `cleaner`: log compaction. Its module documentation explains how it coordinates with concurrent operations.
+//! - [`LogScrub`], [`Repair`]: find the damaged parts of a log, and replace them with batches that the caller fetches.
 //! - [`MetaProperties`], [`checkpoint`]: `meta.properties` and the checkpoint files.
 //! - [`FileSystem`], [`RawFile`]: the interfaces through which tests inject faults.
 //! - [`FileCache`]: a bounded cache of file descriptors.
@@ -39,6 +40,7 @@ pub mod checkpoint;
 mod cleaner;
 mod clock;
 mod config;
+mod damage;
 mod deletions;
 mod error;
 #[cfg(feature = "test-util")]
@@ -55,6 +57,7 @@ mod producer_state;
 mod rejected_batches;
 mod reserve;
 mod scan;
+mod scrub;
 mod segment;
 mod transaction_index;
 mod truncated;
@@ -64,16 +67,19 @@ mod volume;
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use config::LogConfig;
+pub use damage::Damage;
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
 pub use lock::{is_log_dir_locked, lock_log_dir};
-pub use manager::{CleanerGauges, LogDirInfo, LogDirSpace, LogManager, LogManagerConfig, OpenReport, WantedLog};
+pub use manager::{
+    CleanerGauges, LogDirInfo, LogDirSpace, LogManager, LogManagerConfig, OpenReport, Repair, WantedLog,
+};
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
-pub use names::{DirectoryKind, TopicPartition, VOTER_DIR, directory_kind};
+pub use names::{DirectoryKind, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicPartition, VOTER_DIR, directory_kind};
 pub use partition_log::{
-    AppendOptions, CheckedBatch, FetchSlice, LoadReport, LogAppendInfo, OpenLog, PartitionLog, RecoveryPointLowered,
-    TimestampedOffset,
+    AppendOptions, CheckedBatch, FetchSlice, Findings, LoadReport, LogAppendInfo, LogScrub, OpenLog, PartitionLog,
+    RecoveryPointLowered, RepairScope, SliceCheck, TimestampedOffset, VerifiedBatches,
 };
 pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,

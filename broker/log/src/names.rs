@@ -4,6 +4,11 @@ use std::fmt;
 
 use kedge_protocol::Uuid;
 
+/// The topic of the group coordinator.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topic of the transaction coordinator.
+pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
+
 /// A topic's name and a partition's index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
@@ -17,6 +22,11 @@ impl TopicPartition {
     /// `topic` and `partition`.
     pub fn new(topic: impl Into<String>, partition: i32) -> TopicPartition {
         TopicPartition { topic: topic.into(), partition }
+    }
+
+    /// Whether a coordinator writes it.
+    pub(crate) fn is_internal(&self) -> bool {
+        [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&self.topic.as_str())
     }
 
     /// Whether its name can be that of one directory, which the next start reads as this partition.

@@ -1,11 +1,13 @@
 //! Walks the batches of a segment file without reading their records.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use kedge_protocol::batch::{BatchError, BatchHeader, HEADER_SIZE_BYTES};
 
+use crate::damage::Damage;
 use crate::error::{LogError, Result};
-use crate::files::{RawFile, read_full};
+use crate::files::{RawFile, read_full, read_or_zero};
 
 /// Bytes read at once while walking headers, unless somebody walks far: a few index intervals.
 const WINDOW_BYTES: usize = 16 << 10;
@@ -19,11 +21,23 @@ pub(crate) struct BatchScanner<'a> {
     window: Vec<u8>,
     window_start: u64,
     window_bytes: usize,
+    damage: Option<Arc<[Damage]>>,
+    has_zeros_for_bad_sectors: bool,
 }
 
 impl<'a> BatchScanner<'a> {
     pub(crate) fn new(file: &'a dyn RawFile, path: &'a Path, position: u64, end: u64) -> BatchScanner<'a> {
-        BatchScanner { file, path, position, end, window: Vec::new(), window_start: 0, window_bytes: WINDOW_BYTES }
+        BatchScanner {
+            file,
+            path,
+            position,
+            end,
+            window: Vec::new(),
+            window_start: 0,
+            window_bytes: WINDOW_BYTES,
+            damage: None,
+            has_zeros_for_bad_sectors: false,
+        }
     }
 
     /// The same, reading `window_bytes` bytes at once.
@@ -31,13 +45,36 @@ impl<'a> BatchScanner<'a> {
         BatchScanner { window_bytes, ..self }
     }
 
+    /// The same, passing over these damaged parts.
+    pub(crate) fn skipping(self, damage: Option<Arc<[Damage]>>) -> BatchScanner<'a> {
+        BatchScanner { damage, ..self }
+    }
+
+    /// The same, but what the disk cannot read counts as zeros, and so as damage.
+    pub(crate) fn with_bad_sectors_as_zeros(self) -> BatchScanner<'a> {
+        BatchScanner { has_zeros_for_bad_sectors: true, ..self }
+    }
+
     /// The next header and its position; None at the end. [`LogError::Corrupt`] for what is not a whole batch, or a whole
     /// message of format v0 or v1.
     pub(crate) fn next(&mut self) -> Result<Option<(u64, BatchHeader)>> {
+        if let Some(damage) = &self.damage {
+            let next = damage.get(damage.partition_point(|part| part.positions.end <= self.position));
+            self.position = next
+                .filter(|part| part.positions.start <= self.position)
+                .map_or(self.position, |part| part.positions.end);
+        }
         if self.position >= self.end {
             return Ok(None);
         }
         let position = self.position;
+        let header = self.header_at(position)?;
+        self.position += header.size_bytes() as u64;
+        Ok(Some((position, header)))
+    }
+
+    /// The header of the batch at a position before the end.
+    pub(crate) fn header_at(&mut self, position: u64) -> Result<BatchHeader> {
         let header = self.bytes(position, HEADER_SIZE_BYTES)?;
         let header = BatchHeader::parse_any(header).map_err(|source| self.corrupt(position, source))?;
         let remaining = self.end - position;
@@ -45,8 +82,7 @@ impl<'a> BatchScanner<'a> {
             let source = BatchError::Incomplete { needed: header.size_bytes(), remaining: remaining as usize };
             return Err(self.corrupt(position, source));
         }
-        self.position += header.size_bytes() as u64;
-        Ok(Some((position, header)))
+        Ok(header)
     }
 
     /// Like [`BatchScanner::next`], with all bytes of the batch.
@@ -61,14 +97,15 @@ impl<'a> BatchScanner<'a> {
     }
 
     /// Bytes from `position`, up to `size`, fewer at the end.
-    fn bytes(&mut self, position: u64, size: usize) -> Result<&[u8]> {
+    pub(crate) fn bytes(&mut self, position: u64, size: usize) -> Result<&[u8]> {
         let size = size.min((self.end - position) as usize);
         let is_inside =
             position >= self.window_start && position + size as u64 <= self.window_start + self.window.len() as u64;
         if !is_inside {
             let wanted = size.max(self.window_bytes).min((self.end - position) as usize);
             self.window.resize(wanted, 0);
-            let read = read_full(self.file, &mut self.window, position);
+            let read_into = if self.has_zeros_for_bad_sectors { read_or_zero } else { read_full };
+            let read = read_into(self.file, &mut self.window, position);
             let read = read.map_err(|error| LogError::storage("read", self.path)(error))?;
             self.window.truncate(read);
             self.window_start = position;

@@ -1,16 +1,19 @@
 //! One segment: a `.log` file of batches with its indexes.
 
+mod recover;
 mod writer;
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
-use parking_lot::{Mutex, MutexGuard};
+use kedge_protocol::batch::{BatchError, BatchHeader};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::config::LogConfig;
+use crate::damage::Damage;
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileCache, LogFile, RawFile};
 use crate::index::{Index, IndexEntry, OffsetEntry, TimeEntry};
@@ -37,6 +40,8 @@ pub(crate) struct Segment {
     indexes_synced: AtomicBool,
     created_ms: i64,
     state: Mutex<SegmentState>,
+    /// In the order of the positions, and never empty.
+    damage: RwLock<Option<Arc<[Damage]>>>,
 }
 
 #[derive(Default)]
@@ -88,6 +93,7 @@ impl Segment {
             indexes_synced: AtomicBool::new(true),
             created_ms: cache.clock().now_ms(),
             state: Mutex::default(),
+            damage: RwLock::default(),
         })
     }
 
@@ -120,6 +126,36 @@ impl Segment {
 
     pub(crate) fn size_bytes(&self) -> u64 {
         self.size_bytes.load(Ordering::Acquire)
+    }
+
+    /// The parts that a scrub has found to be damaged. Look-ups pass over them.
+    pub(crate) fn damage(&self) -> Option<Arc<[Damage]>> {
+        self.damage.read().clone()
+    }
+
+    pub(crate) fn set_damage(&self, damage: Vec<Damage>) {
+        *self.damage.write() = (!damage.is_empty()).then(|| damage.into());
+    }
+
+    fn first_damage(&self, is_wanted: impl Fn(&Damage) -> bool) -> Option<Damage> {
+        self.damage()?.iter().find(|damage| is_wanted(damage)).cloned()
+    }
+
+    /// [`LogError::KnownDamage`] if one of these offsets may be in a damaged part.
+    pub(crate) fn check_undamaged(&self, offsets: Range<i64>) -> Result<()> {
+        match self.first_damage(|damage| damage.overlaps(&offsets)) {
+            Some(damage) => Err(LogError::KnownDamage { path: self.log.path(), offsets: damage.offsets }),
+            None => Ok(()),
+        }
+    }
+
+    /// Where the first damaged part after `position` begins.
+    pub(crate) fn next_damage(&self, position: u64) -> Option<u64> {
+        self.first_damage(|damage| damage.positions.start > position).map(|damage| damage.positions.start)
+    }
+
+    fn scanner<'a>(&self, file: &'a dyn RawFile, path: &'a Path, position: u64) -> BatchScanner<'a> {
+        BatchScanner::new(file, path, position, self.size_bytes()).skipping(self.damage())
     }
 
     /// Notes that the batches below `next_offset` end at byte `end_position`.
@@ -182,6 +218,11 @@ impl Segment {
             self.indexes_synced.store(false, Ordering::Release);
         }
         Ok(())
+    }
+
+    pub(crate) fn replace_aborted(&self, aborted: Vec<EndedTransaction>) -> Result<()> {
+        self.indexes_synced.store(false, Ordering::Release);
+        self.transaction_index.replace(aborted)
     }
 
     fn add_index_entries(&self, last_offset: i64, position: u64) -> Result<()> {
@@ -289,19 +330,24 @@ impl Segment {
 
     /// Whether the log has what a time index entry tells of: a disk may have lost a bit since it was written.
     fn agrees(&self, entry: &TimeEntry) -> Result<bool> {
-        let batch = self.find(self.base_offset + i64::from(entry.relative_offset))?;
+        let record_offset = self.base_offset + i64::from(entry.relative_offset);
+        if self.first_damage(|damage| damage.offsets.contains(&record_offset)).is_some() {
+            return Ok(true);
+        }
+        let batch = self.find(record_offset)?;
         Ok(entry.relative_offset >= 0 && batch.is_some_and(|batch| batch.header.max_timestamp == entry.timestamp_ms))
     }
 
     /// What time retention goes by: the largest timestamp, else the file's last modification. Milliseconds.
     pub(crate) fn retention_timestamp(&self, cache: &FileCache) -> Result<i64> {
         let (timestamp_ms, _) = self.max_timestamp()?;
-        if timestamp_ms >= 0 {
+        // The damaged batches may be the newest.
+        if timestamp_ms >= 0 && self.damage().is_none() {
             return Ok(timestamp_ms);
         }
         let path = self.log.path();
         let (_, modified_ms) = cache.file_system().stat(&path).map_err(LogError::storage("stat", &path))?;
-        Ok(modified_ms)
+        Ok(modified_ms.max(timestamp_ms))
     }
 
     /// The first batch from `position` on that `wanted` accepts.
@@ -312,7 +358,7 @@ impl Segment {
     ) -> Result<Option<BatchPosition>> {
         let path = self.log.path();
         let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, position, self.size_bytes());
+        let mut scanner = self.scanner(&*file, &path, position);
         while let Some((position, header)) = scanner.next()? {
             if wanted(&header) {
                 return Ok(Some(BatchPosition { position, header }));
@@ -325,7 +371,7 @@ impl Segment {
     fn find_recent(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
         let Some(position) = self.known_end(record_offset) else { return Ok(None) };
         let (path, file) = (self.log.path(), self.log.get()?);
-        let first = BatchScanner::new(&*file, &path, position, self.size_bytes()).with_window(0).next();
+        let first = self.scanner(&*file, &path, position).with_window(0).next();
         // A truncation may have come in between.
         let first = first.ok().flatten().filter(|(_, header)| header.base_offset == record_offset);
         Ok(first.map(|(position, header)| BatchPosition { position, header }))
@@ -345,7 +391,7 @@ impl Segment {
         // An index that survived a crash, or a disk that lost a bit, must never hide records: what it points at has to be a batch
         // that starts at or below the entry's own offset.
         let indexed_offset = self.base_offset + i64::from(entry.relative_offset);
-        let mut is_first = true;
+        let mut is_first = self.first_damage(|damage| damage.positions.contains(&u64::from(entry.position))).is_none();
         let mut is_plausible = u64::from(entry.position) < self.size_bytes();
         let result = self.scan(u64::from(entry.position), |header| {
             if std::mem::take(&mut is_first) {
@@ -383,7 +429,7 @@ impl Segment {
     fn last_batch(&self, position: u64) -> Result<Option<BatchPosition>> {
         let path = self.log.path();
         let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, position, self.size_bytes());
+        let mut scanner = self.scanner(&*file, &path, position);
         let mut last = None;
         while let Some((position, header)) = scanner.next()? {
             last = Some(BatchPosition { position, header });
@@ -412,13 +458,14 @@ impl Segment {
         last_offsets: Range<i64>,
         mut visit: impl FnMut(&BatchHeader, Option<&[u8]>),
     ) -> Result<()> {
+        self.check_undamaged(last_offsets.clone())?;
         let start = match last_offsets.start > self.base_offset {
             true => self.find(last_offsets.start)?.map_or(self.size_bytes(), |first| first.position),
             false => 0,
         };
         let path = self.log.path();
         let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, start, self.size_bytes());
+        let mut scanner = self.scanner(&*file, &path, start);
         while let Some((position, header)) = scanner.next()? {
             if !last_offsets.contains(&header.last_offset()) {
                 // A damaged offset must not pass for one outside the range.
@@ -438,103 +485,20 @@ impl Segment {
         Ok(())
     }
 
-    /// Verifies every batch, rebuilds both indexes, and cuts the file at the first thing that is not a good batch. `visit` sees every
-    /// good one. Returns how many bytes were cut. The transaction index is empty then: what was aborted is for the caller to add.
-    pub(crate) fn recover(&self, config: &LogConfig, mut visit: impl FnMut(&BatchHeader, &[u8])) -> Result<u64> {
-        let size_on_disk = self.log.size_on_disk()?;
-        self.offset_index.reset()?;
-        self.time_index.reset()?;
-        self.transaction_index.clear()?;
-        *self.state() = SegmentState { max_timestamp: Some((-1, -1)), ..Default::default() };
-        let path = self.log.path();
-        let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, 0, size_on_disk);
-        let mut valid_bytes = 0;
-        let mut next_offset = self.base_offset;
-        let mut builder = IndexBuilder::default();
-        loop {
-            match scanner.next_whole() {
-                Ok(None) => break,
-                Ok(Some((position, header, bytes))) => {
-                    if let Err(problem) = self.check(&header, bytes, next_offset) {
-                        tracing::warn!("{} at byte {position}: {problem}", path.display());
-                        break;
-                    }
-                    builder.add(self, &header, position, config)?;
-                    visit(&header, bytes);
-                    next_offset = header.next_offset();
-                    valid_bytes = position + header.size_bytes() as u64;
-                }
-                Err(LogError::Corrupt { position, source, .. }) => {
-                    tracing::warn!("{} at byte {position}: {source}", path.display());
-                    break;
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        self.add_time_entry()?;
-        if size_on_disk > valid_bytes {
-            self.log.set_len(valid_bytes)?;
-        }
-        self.size_bytes.store(valid_bytes, Ordering::Release);
-        // A cut must be durable before anything is appended there, and rebuilt indexes before they are believed.
-        self.synced_bytes.store(u64::MAX, Ordering::Release);
-        self.indexes_synced.store(false, Ordering::Release);
-        Ok(size_on_disk - valid_bytes)
-    }
-
-    fn check(&self, header: &BatchHeader, bytes: &[u8], next_offset: i64) -> std::result::Result<(), BatchError> {
-        BatchView { header: *header, position: 0, bytes }.validate_crc()?;
-        if header.base_offset < next_offset || self.relative(header.last_offset()).is_none() {
-            return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
-        }
-        Ok(())
-    }
-
-    /// Rebuilds both indexes from the batch headers, without touching the log.
-    ///
-    /// Nothing changes until all headers are read. Retention would delete the segment too early by the timestamps of only a part.
-    pub(crate) fn rebuild_indexes(&self, config: &LogConfig) -> Result<()> {
-        let path = self.log.path();
-        let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, 0, self.size_bytes());
-        let mut builder = IndexBuilder::default();
-        let mut offsets = Vec::new();
-        let mut times = Vec::new();
-        let mut newest: Option<TimeEntry> = None;
-        while let Some((position, header)) = scanner.next()? {
-            let entry = self.offset_entry(header.last_offset(), position)?;
-            if header.max_timestamp > newest.map_or(-1, |entry| entry.timestamp_ms) {
-                newest = Some(TimeEntry { timestamp_ms: header.max_timestamp, relative_offset: entry.relative_offset });
-            }
-            if builder.starts_interval(position, config) {
-                offsets.push(entry);
-                times.extend(newest);
-            }
-        }
-        times.extend(newest);
-        let found =
-            newest.map_or((-1, -1), |entry| (entry.timestamp_ms, self.base_offset + i64::from(entry.relative_offset)));
-        {
-            // An append during the scan may have brought a later timestamp.
-            let mut state = self.state();
-            state.max_timestamp = state.max_timestamp.filter(|known| known.0 > found.0).or(Some(found));
-        }
-        let replaced = self.offset_index.replace(offsets).and_then(|()| self.time_index.replace(times));
-        let replaced = replaced.and_then(|()| self.add_time_entry());
-        self.indexes_synced.store(false, Ordering::Release);
-        replaced
-    }
-
     /// Cuts everything from the first batch that ends at or after `record_offset`.
     pub(crate) fn truncate_to(&self, record_offset: i64) -> Result<()> {
         self.state().ends.clear();
-        let Some(batch) = self.find(record_offset)? else { return Ok(()) };
-        self.offset_index.truncate_to(|entry| u64::from(entry.position) < batch.position)?;
+        let found = self.find(record_offset)?.map(|batch| batch.position);
+        let damaged = self.first_damage(|damage| damage.offsets.start >= record_offset).map(|it| it.positions.start);
+        let Some(position) = found.into_iter().chain(damaged).min() else { return Ok(()) };
+        self.offset_index.truncate_to(|entry| u64::from(entry.position) < position)?;
         self.time_index.truncate_to(|entry| self.base_offset + i64::from(entry.relative_offset) < record_offset)?;
         self.transaction_index.truncate_to(|aborted| aborted.last_offset < record_offset)?;
-        self.log.set_len(batch.position)?;
-        self.size_bytes.store(batch.position, Ordering::Release);
+        self.log.set_len(position)?;
+        self.size_bytes.store(position, Ordering::Release);
+        let damage = self.damage();
+        let kept = damage.iter().flat_map(|damage| damage.iter()).filter(|damage| damage.positions.start < position);
+        self.set_damage(kept.cloned().collect());
         *self.state() = SegmentState::default();
         // What the time index lost since its last entry is found by walking the batches behind it.
         self.reload_max_timestamp()?;
@@ -620,38 +584,5 @@ impl Segment {
         self.offset_index.release_memory();
         self.time_index.release_memory();
         self.transaction_index.release_memory();
-    }
-}
-
-/// Adds index entries batch by batch, as Kafka's recovery does.
-#[derive(Default)]
-struct IndexBuilder {
-    last_entry_position: u64,
-}
-
-impl IndexBuilder {
-    fn add(&mut self, segment: &Segment, header: &BatchHeader, position: u64, config: &LogConfig) -> Result<()> {
-        {
-            let mut state = segment.state();
-            if position == 0 {
-                state.first_timestamp_ms = Some(header.max_timestamp);
-            }
-            if state.max_timestamp.is_none_or(|(timestamp_ms, _)| header.max_timestamp > timestamp_ms) {
-                state.max_timestamp = Some((header.max_timestamp, header.last_offset()));
-            }
-        }
-        if self.starts_interval(position, config) {
-            segment.add_index_entries(header.last_offset(), position)?;
-        }
-        Ok(())
-    }
-
-    /// Whether the batch at `position` gets index entries. If so, the next interval is measured from it.
-    fn starts_interval(&mut self, position: u64, config: &LogConfig) -> bool {
-        let is_due = position - self.last_entry_position > u64::from(config.index_interval_bytes);
-        if is_due {
-            self.last_entry_position = position;
-        }
-        is_due
     }
 }

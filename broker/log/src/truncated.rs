@@ -1,4 +1,4 @@
-//! Committed records that a follower had to truncate. They are kept as segment files in the log directory itself, where Apache Kafka
+//! Committed records that a follower had to truncate, or that recovery or a repair had to remove. They are kept as segment files in the log directory itself, where Apache Kafka
 //! ignores them and where they outlive the partition's directory.
 //!
 //! A file's name is `<first offset>.<topic>-<partition>.<time of the truncation in ms>.truncated.log`. It begins like a segment's,
@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::error::{LogError, Result};
-use crate::files::FileSystem;
+use crate::files::{FileCache, FileSystem, read_or_zero};
 use crate::names::TopicPartition;
+use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
 
 const SUFFIX: &str = ".truncated.log";
@@ -37,86 +38,89 @@ fn time_of(file_name: &str) -> Option<i64> {
     file_name.strip_suffix(SUFFIX)?.rsplit_once('.')?.1.parse().ok()
 }
 
+/// The end of a segment.
+pub(crate) struct Tail<'a> {
+    pub(crate) segment: &'a Segment,
+    pub(crate) position: u64,
+    pub(crate) first_offset: i64,
+}
+
 /// Where the records of one truncation go.
 pub(crate) struct Destination<'a> {
-    pub(crate) file_system: &'a dyn FileSystem,
-    pub(crate) log_dir: &'a Path,
+    pub(crate) cache: &'a FileCache,
+    /// The partition's directory.
+    pub(crate) directory: &'a Path,
     pub(crate) topic_partition: &'a TopicPartition,
-    pub(crate) now_ms: i64,
-    /// Fails if the disk has no room for a copy of that many bytes.
-    pub(crate) check_space: &'a dyn Fn(usize) -> Result<()>,
+    pub(crate) reserve: Option<&'a Reserve>,
 }
 
 impl Destination<'_> {
-    /// Durably saves the batches of `shortened` from `end_offset` on, and all of `deleted`. Returns the files. A failure leaves none.
-    pub(crate) fn save(
-        &self,
-        shortened: Option<&Segment>,
-        end_offset: i64,
-        deleted: &[Arc<Segment>],
-    ) -> Result<Vec<PathBuf>> {
+    /// Durably saves the end of one segment, and whole segments. Returns the files. A failure leaves none.
+    pub(crate) fn save(&self, tail: Option<Tail<'_>>, whole: &[Arc<Segment>]) -> Result<Vec<PathBuf>> {
         let mut files = Vec::new();
-        let saved = self.save_into(&mut files, shortened, end_offset, deleted);
+        let saved = self.save_into(&mut files, tail, whole);
         if saved.is_err() {
             // The log is still whole, and a partial copy may be what fills the disk.
-            files.iter().for_each(|path| drop(self.file_system.remove_file(path)));
+            files.iter().for_each(|path| drop(self.cache.remove_file(path)));
         }
         saved.map(|()| files)
     }
 
-    fn save_into(
-        &self,
-        files: &mut Vec<PathBuf>,
-        shortened: Option<&Segment>,
-        end_offset: i64,
-        deleted: &[Arc<Segment>],
-    ) -> Result<()> {
-        if let Some(segment) = shortened
-            && let Some(first) = segment.find(end_offset)?
-        {
-            let path = self.unused_path(first.header.base_offset)?;
+    fn save_into(&self, files: &mut Vec<PathBuf>, tail: Option<Tail<'_>>, whole: &[Arc<Segment>]) -> Result<()> {
+        if let Some(Tail { segment, position, first_offset }) = tail {
+            let path = self.unused_path(first_offset)?;
             files.push(path.clone());
-            self.copy(segment, first.position, &path)?;
+            self.copy(segment, position, &path)?;
         }
-        for segment in deleted.iter().filter(|segment| segment.size_bytes() > 0) {
+        for segment in whole.iter().filter(|segment| segment.size_bytes() > 0) {
             let path = self.unused_path(segment.base_offset)?;
             files.push(path.clone());
             // A link needs no space. It fails if the partition's directory is on another file system.
-            match self.file_system.hard_link(&segment.log.path(), &path) {
-                Ok(()) => self
-                    .file_system
-                    .open(&path, false)
-                    .and_then(|file| file.sync())
-                    .map_err(LogError::storage("sync", &path))?,
+            match self.cache.hard_link(&segment.log.path(), &path) {
+                Ok(()) => {
+                    let synced = self.cache.open(&path, false).and_then(|file| file.sync());
+                    synced.map_err(LogError::storage("sync", &path))?;
+                }
                 Err(_) => self.copy(segment, 0, &path)?,
             }
         }
-        self.file_system.sync_dir(self.log_dir).map_err(LogError::storage("sync", self.log_dir))
+        self.cache.sync_dir(self.log_dir()).map_err(LogError::storage("sync", self.log_dir()))
+    }
+
+    fn log_dir(&self) -> &Path {
+        self.directory.parent().expect("a partition's directory is in a log directory")
     }
 
     fn unused_path(&self, first_offset: i64) -> Result<PathBuf> {
         let topic: String = self.topic_partition.topic.chars().take(TOPIC_CHARACTERS_MAX).collect();
         let partition = self.topic_partition.partition;
-        let mut time_ms = self.now_ms;
+        let mut time_ms = self.cache.clock().now_ms();
         loop {
-            let path = self.log_dir.join(format!("{first_offset:020}.{topic}-{partition}.{time_ms}{SUFFIX}"));
-            if !self.file_system.exists(&path)? {
+            let path = self.log_dir().join(format!("{first_offset:020}.{topic}-{partition}.{time_ms}{SUFFIX}"));
+            if !self.cache.exists(&path)? {
                 return Ok(path);
             }
             time_ms += 1;
         }
     }
 
+    fn check_space(&self, size_bytes: usize) -> Result<()> {
+        let Some(reserve) = self.reserve else { return Ok(()) };
+        reserve.admit(self.cache, self.cache.clock().monotonic_now(), Writer::Copy, size_bytes)
+    }
+
     /// Copies a segment from the byte `start` to its end.
     fn copy(&self, segment: &Segment, start: u64, path: &Path) -> Result<()> {
-        (self.check_space)((segment.size_bytes() - start) as usize)?;
-        let file = self.file_system.open(path, true).map_err(LogError::storage("create", path))?;
+        self.check_space((segment.size_bytes() - start) as usize)?;
+        let source = segment.log.get()?;
+        let file = self.cache.open(path, true).map_err(LogError::storage("create", path))?;
         let mut buffer = vec![0; COPY_BYTES];
         for position in (start..segment.size_bytes()).step_by(COPY_BYTES) {
-            let count = segment.log.read_at(&mut buffer, position)?;
+            let part = &mut buffer[..COPY_BYTES.min((segment.size_bytes() - position) as usize)];
+            read_or_zero(&*source, part, position).map_err(LogError::storage("read", &segment.log.path()))?;
             // Other copies may have begun since the first check.
-            (self.check_space)(count)?;
-            file.write_all_at(&[&buffer[..count]], position - start).map_err(LogError::storage("write", path))?;
+            self.check_space(part.len())?;
+            file.write_all_at(&[part], position - start).map_err(LogError::storage("write", path))?;
         }
         file.sync().map_err(LogError::storage("sync", path))
     }

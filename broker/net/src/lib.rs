@@ -36,4 +36,5 @@ pub mod refusals;
 pub mod reply;
 pub mod request_metrics;
 pub mod rights;
+pub mod scrub_api;
 mod wrong_node;

@@ -1,9 +1,9 @@
 //! Connections to other brokers for requests that come many at once and each wait for something of their own.
 
-use std::{collections::BTreeMap, marker::PhantomData, ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_protocol::Request;
+use kedge_protocol::{ApiKey, Request};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -34,19 +34,23 @@ struct Peer {
     at_once: Arc<Semaphore>,
 }
 
-/// A connection that is ready for one request of the type `R`.
+/// A connection that is ready for one request.
 #[derive(Debug)]
-pub struct PooledConnection<R> {
+pub struct PooledConnection {
     peer: Arc<Peer>,
     connection: NodeConnection,
     api_version: i16,
     _permit: OwnedSemaphorePermit,
-    request: PhantomData<fn(R)>,
 }
 
-impl<R: Request> PooledConnection<R> {
+impl PooledConnection {
+    /// The version in which the request is sent.
+    pub fn api_version(&self) -> i16 {
+        self.api_version
+    }
+
     /// Sends the request. After a response, the connection returns to the pool.
-    pub async fn call(mut self, request: &R, deadline: Duration) -> Result<R::Response, ClientError> {
+    pub async fn call<R: Request>(mut self, request: &R, deadline: Duration) -> Result<R::Response, ClientError> {
         let answer = self.connection.call(self.api_version, request, deadline).await?;
         self.peer.idle.lock().push(self.connection);
         Ok(answer)
@@ -69,17 +73,18 @@ impl ConnectionPool {
         request: &R,
         deadline: Duration,
     ) -> Result<R::Response, ClientError> {
-        self.connect::<R>(image, broker_id, spoken, deadline).await?.call(request, deadline).await
+        self.connect(image, broker_id, R::KEY, spoken, deadline).await?.call(request, deadline).await
     }
 
     /// The part of [`ConnectionPool::call`] before the request is sent, which can be given up without any effect.
-    pub async fn connect<R: Request>(
+    pub async fn connect(
         &self,
         image: &Image,
         broker_id: BrokerId,
+        key: ApiKey,
         spoken: RangeInclusive<i16>,
         deadline: Duration,
-    ) -> Result<PooledConnection<R>, ClientError> {
+    ) -> Result<PooledConnection, ClientError> {
         let unreachable = |error| ClientError::Unreachable(Box::new(error));
         let no_address = || unreachable(std::io::Error::other("the metadata has no address for this broker").into());
         let peer = self.peer(image, broker_id).ok_or_else(no_address)?;
@@ -93,8 +98,8 @@ impl ConnectionPool {
                 opened.map_err(unreachable)?.meant_for(broker_id)
             }
         };
-        let api_version = connection.agree(R::KEY, spoken, deadline).await?;
-        Ok(PooledConnection { peer, connection, api_version, _permit: permit, request: PhantomData })
+        let api_version = connection.agree(key, spoken, deadline).await?;
+        Ok(PooledConnection { peer, connection, api_version, _permit: permit })
     }
 
     fn peer(&self, image: &Image, broker_id: BrokerId) -> Option<Arc<Peer>> {

@@ -21,6 +21,12 @@ pub const RAFT_RPC_API: ApiKey = ApiKey(32_000);
 /// A broker asks the controller under this key whether it may lead with a log that may be incomplete.
 pub const COMPARE_LOGS_API: ApiKey = ApiKey(32_002);
 
+/// A broker asks the controller under this key to elect another leader in the place of a damaged replica.
+pub const TRANSFER_LEADERSHIP_API: ApiKey = ApiKey(32_003);
+
+/// `kedge scrub` and other brokers start scrubs under this key, and ask for their results.
+pub const SCRUB_API: ApiKey = ApiKey(32_004);
+
 /// Whether an API is Kedge's own. ApiVersions lists those only to Kedge.
 pub(crate) fn is_private(key: ApiKey) -> bool {
     key >= RAFT_RPC_API
@@ -113,6 +119,8 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::UPDATE_RAFT_VOTER, &[(ClusterAction, Cluster)]),
     (RAFT_RPC_API, &[(ClusterAction, Cluster)]),
     (COMPARE_LOGS_API, &[(ClusterAction, Cluster)]),
+    (TRANSFER_LEADERSHIP_API, &[(ClusterAction, Cluster)]),
+    (SCRUB_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     (NODE_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     // Before anybody can have a right, and what a client says of itself.
     (ApiKey::API_VERSIONS, &[]),

@@ -15,7 +15,7 @@ use tokio::{
 };
 use tracing::{error, info};
 
-use super::{Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs};
+use super::{Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs, scrub};
 
 /// Pause between two tries to open logs for which there was no file descriptor.
 const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -86,6 +86,7 @@ impl ReplicaManager {
         tasks.push(self.every(config.offset_checkpoint_interval, |manager| {
             manager.checkpointed("recovery points", manager.logs.checkpoint_recovery_points());
             manager.checkpointed("log start offsets", manager.logs.checkpoint_log_start_offsets());
+            manager.checkpointed("the times of scrubs", manager.logs.checkpoint_scrub_times());
             for (partition, problem) in manager.logs.idle_pass() {
                 manager.maintenance_failed("sync", &partition, &problem);
             }
@@ -107,6 +108,7 @@ impl ReplicaManager {
         if config.cleaner.is_enabled {
             tasks.push(tokio::spawn(cleaner::run(Arc::downgrade(self))));
         }
+        tasks.extend(scrub::start(self));
         self.tasks.lock().extend(tasks);
     }
 
@@ -176,6 +178,7 @@ impl ReplicaManager {
 
     pub(super) fn maintenance_failed(&self, what: &str, topic_partition: &TopicPartition, problem: &LogError) {
         error!(partition = %topic_partition, %problem, "cannot {what} a log");
+        self.suspect_damage(topic_partition, problem);
         let _roles = self.lock_roles();
         let hit = self.online().into_iter().find(|partition| partition.log().topic_partition() == topic_partition);
         if let (true, Some(partition)) = (problem.is_storage(), hit) {

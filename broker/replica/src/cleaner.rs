@@ -10,11 +10,10 @@ use kedge_config::KafkaConfig;
 use kedge_log::CleanerMemory;
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 use kedge_net::blocking::elsewhere;
-use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::Instant};
 use tracing::{error, info, warn};
 
-use super::ReplicaManager;
+use super::{ReplicaManager, byte_rate::ByteRate};
 
 /// The `log.cleaner.*` keys that are no defaults of topic configs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -93,32 +92,9 @@ impl CleanerConfig {
     }
 }
 
-/// Keeps all threads together below a number of bytes a second.
-#[derive(Debug, Default)]
-struct Throttle {
-    /// When the bytes taken so far are paid for.
-    paid_at: Mutex<Option<Instant>>,
-}
-
-impl Throttle {
-    /// How long to rest after `bytes` more.
-    fn pause_after(&self, bytes: usize, bytes_per_second_max: f64) -> Duration {
-        let price = Duration::try_from_secs_f64(bytes as f64 / bytes_per_second_max).unwrap_or_default();
-        // Only a bound that can be felt costs anything.
-        if price.is_zero() {
-            return price;
-        }
-        let now = Instant::now();
-        let mut paid_at = self.paid_at.lock();
-        let due = paid_at.map_or(now, |paid_at| paid_at.max(now)) + price;
-        *paid_at = Some(due);
-        due - now
-    }
-}
-
 /// Cleans until the manager is gone or the task is aborted. Aborted, it leaves a cleaning behind that the log manager's stop ends.
 pub(super) async fn run(manager: Weak<ReplicaManager>) {
-    let throttle = Arc::new(Throttle::default());
+    let throttle = Arc::new(ByteRate::default());
     let mut threads = JoinSet::new();
     loop {
         let Some(strong) = manager.upgrade() else { return };
@@ -131,7 +107,7 @@ pub(super) async fn run(manager: Weak<ReplicaManager>) {
     }
 }
 
-async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttle: Arc<Throttle>) {
+async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttle: Arc<ByteRate>) {
     let Some(manager) = manager.upgrade() else { return };
     let cleaned = elsewhere(move || manager.clean_filthiest(&config, &throttle)).await;
     let has_cleaned = cleaned.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
@@ -142,7 +118,7 @@ async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttl
 
 impl ReplicaManager {
     /// Returns whether another try at once can have another result: a log was cleaned further than before, or is left out now.
-    fn clean_filthiest(&self, config: &CleanerConfig, throttle: &Throttle) -> bool {
+    fn clean_filthiest(&self, config: &CleanerConfig, throttle: &ByteRate) -> bool {
         let started_at = Instant::now();
         let pause_after = |bytes| throttle.pause_after(bytes, config.io_bytes_per_second_max);
         match self.logs.clean_filthiest(config.memory(), &pause_after) {
@@ -173,8 +149,9 @@ impl ReplicaManager {
             Some((partition, Err(problem))) => {
                 error!(
                     %partition, %problem,
-                    "[LogCleaner] cannot clean this log; it will be skipped until the next start"
+                    "[LogCleaner] cannot clean this log; it will be skipped until its repair or the next start"
                 );
+                self.suspect_damage(&partition, &problem);
                 false
             }
             Some((_, Ok(None))) | None => false,
@@ -205,15 +182,5 @@ mod tests {
         let expected = CleanerMemory { dedupe_buffer_bytes: 2_000_000, load_factor: 0.5, io_buffer_bytes: 2_000 };
         assert_eq!(config.memory(), expected);
         assert_eq!((config.io_bytes_per_second_max, config.backoff), (1000.5, Duration::from_millis(7)));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn bytes_are_paid_for_one_after_the_other() {
-        let throttle = Throttle::default();
-        assert_eq!(throttle.pause_after(1 << 30, f64::MAX), Duration::ZERO);
-        assert_eq!(throttle.pause_after(500, 1000.0), Duration::from_millis(500));
-        assert_eq!(throttle.pause_after(500, 1000.0), Duration::from_secs(1), "another thread's come on top");
-        tokio::time::advance(Duration::from_secs(5)).await;
-        assert_eq!(throttle.pause_after(500, 1000.0), Duration::from_millis(500), "what was not used is lost");
     }
 }

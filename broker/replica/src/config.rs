@@ -6,7 +6,7 @@ use kedge_config::{KafkaConfig, RACK_AWARE_SELECTOR};
 use kedge_log::{LogConfig, TruncatedRetention};
 use kedge_metadata_state::BrokerId;
 
-use super::{CleanerConfig, QuotaWindows};
+use super::{CleanerConfig, QuotaWindows, ScrubConfig};
 
 /// How long a sealed segment waits for its flush at most.
 const SEALED_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
@@ -68,6 +68,8 @@ pub struct ReplicaConfig {
     pub offset_checkpoint_interval: Duration,
     /// The log cleaner.
     pub cleaner: CleanerConfig,
+    /// `kedge.scrub.…`.
+    pub scrub: ScrubConfig,
 }
 
 impl ReplicaConfig {
@@ -118,6 +120,10 @@ impl ReplicaConfig {
             flush_interval: ms(config.log_flush_scheduler_interval_ms).min(SEALED_FLUSH_INTERVAL),
             offset_checkpoint_interval: ms(checkpoint_ms.into()),
             cleaner: CleanerConfig::from_kafka(config),
+            scrub: ScrubConfig {
+                interval: u64::try_from(config.kedge_scrub_interval_ms).ok().map(Duration::from_millis),
+                bytes_per_second_max: config.kedge_scrub_max_bytes_per_second as f64,
+            },
         }
     }
 

@@ -17,7 +17,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
     config::ReplicaConfig, isr::PartitionQueue, last_replica::Contacts, metrics::ReplicaMetrics, pauses::Pauses,
-    pipelining::KedgeFollowers, throttle::Throttles,
+    pipelining::KedgeFollowers, scrub::Scrubber, throttle::Throttles,
 };
 use crate::LinkCell;
 
@@ -57,6 +57,8 @@ pub(crate) struct ReplicaContext {
     pub(crate) failed_logs: PartitionQueue,
     /// Partitions whose log could not be opened, or not be cut to its end, for want of file descriptors.
     without_descriptors: Mutex<BTreeSet<TopicIdPartition>>,
+    /// What is known of damage, and which scrubs are asked for.
+    pub(crate) scrubber: Scrubber,
     /// What holds replication back.
     pub(crate) throttles: Throttles,
     /// Counters.
@@ -78,6 +80,7 @@ impl ReplicaContext {
     ) -> ReplicaContext {
         let contacts = Contacts::new(config);
         ReplicaContext {
+            scrubber: Scrubber::new(config, connector.clone()),
             broker_id: config.broker_id,
             clock,
             link,

@@ -88,7 +88,10 @@ impl ReplicaManager {
         let mut gathered = Gathered { params, looked, size_bytes: 0, available_bytes: 0, urgent: 0 };
         let mut budget = Budget { remaining_bytes: params.max_bytes, min_one_batch: true };
         for target in targets {
-            let partition = target.id.and_then(|id| self.find(id));
+            let partition = target.id.and_then(|id| match params.reader {
+                Reader::Debugger => self.find(id).or_else(|code| self.find_removed(id).ok_or(code)),
+                _ => self.find(id),
+            });
             if is_session {
                 register_session(params.reader, &partition, &waiter, target.number);
             }

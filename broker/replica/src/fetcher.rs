@@ -541,6 +541,7 @@ impl Fetcher {
             Err(error) if error.is_disk_full() => self.back_off(asked, &error.to_string(), DISK_FULL_BACKOFF),
             Err(error) => {
                 self.set_back(asked, &error.to_string());
+                asked.partition.suspect_damage(&error);
                 if error.is_storage() {
                     asked.partition.failed(&error);
                 }

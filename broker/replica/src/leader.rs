@@ -243,6 +243,11 @@ impl LeaderState {
         self.followers.contains_key(&broker_id)
     }
 
+    /// Whether a follower has fetched the same offset again although there were more records.
+    pub(crate) fn is_stalled(&self, broker_id: BrokerId) -> bool {
+        self.followers.get(&broker_id).is_some_and(|follower| follower.is_stalled)
+    }
+
     pub(crate) fn lacks_a_follower(&self) -> bool {
         self.followers.keys().any(|broker_id| !self.committed_isr.contains(broker_id))
     }

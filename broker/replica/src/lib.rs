@@ -11,6 +11,7 @@
 //! - `roles`: makes replicas leaders or followers when the metadata changes.
 //! - `throttle`, `pace`: limit the replication rate, by configured throttles and automatically.
 //! - `cleaner`: the log compaction threads.
+//! - `scrub`: finds damage in the logs, and repairs it from other replicas.
 //! - `last_replica`: syncs a partition to disk when only one in-sync replica is left.
 //! - `produce`, `fetch`: handle a request that covers many partitions, including its waiting.
 //! - `relay`: forwards produced records to a partition's leader on another broker.
@@ -32,6 +33,7 @@
 
 pub mod api;
 mod background;
+mod byte_rate;
 mod cells;
 mod cleaner;
 mod config;
@@ -61,6 +63,7 @@ mod pipelining;
 mod produce;
 mod relay;
 mod roles;
+mod scrub;
 mod sweep;
 mod throttle;
 mod tiered;
@@ -75,8 +78,8 @@ use std::{
 
 use bytes::Bytes;
 use kedge_config::KafkaConfig;
-use kedge_log::LogManager;
-use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
+use kedge_log::{LogManager, SliceCheck};
+use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -93,6 +96,7 @@ pub use metrics::{
 pub use pipelining::Pipelining;
 pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
+pub use scrub::ScrubConfig;
 pub use throttle::QuotaWindows;
 
 pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
@@ -246,11 +250,14 @@ impl ReplicaManager {
             (gauges.fetch_sessions, gauges.fetch_session_partitions) = sessions.size();
             gauges.fetch_session_evictions = sessions.evictions;
         }
+        gauges.damaged_partitions = self.context.scrubber.damaged().len();
+        gauges.removed_partitions = self.logs.removed_logs().len();
         for hosted in hosted.values() {
             match hosted {
                 Hosted::Offline(_) => gauges.offline_partitions += 1,
                 Hosted::Online(partition) => {
                     let Some(isr) = partition.isr_gauges() else { continue };
+                    gauges.awaited_brokers.extend(partition.awaited_brokers());
                     gauges.led_partitions += 1;
                     gauges.under_replicated_partitions += usize::from(isr.is_under_replicated());
                     gauges.under_min_isr_partitions += usize::from(isr.is_under_min_isr());
@@ -260,11 +267,6 @@ impl ReplicaManager {
             }
         }
         gauges
-    }
-
-    /// For each partition that waits for a comparison of logs, the brokers that it waits for.
-    pub fn awaited_brokers(&self) -> Vec<Vec<BrokerId>> {
-        self.online().iter().filter_map(|partition| partition.awaited_brokers()).collect()
     }
 
     /// Each partition whose log can be used.
@@ -370,8 +372,11 @@ impl ReplicaManager {
         let partition = self.find(id)?;
         let bytes = partition.with_leader(-1, |log, _, _| {
             let from_offset = from_offset.max(log.log_start_offset());
-            let slice = log.read(from_offset, max_bytes, i64::MAX, true).map_err(|error| partition.failed(&error))?;
-            slice.read_bytes().map_err(|error| partition.failed(&error))
+            let read = log.read(from_offset, max_bytes, i64::MAX, true).and_then(|mut slice| {
+                slice.check(SliceCheck::Everything)?;
+                slice.read_bytes()
+            });
+            read.map_err(|error| partition.failed(&error))
         })?;
         let mut batches = BatchIter::of_any_format(&bytes);
         // The size limit may have cut the last one.

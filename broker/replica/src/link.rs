@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 pub use kedge_controller::{
+    leadership_transfer::Transfer,
     log_comparison::{Comparison, LogEnd, Verdict},
     producer_ids::ProducerIdBlock,
 };
@@ -107,6 +108,12 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
     /// Asks whether this broker may lead partitions of which it may have lost records; one verdict per comparison, in order.
     /// Apache Kafka and older versions of Kedge refuse with UNSUPPORTED_VERSION.
     async fn compare_logs(&self, _comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
+        Err(LinkError::Unavailable("this link has no controller".to_owned()))
+    }
+
+    /// Asks for other leaders of partitions whose logs are damaged here. Apache Kafka and older versions of Kedge refuse with
+    /// UNSUPPORTED_VERSION.
+    async fn transfer_leadership(&self, _transfers: Vec<Transfer>) -> Result<(), LinkError> {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }
 

@@ -72,6 +72,6 @@ async fn compare(context: &ReplicaContext, candidates: &[(Arc<Partition>, Compar
             partition.take_verdict(comparison, verdict);
         }
     });
-    let still_candidates = candidates.iter().filter(|(partition, _)| partition.comparison().is_some());
+    let still_candidates = candidates.iter().filter(|(partition, _)| partition.is_candidate());
     still_candidates.map(|(partition, _)| partition.id()).collect()
 }

@@ -220,6 +220,7 @@ pub(super) async fn run(manager: Weak<ReplicaManager>, moves: Arc<DirectoryMoves
         strong.directory_moves.promised().remove(&partition.id());
         if let Err(problem) = moved {
             warn!(partition = partition.name(), %problem, "cannot copy a replica to another log directory");
+            partition.suspect_damage(&problem);
             may_block(|| {
                 let _roles = strong.lock_roles();
                 strong.fail_directory_of(&problem);

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_protocol::ErrorCode;
 use parking_lot::Mutex;
 
@@ -117,6 +117,12 @@ pub struct ReplicaMetrics {
     pub truncations: AtomicU64,
     /// Truncations that removed records below the high watermark.
     pub truncations_below_high_watermark: AtomicU64,
+    /// Bytes that scrubs have checked.
+    pub scrubbed_bytes: AtomicU64,
+    /// Indexes and leader epochs that scrubs have corrected.
+    pub scrub_corrections: AtomicU64,
+    /// Damaged segments that were replaced.
+    pub repaired_segments: AtomicU64,
     /// Leaderships taken, one per leader epoch.
     pub became_leader: AtomicU64,
     /// Times a partition began to follow, one per leader epoch.
@@ -148,7 +154,7 @@ impl ReplicaMetrics {
 }
 
 /// What the partitions hosted here look like now.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaGauges {
     /// Partitions with a replica here.
     pub partitions: usize,
@@ -164,6 +170,12 @@ pub struct ReplicaGauges {
     pub reassigning_partitions: usize,
     /// Partitions whose log could not be opened.
     pub offline_partitions: usize,
+    /// Partitions whose log has known damage.
+    pub damaged_partitions: usize,
+    /// Logs that are kept after a reassignment.
+    pub removed_partitions: usize,
+    /// For each partition that waits for a comparison of logs, the brokers that it waits for.
+    pub awaited_brokers: Vec<Vec<BrokerId>>,
     /// Incremental fetch sessions.
     pub fetch_sessions: usize,
     /// Partitions in them.

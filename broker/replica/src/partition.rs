@@ -524,14 +524,26 @@ impl Partition {
     /// offline soon.
     pub(crate) fn failed(&self, error: &LogError) -> ErrorCode {
         let code = error.error_code();
+        if let LogError::KnownDamage { .. } = error {
+            // Clients retry a storage error without a word, and report the other one to the application.
+            return if self.context.scrubber.is_beyond_repair(self.id) { ErrorCode::CORRUPT_MESSAGE } else { code };
+        }
         if code != ErrorCode::OFFSET_OUT_OF_RANGE {
             warn!(partition = self.name(), %error, "log operation failed");
         }
+        self.suspect_damage(error);
         if error.is_storage() {
             // Not here: callers hold the partition's lock.
             self.context.failed_logs.push(self.id);
         }
         code
+    }
+
+    /// Has a segment scrubbed soon if the error has met damage in it.
+    pub(crate) fn suspect_damage(&self, error: &LogError) {
+        if let Some(base_offset) = error.corrupt_segment() {
+            self.context.scrubber.suspect(self.id, base_offset);
+        }
     }
 }
 

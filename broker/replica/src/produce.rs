@@ -198,10 +198,10 @@ impl ReplicaManager {
                 Ok((partition, append))
             }
             Err(failure) => {
-                if let AppendFailure::Log(error) = &failure
-                    && error.is_storage()
-                {
-                    partition.failed(error);
+                match &failure {
+                    AppendFailure::Log(error) if error.is_storage() => drop(partition.failed(error)),
+                    AppendFailure::Log(error) => partition.suspect_damage(error),
+                    AppendFailure::Refused(_) => {}
                 }
                 Err(failure.into())
             }

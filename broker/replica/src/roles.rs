@@ -280,7 +280,10 @@ impl ReplicaManager {
         };
         self.hosted.write().insert(id, hosted.clone());
         match hosted {
-            Hosted::Online(partition) => Some(partition),
+            Hosted::Online(partition) => {
+                self.context.scrubber.note_damage(id, &partition.log());
+                Some(partition)
+            }
             Hosted::Offline(_) => None,
         }
     }
@@ -391,6 +394,7 @@ impl ReplicaManager {
     /// Deletes a replica that metadata no longer gives to this broker, with its log.
     fn remove(&self, id: TopicIdPartition) {
         let removed = self.hosted.write().remove(&id);
+        self.context.scrubber.forget(id);
         let Some(Hosted::Online(partition)) = removed else { return };
         partition.stop(&*self.fetchers);
         // A failure has been logged, and has taken the directory offline.
@@ -399,8 +403,14 @@ impl ReplicaManager {
 
     /// The caller holds `roles`.
     fn delete_log(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
-        let deleted = self.logs.delete(topic_partition);
+        let is_kept = self.keeps_removed_log(topic_partition);
+        let deleted =
+            if is_kept { self.logs.remove_and_keep(topic_partition) } else { self.logs.delete(topic_partition) };
         match &deleted {
+            Ok(()) if is_kept => {
+                info!(partition = %topic_partition, "replica removed; its log is kept until the leader has scrubbed its own");
+                self.context.scrubber.log_removed.notify_one();
+            }
             Ok(()) => info!(partition = %topic_partition, "replica deleted"),
             Err(problem) => {
                 error!(partition = %topic_partition, %problem, "cannot delete the replica's log");
@@ -413,6 +423,7 @@ impl ReplicaManager {
     /// Stops a replica and keeps its log.
     fn stop_hosting(&self, id: TopicIdPartition) {
         let stopped = self.hosted.write().remove(&id);
+        self.context.scrubber.forget(id);
         if let Some(Hosted::Online(partition)) = stopped {
             partition.stop(&*self.fetchers);
         }

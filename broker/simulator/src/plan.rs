@@ -24,6 +24,8 @@ pub(crate) enum Event {
     LoseDisk(BrokerId),
     /// Its process is killed, and one bit of each of its partitions is flipped.
     FlipBits(BrokerId),
+    /// One old batch of each of its partitions is damaged, whether it runs or not.
+    Damage(BrokerId),
     Start(BrokerId),
     /// It is told to stop in order, and started again when it has. Only in ZooKeeper mode.
     Restart(BrokerId),
@@ -98,6 +100,14 @@ pub(crate) fn add_data_loss(plan: &mut Plan, random: &mut Random) {
         ]);
         plan.push((lost_at - random.one_of(&[0, 100, 600, 1_500]), failure));
         plan.push((lost_at + 1 + random.below(3_000) as u64, repair));
+    }
+    plan.sort_by_key(|(at, _)| *at);
+}
+
+/// Adds damage on every broker to a plan.
+pub(crate) fn add_damage(plan: &mut Plan, random: &mut Random) {
+    for broker_id in [BROKERS; 3].concat() {
+        plan.push((2_000 + random.below(CHAOS_MS - 2_000), Event::Damage(broker_id)));
     }
     plan.sort_by_key(|(at, _)| *at);
 }

@@ -81,6 +81,19 @@ fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
 }
 
 #[test]
+fn damage_in_different_places_on_every_broker_is_repaired() {
+    for (is_on_zookeeper, has_moves) in [(false, false), (true, false), (false, true)] {
+        let how = How { has_damage: true, has_partitions: true, is_on_zookeeper, has_moves, ..How::default() };
+        all_end_well(how, 0..seed_count(4, SEEDS / 2), &["repaired a segment"]);
+    }
+}
+
+#[test]
+fn a_repair_that_gives_up_is_found() {
+    is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "damage is not repaired", 0);
+}
+
+#[test]
 fn a_replica_that_leads_without_a_comparison_is_found() {
     for is_on_zookeeper in [false, true] {
         let how = How { has_data_loss: true, is_on_zookeeper, ..How::default() };

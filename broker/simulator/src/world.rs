@@ -1,6 +1,7 @@
 //! Brokers, controllers and clients, each kind in processes of its own, in lockstep; what befalls them, and what must be true of them.
 
 mod cleanup;
+mod damage;
 mod durability;
 mod how;
 mod old_offsets;
@@ -230,6 +231,9 @@ impl World {
         self.run_until("no topics", |world| world.witness.is_idle())?;
         self.begin_load();
         self.endure_faults()?;
+        if self.how.has_damage {
+            self.run_until("damage is not repaired", World::is_undamaged)?;
+        }
         self.read("late");
         self.run_until("does not come to rest", World::is_at_rest)?;
         BROKERS.into_iter().for_each(|broker_id| self.tell_deeds(broker_id));
@@ -433,6 +437,7 @@ impl World {
                 };
                 damaged.expect("the files can be changed");
             }
+            Event::Damage(broker_id) => self.damage_batches(broker_id),
             Event::Start(broker_id) if self.brokers.contains_key(&broker_id) => {}
             Event::Start(broker_id) => self.start(broker_id),
             Event::Hang(broker_id) | Event::Resume(broker_id) => {
@@ -485,7 +490,11 @@ impl World {
     fn tell_deeds(&self, broker_id: BrokerId) {
         let Some(services) = self.services(broker_id) else { return };
         let metrics = services.replicas.metrics();
-        let deeds = [(&metrics.truncations, "truncated"), (&metrics.duplicate_batches, "dropped a duplicate")];
+        let deeds = [
+            (&metrics.truncations, "truncated"),
+            (&metrics.duplicate_batches, "dropped a duplicate"),
+            (&metrics.repaired_segments, "repaired a segment"),
+        ];
         for (_, deed) in deeds.into_iter().filter(|(count, _)| count.load(Ordering::Relaxed) > 0) {
             self.witness.tell(format_args!("broker {broker_id} {deed}"));
         }

@@ -28,6 +28,7 @@ pub mod perf;
 pub mod produce;
 pub mod reassign;
 mod schema_json;
+pub mod scrub;
 pub mod topics;
 pub mod transactions;
 

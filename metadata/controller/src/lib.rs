@@ -38,6 +38,7 @@ pub mod features;
 pub mod group_configs;
 pub mod isr;
 pub mod kafka_definitions;
+pub mod leadership_transfer;
 pub mod limits;
 pub mod liveness;
 pub mod log_comparison;

@@ -48,6 +48,8 @@ pub enum PlantedBug {
     LastReplicaDoesNotSync,
     /// An elected replica leads at once, although it may have lost records.
     LogsAreNotCompared,
+    /// A repair removes the damaged records when the other replicas do not answer.
+    RepairGivesUp,
     /// A coordinator takes groups over without reading them to the end.
     GroupsAreReadInPart,
     /// A transaction coordinator takes a partition whose leader it does not see for deleted.

@@ -8,7 +8,7 @@ use kedge_net::{
     rights::COMPARE_LOGS_API,
 };
 use kedge_protocol::{
-    ApiKey, ErrorCode, Message, Request,
+    ErrorCode, private_api,
     wire::{Body, Decoder, Encoder},
 };
 
@@ -111,28 +111,11 @@ impl Body for CompareLogsResponse {
     }
 }
 
-impl Message for CompareLogsRequest {
-    const NAME: &'static str = "CompareLogsRequest";
-    const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
-    const FIRST_FLEXIBLE: i16 = i16::MAX;
-}
-
-impl Message for CompareLogsResponse {
-    const NAME: &'static str = "CompareLogsResponse";
-    const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
-    const FIRST_FLEXIBLE: i16 = i16::MAX;
-}
-
-impl Request for CompareLogsRequest {
-    const KEY: ApiKey = COMPARE_LOGS_API;
-    type Response = CompareLogsResponse;
-}
+private_api!(COMPARE_LOGS_API, CompareLogsRequest, CompareLogsResponse);
 
 #[cfg(test)]
 mod tests {
-    use kedge_protocol::Uuid;
+    use kedge_protocol::{Message, Uuid};
 
     use super::*;
 

@@ -19,6 +19,7 @@ pub mod quorum;
 mod reassignments;
 pub mod scram_users;
 pub mod topics;
+pub mod transfer_leadership;
 mod voter_changes;
 mod voters;
 
@@ -167,6 +168,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     serve(&mut table, controller, 0..=0, brokers::controller_registration);
     serve(&mut table, controller, 2..=3, partitions::alter_partition);
     serve(&mut table, controller, 0..=0, compare_logs::compare_logs);
+    serve(&mut table, controller, 0..=0, transfer_leadership::transfer_leadership);
     serve(&mut table, controller, 0..=0, partitions::assign_replicas_to_dirs);
     serve(&mut table, controller, 0..=3, acls::describe_on_controller);
     // What envelopes are opened upon.

@@ -7,7 +7,7 @@ use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::{client::ClientError, clock::SharedClock, pool::ConnectionPool};
 use kedge_protocol::{
-    ErrorCode,
+    ApiKey, ErrorCode,
     messages::{
         WriteTxnMarkersRequest,
         write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic},
@@ -152,7 +152,7 @@ impl Markers {
     ) -> Option<Vec<(String, i32)>> {
         let connection = tokio::select! {
             biased;
-            connection = self.leaders.connect(image, leader, 0..=1, self.timeout) => connection.ok()?,
+            connection = self.leaders.connect(image, leader, ApiKey::WRITE_TXN_MARKERS, 0..=1, self.timeout) => connection.ok()?,
             () = self.until_a_leader_changes(leader, partitions) => return None,
         };
         let topics = partitions.iter().map(|(name, partitions)| WritableTxnMarkerTopic {

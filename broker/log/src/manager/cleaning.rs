@@ -25,7 +25,7 @@ pub struct CleanerGauges {
     pub max_dirty_ratio: f64,
     /// When that was, in milliseconds since 1970; None if never.
     pub last_run_ms: Option<i64>,
-    /// Partitions that could not be cleaned and are left alone until the next start, by log directory.
+    /// Partitions that could not be cleaned and are left alone until their repair or the next start, by log directory.
     pub uncleanable_partitions: Vec<(PathBuf, usize)>,
 }
 
@@ -68,7 +68,14 @@ impl Cleaning {
         !state.is_stopped
     }
 
-    /// A partition is gone; one that comes under its name is another.
+    /// None if another thread has the partition, or if cleaning has ended.
+    pub(super) fn claim(&self, topic_partition: &TopicPartition) -> Option<Claim<'_>> {
+        let mut state = self.state();
+        let is_free = !state.is_stopped && state.in_progress.insert(topic_partition.clone());
+        is_free.then(|| Claim { cleaning: self, topic_partition: topic_partition.clone() })
+    }
+
+    /// A partition is repaired, or gone; one that comes under its name is another.
     pub(super) fn forget(&self, topic_partition: &TopicPartition) {
         let mut state = self.state();
         state.uncleanable.remove(topic_partition);
@@ -76,8 +83,8 @@ impl Cleaning {
     }
 }
 
-/// A partition that is being cleaned, by one thread at a time.
-struct Claim<'a> {
+/// A partition that is being cleaned or repaired, by one thread at a time.
+pub(super) struct Claim<'a> {
     cleaning: &'a Cleaning,
     topic_partition: TopicPartition,
 }
@@ -111,7 +118,7 @@ impl LogManager {
     /// is due. Otherwise the partition, and what [`crate::PartitionLog::clean`] says.
     ///
     /// `pause_after` says how long to rest after so many bytes. A log whose failure is neither the disk's nor a want of space or
-    /// file descriptors is not tried again before the next start.
+    /// file descriptors is not tried again before its repair or the next start.
     pub fn clean_filthiest(
         &self,
         memory: CleanerMemory,
@@ -174,9 +181,10 @@ impl LogManager {
                 if self.line_up()? { continue } else { return Ok(None) }
             };
             let Some(candidate) = self.candidate(&topic_partition)?.filter(Candidate::is_due) else { continue };
-            let mut state = self.cleaning.state();
-            if !state.is_stopped && state.in_progress.insert(topic_partition.clone()) {
-                return Ok(Some((Claim { cleaning: &self.cleaning, topic_partition }, candidate)));
+            let Some(claim) = self.cleaning.claim(&topic_partition) else { continue };
+            // A repair may have reset it before the claim.
+            if self.dirs[candidate.placed.dir].cleaned_offset(&topic_partition) == candidate.cleaned_to {
+                return Ok(Some((claim, candidate)));
             }
         }
     }
@@ -206,6 +214,7 @@ impl LogManager {
             placed.log.is_compacted()
                 && self.future_log(topic_partition).is_none()
                 && !self.is_left_alone(topic_partition)
+                && placed.log.damage().is_empty()
         };
         let Some(placed) = self.placed(topic_partition).filter(may_be_cleaned) else { return Ok(None) };
         let (cleaned_to, topic_partition) =

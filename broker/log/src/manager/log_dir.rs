@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use kedge_protocol::{MonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 
-use super::{high_watermarks::HighWatermarkText, incomplete::IncompleteLogs};
+use super::{high_watermarks::HighWatermarkText, incomplete::IncompleteLogs, repair::read_scrub_times};
 use crate::checkpoint::{
     CLEAN_SHUTDOWN, CLEANER_OFFSET_CHECKPOINT, CleanShutdown, HIGH_WATERMARK_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT, read_clean_shutdown, read_offset_checkpoint, write_offset_checkpoint,
@@ -58,6 +58,7 @@ pub(super) struct Checkpoints {
     pub(super) log_start_offsets: BTreeMap<TopicPartition, i64>,
     pub(super) high_watermarks: BTreeMap<TopicPartition, i64>,
     pub(super) incomplete_logs: IncompleteLogs,
+    pub(super) scrub_times: BTreeMap<TopicPartition, i64>,
 }
 
 impl LogDir {
@@ -128,6 +129,7 @@ impl LogDir {
             log_start_offsets: self.log_start_offsets.read(file_system)?,
             high_watermarks: read_offset_checkpoint(file_system, &self.path.join(HIGH_WATERMARK_CHECKPOINT))?,
             incomplete_logs: IncompleteLogs::read(file_system, self)?,
+            scrub_times: read_scrub_times(file_system, self)?,
         })
     }
 
@@ -175,6 +177,15 @@ impl LogDir {
         write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &offsets)?;
         *written = offsets;
         Ok(())
+    }
+
+    /// Has the next cleaning of a partition begin at its log start.
+    pub(super) fn reset_cleaned_offset(
+        &self,
+        file_system: &dyn FileSystem,
+        topic_partition: &TopicPartition,
+    ) -> Result<()> {
+        self.cleaned_offsets.lower(file_system, &[topic_partition], 0)
     }
 
     /// Writes the cleaned offsets that may have waited.

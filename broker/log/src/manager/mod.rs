@@ -10,6 +10,8 @@ mod incomplete;
 mod log_dir;
 mod old_kafka;
 mod placed;
+mod removed;
+mod repair;
 mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +21,7 @@ use std::sync::{Arc, atomic::AtomicBool};
 use kedge_protocol::Uuid;
 use parking_lot::{Mutex, RwLock};
 
-pub use self::{bulk::WantedLog, cleaning::CleanerGauges, log_dir::LogDirSpace};
+pub use self::{bulk::WantedLog, cleaning::CleanerGauges, log_dir::LogDirSpace, repair::Repair};
 use self::{
     cleaning::Cleaning,
     damaged::DamagedLog,
@@ -119,7 +121,10 @@ pub struct LogManager {
     changes: Mutex<()>,
     /// Logs that are to take the place of those in `logs`, in other log directories.
     futures: RwLock<BTreeMap<TopicPartition, Placed>>,
+    /// By their directory.
+    removed: Mutex<BTreeMap<PathBuf, Arc<PartitionLog>>>,
     cleaning: Cleaning,
+    has_new_scrub_times: AtomicBool,
     /// An Apache Kafka of before 3.7 may take the directories back.
     is_kept_for_old_kafka: AtomicBool,
 }
@@ -166,7 +171,9 @@ impl LogManager {
             damaged: RwLock::default(),
             changes: Mutex::new(()),
             futures: RwLock::default(),
+            removed: Mutex::default(),
             cleaning: Cleaning::default(),
+            has_new_scrub_times: AtomicBool::new(false),
             is_kept_for_old_kafka: AtomicBool::new(false),
         };
         let threads = config.recovery_threads_per_dir.max(1);
@@ -212,9 +219,7 @@ impl LogManager {
             match directory_kind(&name) {
                 Some(DirectoryKind::Partition(topic_partition)) => partitions.push_back((topic_partition, path, false)),
                 Some(DirectoryKind::Future(topic_partition)) => partitions.push_back((topic_partition, path, true)),
-                Some(DirectoryKind::Delete) => {
-                    self.delete_later(path);
-                }
+                Some(DirectoryKind::Delete) => self.load_deleted(path)?,
                 Some(DirectoryKind::Stray) => {
                     tracing::warn!("ignoring {}: it is a stray log, not a replica of this broker", path.display());
                 }
@@ -272,6 +277,7 @@ impl LogManager {
             if checkpoints.incomplete_logs.contains(&topic_partition) {
                 log.set_may_be_incomplete(true);
             }
+            log.set_scrubbed_at_ms(of(&checkpoints.scrub_times));
             log.release();
             segments_scanned += report.segments_scanned;
             bytes_truncated += report.bytes_truncated;
@@ -303,6 +309,7 @@ impl LogManager {
             config: self.defaults(),
             producer_expiration_ms: self.producer_expiration_ms,
             reserve: log_dir.reserve.clone(),
+            saves_damaged_records: true,
             recovery_point_lowered: Some(Arc::new(move |topic_partition, recovery_point| {
                 log_dir.lower_checkpoints(cache.file_system(), &[topic_partition], recovery_point)
             })),
@@ -536,6 +543,7 @@ impl LogManager {
         self.dirs[dir].set_offline();
         self.lock_duplicates().retain(|duplicate| duplicate.dir != dir);
         self.futures.write().retain(|_, future| future.dir != dir);
+        self.removed.lock().retain(|path, _| path.parent() != Some(&self.dirs[dir].path));
         let mut logs = self.logs.write();
         let gone: Vec<TopicPartition> =
             logs.iter().filter(|(_, placed)| placed.dir == dir).map(|(key, _)| key.clone()).collect();
@@ -581,6 +589,7 @@ impl LogManager {
             Self::checkpoint_log_start_offsets,
             Self::checkpoint_cleaned_offsets,
             Self::checkpoint_incomplete_logs,
+            Self::checkpoint_scrub_times,
         ] {
             for (path, error) in checkpoint(self) {
                 self.dirs.iter().filter(|dir| dir.path == path).for_each(|dir| dir.set_offline());

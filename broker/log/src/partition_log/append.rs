@@ -177,8 +177,7 @@ impl PartitionLog {
         let now_ms = self.cache.clock().now_ms();
         let headers = check_replicated(records)?;
         let (Some(first), Some(last)) = (headers.first(), headers.last()) else { return Ok(None) };
-        let is_internal = ["__consumer_offsets", "__transaction_state"].contains(&self.topic_partition.topic.as_str());
-        self.check_space(if is_internal { Writer::Coordinator } else { Writer::Copy }, records.len())?;
+        self.check_space(self.follower, records.len())?;
 
         let mut appender = self.appender();
         self.check_online()?;

@@ -108,7 +108,7 @@ impl PartitionLog {
 /// One cleaning of one log.
 struct Cleaning<'a> {
     log: &'a PartitionLog,
-    config: &'a LogConfig,
+    config: &'a Arc<LogConfig>,
     range: CleanableRange,
     memory: CleanerMemory,
     pace: Pace<'a>,
@@ -216,7 +216,9 @@ impl Cleaning<'_> {
     ) -> std::result::Result<u64, Interruption> {
         let cleaned = self.log.create_cleaned(sources[0].base_offset, self.disruptions)?.ok_or(Interruption::Void)?;
         let replaced = self.fill(&cleaned, sources, survivors).and_then(|has_changed| match has_changed {
-            true if !self.log.replace(sources, &cleaned, self.disruptions)? => Err(Interruption::Void),
+            true if !self.log.replace(sources, std::slice::from_ref(&cleaned), self.disruptions)? => {
+                Err(Interruption::Void)
+            }
             _ => Ok(has_changed),
         });
         if !matches!(replaced, Ok(true)) {
@@ -228,11 +230,11 @@ impl Cleaning<'_> {
     /// Returns whether `cleaned` is complete; it is not if there was one source, and all of it is left.
     fn fill<H: Fn(&[u8]) -> KeyHash>(
         &self,
-        cleaned: &Segment,
+        cleaned: &Arc<Segment>,
         sources: &[Arc<Segment>],
         survivors: &mut Survivors<H>,
     ) -> std::result::Result<bool, Interruption> {
-        let mut writer = SegmentWriter::new(cleaned, self.config, self.memory.io_buffer_bytes);
+        let mut writer = SegmentWriter::new(cleaned.clone(), self.config.clone(), self.memory.io_buffer_bytes);
         let mut has_changed = sources.len() > 1;
         for segment in sources {
             self.walk(segment, |batch| {

@@ -1,6 +1,6 @@
 //! A log that follows another one of the same partition: a replica on its way to another log directory.
 
-use super::PartitionLog;
+use super::{PartitionLog, SliceCheck};
 use crate::error::{LogError, Result};
 use crate::leader_epochs::LeaderEpochCache;
 
@@ -12,11 +12,13 @@ impl PartitionLog {
         let disruptions = source.disruptions();
         let epochs = source.epochs.read().cache.clone();
         self.cut_to(source, &epochs)?;
-        let records = source.read(self.log_end_offset(), max_bytes, i64::MAX, true)?.read_bytes()?;
+        let mut slice = source.read(self.log_end_offset(), max_bytes, i64::MAX, true)?;
+        let records = slice.check(SliceCheck::Everything).and_then(|()| slice.read_bytes());
         if source.disruptions() != disruptions {
             // Other records may lie there now.
             return Ok(0);
         }
+        let records = records?;
         let appended = match self.append_as_follower(&records) {
             // The source starts inside a batch (DeleteRecords). This log, which is empty, has to start where that batch does.
             Err(LogError::UnexpectedAppendOffset { first_offset, log_end_offset, .. })

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
-use kedge_protocol::{AtomicMonotonicTime, Uuid};
+use kedge_protocol::{AtomicMonotonicTime, Uuid, batch::BatchHeader};
 use parking_lot::{Mutex, RwLock};
 
 use super::append::write_snapshot;
@@ -14,14 +14,17 @@ use super::roll_markers::RollMarker;
 use super::{Appender, LeaderEpochs, PartitionLog, transaction_marker};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
 use crate::config::{LogConfig, TopicConfig};
+use crate::damage;
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::LeaderEpochCache;
 use crate::names::{FileKind, TopicPartition};
 use crate::producer_state::ProducerState;
-use crate::reserve::Reserve;
+use crate::reserve::{Reserve, Writer};
+use crate::scrub::BatchCheck;
 use crate::segment::Segment;
 use crate::transaction_index;
+use crate::truncated::{Destination, Tail};
 
 /// Told, inside the append lock, that a truncation lowered a partition's recovery point: the checkpoints on disk must not claim more
 /// when it returns.
@@ -52,6 +55,8 @@ pub struct OpenLog {
     pub recovery_point_lowered: Option<RecoveryPointLowered>,
     /// That of its log directory.
     pub reserve: Option<Arc<Reserve>>,
+    /// Whether records that recovery cuts below the recovery point are saved beside `directory`.
+    pub saves_damaged_records: bool,
 }
 
 impl OpenLog {
@@ -69,6 +74,7 @@ impl OpenLog {
             producer_expiration_ms: 86_400_000,
             recovery_point_lowered: None,
             reserve: None,
+            saves_damaged_records: false,
         }
     }
 }
@@ -108,6 +114,8 @@ struct Loader {
     snapshots: BTreeSet<i64>,
     outdated_snapshots: BTreeSet<i64>,
     roll_markers: BTreeSet<RollMarker>,
+    /// The base offsets of the segments that are marked as damaged.
+    damaged: BTreeSet<i64>,
     /// As of the log end, if the log was verified up to there.
     producers: Option<ProducerState>,
     epochs: LeaderEpochCache,
@@ -125,6 +133,7 @@ impl Loader {
             snapshots: BTreeSet::new(),
             outdated_snapshots: BTreeSet::new(),
             roll_markers: BTreeSet::new(),
+            damaged: BTreeSet::new(),
             producers: None,
             epochs: LeaderEpochCache::default(),
             epochs_dirty: false,
@@ -135,6 +144,7 @@ impl Loader {
     fn load(mut self) -> Result<(PartitionLog, LoadReport)> {
         let mut names = self.names()?;
         self.roll_markers = names.iter().filter_map(|name| RollMarker::parse(name)).collect();
+        self.damaged = names.iter().filter_map(|name| damage::parse_marker(name)).collect();
         // Markers stay until recovery is durable, because this start may be interrupted too.
         names.retain(|name| RollMarker::parse(name).is_none());
         if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
@@ -262,6 +272,9 @@ impl Loader {
                 files.entry(base_offset).or_default().insert(kind);
             }
         }
+        let has_log =
+            |(base_offset, kinds): (&i64, &BTreeSet<FileKind>)| kinds.contains(&FileKind::Log).then_some(*base_offset);
+        let base_offsets: BTreeSet<i64> = files.iter().filter_map(has_log).collect();
         for (base_offset, kinds) in files {
             if kinds.contains(&FileKind::ProducerSnapshot) {
                 self.snapshots.insert(base_offset);
@@ -289,20 +302,53 @@ impl Loader {
             if !kinds.contains(&FileKind::TimeIndex) {
                 segment.time_index.file().create()?;
             }
-            if !is_recovered_anyway && (!has_index || !self.has_plausible_transactions(base_offset, &kinds)?) {
-                segment.offset_index.file().create()?;
-                let (mut producers, mut aborted) = (self.producers_at(base_offset)?, Vec::new());
-                self.report.segments_scanned += 1;
-                self.report.bytes_truncated += segment.recover(&self.open.config, |header, batch| {
-                    aborted.extend(producers.apply(header, transaction_marker(header, batch)));
-                })?;
-                segment.add_aborted(aborted)?;
-                // The next recovery may begin behind it.
-                segment.sync(true)?;
+            let has_transactions = is_recovered_anyway || self.has_plausible_transactions(base_offset, &kinds)?;
+            if !has_transactions || !(has_index || is_recovered_anyway) {
+                let next_base_offset = base_offsets.range(base_offset..).nth(1).copied();
+                self.rebuild_indexes(&segment, next_base_offset, has_transactions)?;
             }
             self.segments.insert(base_offset, segment);
         }
         Ok(())
+    }
+
+    /// Verifies a segment whose indexes are missing or wrong, and writes them again.
+    fn rebuild_indexes(
+        &mut self,
+        segment: &Segment,
+        next_base_offset: Option<i64>,
+        has_transactions: bool,
+    ) -> Result<()> {
+        segment.offset_index.file().create()?;
+        self.report.segments_scanned += 1;
+        // A cut in the middle of the synced log would leave a gap that readers pass without an error.
+        if let Some(end_offset) =
+            next_base_offset.filter(|it| self.open.clean_shutdown || *it <= self.open.recovery_point)
+        {
+            let path = segment.log.path();
+            let mut check = BatchCheck::new(segment.base_offset..end_offset, segment.size_bytes());
+            check.step(&*segment.log.get()?, &path, u64::MAX, &mut |_| ())?;
+            match check.damage() {
+                [] => {}
+                [first, ..] if !has_transactions => {
+                    return Err(LogError::KnownDamage { path, offsets: first.offsets.clone() });
+                }
+                _ => {
+                    self.damaged.insert(segment.base_offset);
+                    return Ok(());
+                }
+            }
+        }
+        let mut producers = self.producers_at(segment.base_offset)?;
+        let mut aborted = Vec::new();
+        self.report.bytes_truncated += segment.recover(
+            &self.open.config,
+            |header, batch| aborted.extend(producers.apply(header, transaction_marker(header, batch))),
+            |position, first_offset| save_if_synced(&self.open, Tail { segment, position, first_offset }, &[]),
+        )?;
+        segment.add_aborted(aborted)?;
+        // The next recovery may begin behind it.
+        segment.sync(true)
     }
 
     /// Whether a segment is empty and starts inside the one opened before it. Earlier versions left such files when a roll failed.
@@ -381,7 +427,15 @@ impl Loader {
             let segment = self.segments[&base_offset].clone();
             let (epochs, dirty) = (&mut self.epochs, &mut self.epochs_dirty);
             let mut aborted = Vec::new();
-            let truncated = segment.recover(&self.open.config, |header, batch| {
+            let later = self.segments.range(base_offset..).skip(1).map(|(_, segment)| segment.clone());
+            let before_cut = |position, first_offset| {
+                save_if_synced(
+                    &self.open,
+                    Tail { segment: &segment, position, first_offset },
+                    &later.collect::<Vec<_>>(),
+                )
+            };
+            let visit = |header: &BatchHeader, batch: &[u8]| {
                 aborted.extend(producers.apply(header, transaction_marker(header, batch)));
                 expected_offset = header.next_offset();
                 // The file can still have an epoch in which this replica led and wrote nothing. Its log would pass for a later one.
@@ -398,7 +452,8 @@ impl Loader {
                     epochs.truncate_from_end(header.base_offset);
                     *dirty |= epochs.assign(leader_epoch, header.base_offset);
                 }
-            })?;
+            };
+            let truncated = segment.recover(&self.open.config, visit, before_cut)?;
             segment.add_aborted(aborted)?;
             self.report.segments_scanned += 1;
             self.report.bytes_truncated += truncated;
@@ -519,6 +574,7 @@ impl Loader {
             self.report.bytes_truncated > 0 || log_end_offset < self.open.recovery_point.max(self.open.high_watermark);
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
+            follower: if self.open.topic_partition.is_internal() { Writer::Coordinator } else { Writer::Copy },
             topic_partition: self.open.topic_partition,
             directory: self.directory,
             cache: self.open.cache,
@@ -538,6 +594,7 @@ impl Loader {
             first_unstable_offset: AtomicI64::new(i64::MAX),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
             may_be_incomplete: AtomicBool::new(has_lost_records || !self.open.clean_shutdown),
+            scrubbed_at_ms: AtomicI64::new(0),
             offline: OnceLock::new(),
             disruptions: AtomicU64::new(0),
             directory_dirty: AtomicBool::new(true),
@@ -565,6 +622,33 @@ impl Loader {
             appender.producers.on_high_watermark(log.high_watermark());
             log.publish_unstable_offset(&appender.producers);
         }
+        for base_offset in self.damaged {
+            log.check_marked_segment(base_offset)?;
+        }
         Ok((log, self.report))
+    }
+}
+
+/// Saves what recovery is about to cut, if that is damage and not a torn write. The intact records after it may be the only copy.
+fn save_if_synced(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Result<()> {
+    if !open.saves_damaged_records || tail.first_offset >= open.recovery_point {
+        return Ok(());
+    }
+    let path = tail.segment.log.path();
+    let offsets = tail.first_offset..open.recovery_point;
+    let OpenLog { cache, directory, topic_partition, reserve, .. } = open;
+    match (Destination { cache, directory, topic_partition, reserve: reserve.as_deref() }).save(Some(tail), later) {
+        Ok(saved_in) => {
+            tracing::error!(
+                ?saved_in,
+                "{} is damaged at offset {}: truncating the log there",
+                path.display(),
+                offsets.start
+            );
+            Ok(())
+        }
+        // Only this replica stays offline.
+        Err(error) if error.is_disk_full() => Err(LogError::KnownDamage { path, offsets }),
+        Err(error) => Err(error),
     }
 }

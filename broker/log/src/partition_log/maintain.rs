@@ -12,18 +12,25 @@ use super::{Appender, OfflineCause, PartitionLog};
 use crate::checkpoint::{
     LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
 };
+use crate::damage::Damage;
 use crate::deletions::Deleted;
 use crate::error::{LogError, Result};
 use crate::files::write_aside;
 use crate::names::FileKind;
 use crate::producer_state::ProducerState;
-use crate::reserve::Writer;
 use crate::segment::Segment;
-use crate::truncated::Destination;
+use crate::truncated::{Destination, Tail};
 
 /// The files of a segment, the one first without which the others are nothing.
 pub(super) const SEGMENT_FILES: [FileKind; 4] =
     [FileKind::Log, FileKind::TransactionIndex, FileKind::OffsetIndex, FileKind::TimeIndex];
+
+/// What a truncation does with the records that it removes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Truncated {
+    Delete,
+    Save,
+}
 
 impl PartitionLog {
     /// Makes everything up to the present log end durable and moves the recovery point there.
@@ -218,18 +225,17 @@ impl PartitionLog {
 
     /// Cuts the log so that it ends at `end_offset`; nothing happens if it ends there or before. Returns whether anything was cut.
     pub fn truncate_to(&self, end_offset: i64) -> Result<bool> {
-        self.truncate(end_offset, None)
+        Ok(self.truncate(end_offset, Truncated::Delete)?.is_some())
     }
 
     /// The same, but the records are first saved in the log directory. Returns their files. After [`LogError::NotSaved`], the log is
     /// unchanged.
     pub fn truncate_and_save(&self, end_offset: i64) -> Result<Vec<PathBuf>> {
-        let mut saved = Vec::new();
-        self.truncate(end_offset, Some(&mut saved))?;
-        Ok(saved)
+        Ok(self.truncate(end_offset, Truncated::Save)?.unwrap_or_default())
     }
 
-    fn truncate(&self, end_offset: i64, saved: Option<&mut Vec<PathBuf>>) -> Result<bool> {
+    /// Returns the files with the saved records, or None if nothing was cut.
+    fn truncate(&self, end_offset: i64, records: Truncated) -> Result<Option<Vec<PathBuf>>> {
         assert!(end_offset >= 0, "truncation to {end_offset}");
         // No flush may move the recovery point past the cut while it happens.
         let _flush = self.flush_lock();
@@ -238,39 +244,61 @@ impl PartitionLog {
         if end_offset >= self.log_end_offset() {
             let mut epochs = self.epochs.write();
             epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
-            return Ok(false);
+            return Ok(None);
         }
+        let end_offset = self.before_damage(end_offset);
         // This reads the headers from the log start on. Damage there is thus found while the log is still whole and usable.
         let producers = match self.producers_before(&appender, end_offset) {
             Err(problem) if problem.is_damage() => return Err(problem),
             read => self.or_offline(read)?,
         };
         // A segment that is deleted can be saved without a copy, so the first one is not merely emptied.
-        let deletes_all = saved.is_some() && self.segments()[0].base_offset >= end_offset;
-        if let Some(saved) = saved {
-            *saved = self.save_from(end_offset, deletes_all).map_err(|error| LogError::NotSaved(Box::new(error)))?;
-        }
+        let deletes_all = records == Truncated::Save && self.segments()[0].base_offset >= end_offset;
+        let saved = match records {
+            Truncated::Save => {
+                self.save_from(end_offset, deletes_all).map_err(|it| LogError::NotSaved(Box::new(it)))?
+            }
+            Truncated::Delete => Vec::new(),
+        };
         tracing::info!("truncating {} from {} to {end_offset}", self.topic_partition, self.log_end_offset());
         self.or_offline(match deletes_all {
             true => self.restart_at(&mut appender, end_offset),
             false => self.cut(&mut appender, end_offset, producers),
         })?;
-        Ok(true)
+        Ok(Some(saved))
+    }
+
+    /// The position of an offset inside a damaged part is not known, so a truncation removes that whole part.
+    fn before_damage(&self, end_offset: i64) -> i64 {
+        let is_around = |damage: &Damage| damage.offsets.start < end_offset && end_offset < damage.offsets.end;
+        let Some(damage) = self.damage().into_iter().find(is_around) else { return end_offset };
+        self.set_may_be_incomplete(true);
+        damage.offsets.start
     }
 
     fn save_from(&self, end_offset: i64, deletes_all: bool) -> Result<Vec<PathBuf>> {
-        let mut log_dir = self.directory();
-        log_dir.pop();
         let segments = self.segments();
         let kept = if deletes_all { 0 } else { segments.partition_point(|segment| segment.base_offset <= end_offset) };
-        let destination = Destination {
-            file_system: self.cache.file_system(),
-            log_dir: &log_dir,
-            topic_partition: &self.topic_partition,
-            now_ms: self.cache.clock().now_ms(),
-            check_space: &|size_bytes| self.check_space(Writer::Copy, size_bytes),
+        let tail = match segments[..kept].last() {
+            Some(segment) => segment.find(end_offset)?.map(|first| Tail {
+                segment,
+                position: first.position,
+                first_offset: first.header.base_offset,
+            }),
+            None => None,
         };
-        destination.save(segments[..kept].last().map(Arc::as_ref), end_offset, &segments[kept..])
+        self.save(tail, &segments[kept..])
+    }
+
+    /// Saves records in the log directory; see [`crate::truncated`].
+    pub(super) fn save(&self, tail: Option<Tail<'_>>, whole: &[Arc<Segment>]) -> Result<Vec<PathBuf>> {
+        let destination = Destination {
+            cache: &self.cache,
+            directory: &self.directory(),
+            topic_partition: &self.topic_partition,
+            reserve: self.reserve.as_deref(),
+        };
+        destination.save(tail, whole)
     }
 
     fn cut(&self, appender: &mut Appender, end_offset: i64, producers: ProducerState) -> Result<()> {
@@ -375,9 +403,7 @@ impl PartitionLog {
             return Ok(state);
         };
         for offset in appender.snapshots.range(..=last_kept.base_offset).rev() {
-            let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(*offset));
-            let bytes = self.cache.file_system().read(&path).map_err(LogError::storage("read", &path))?;
-            if let Ok(loaded) = ProducerState::from_snapshot(&bytes, *offset) {
+            if let Some(loaded) = self.snapshot_at(*offset)? {
                 state = loaded;
                 break;
             }
@@ -508,6 +534,7 @@ impl PartitionLog {
         segment.release();
         self.set_aside(segment.base_offset, &SEGMENT_FILES, delay_ms)?;
         self.remove_roll_markers_of(segment)?;
+        self.remove_damage_marker(segment)?;
         self.set_aside(segment.base_offset, &[FileKind::ProducerSnapshot], delay_ms)
     }
 

@@ -12,7 +12,9 @@ mod producers;
 mod read;
 mod read_committed;
 mod replace;
+mod rewrite;
 mod roll_markers;
+mod scrub;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -25,7 +27,10 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 
 pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
-pub use read::{FetchSlice, TimestampedOffset};
+pub use read::{FetchSlice, SliceCheck, TimestampedOffset};
+pub(crate) use rewrite::Rewrite;
+pub use rewrite::{RepairScope, VerifiedBatches};
+pub use scrub::{Findings, LogScrub};
 
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, write_leader_epochs};
 use crate::config::{LogConfig, TopicConfig};
@@ -51,6 +56,8 @@ pub struct PartitionLog {
     producer_expiration_ms: i64,
     recovery_point_lowered: Option<RecoveryPointLowered>,
     reserve: Option<Arc<Reserve>>,
+    /// Whose part of the reserve a follower's append may use.
+    follower: Writer,
     /// Never empty, ordered by base offset; the last one is active.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     log_start_offset: AtomicI64,
@@ -65,6 +72,7 @@ pub struct PartitionLog {
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
     may_be_incomplete: AtomicBool,
+    scrubbed_at_ms: AtomicI64,
     /// Set when a change has stopped half-way, so that memory and disk no longer match.
     offline: OnceLock<OfflineCause>,
     /// Truncations and moves of the directory so far: a cleaning that began before one is void. Rises under the flush lock.
@@ -379,7 +387,7 @@ impl PartitionLog {
 }
 
 /// The transaction marker in a control batch; None for the metadata log's control records and for a batch that compaction emptied.
-fn transaction_marker(header: &BatchHeader, batch: &[u8]) -> Option<EndTransaction> {
+pub(crate) fn transaction_marker(header: &BatchHeader, batch: &[u8]) -> Option<EndTransaction> {
     if !header.is_control() || !header.is_transactional() {
         return None;
     }

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::BatchIter;
+use kedge_protocol::batch::{BatchError, BatchIter, BatchView};
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
 use crate::files::{RawFile, read_full};
+use crate::scan::BatchScanner;
 use crate::segment::{BatchPosition, Segment};
 
 /// Most bytes one batch may decompress to when a timestamp is looked up inside it.
@@ -34,12 +35,69 @@ pub struct FetchSlice {
     /// The segment it lies in.
     pub(super) segment_base_offset: i64,
     path: PathBuf,
+    /// Where its segment ends, or where known damage begins.
+    readable_end: u64,
+    /// The next segment's base offset, or the log end offset.
+    offset_limit: i64,
+    /// The batch at the fetch offset claims to end at or after that limit.
+    is_misplaced: bool,
+}
+
+/// What [`FetchSlice::check`] checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SliceCheck {
+    /// The order of the offsets, which no CRC covers.
+    Offsets,
+    /// The CRCs too.
+    Everything,
 }
 
 impl FetchSlice {
     /// Whether there is nothing to send.
     pub fn is_empty(&self) -> bool {
         self.size_bytes == 0
+    }
+
+    /// Reads the batches to find damage that no scrub has marked. After an error, the slice has only the batches before the damage.
+    pub fn check(&mut self, check: SliceCheck) -> Result<()> {
+        let mut intact_end = self.position;
+        let checked = self.find_damage(check, &mut intact_end);
+        if checked.is_err() {
+            self.size_bytes = self.size_bytes.min((intact_end - self.position) as usize);
+        }
+        checked
+    }
+
+    fn find_damage(&self, check: SliceCheck, intact_end: &mut u64) -> Result<()> {
+        let corrupt = |position, source| LogError::Corrupt { path: self.path.clone(), position, source };
+        let misplaced = |position, value| corrupt(position, BatchError::InvalidField { field: "baseOffset", value });
+        if self.is_misplaced {
+            return Err(misplaced(self.position, self.offset_limit));
+        }
+        let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
+        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end).with_window(4_096);
+        let end = self.position + self.size_bytes as u64;
+        let (mut previous_position, mut next_offset) = (self.position, self.segment_base_offset);
+        // The header after the slice confirms the offset of its last batch.
+        while let Some((position, header)) = scanner.next()? {
+            if header.base_offset < next_offset {
+                *intact_end = previous_position;
+                return Err(misplaced(position, header.base_offset));
+            }
+            if position + header.size_bytes() as u64 > end {
+                break;
+            }
+            if header.last_offset() >= self.offset_limit {
+                return Err(misplaced(position, header.base_offset));
+            }
+            if check == SliceCheck::Everything {
+                let bytes = scanner.bytes(position, header.size_bytes())?;
+                BatchView { header, position: 0, bytes }.validate_crc().map_err(|source| corrupt(position, source))?;
+            }
+            (previous_position, next_offset) = (position, header.next_offset());
+            *intact_end = position + header.size_bytes() as u64;
+        }
+        Ok(())
     }
 
     /// The bytes, read into memory; where `sendfile` cannot be used.
@@ -87,7 +145,8 @@ impl PartitionLog {
     /// offset, or log end for a follower).
     ///
     /// With `min_one_batch` the first batch is whole even if it is larger than `max_bytes`. A slice never crosses segments.
-    /// [`LogError::OffsetOutOfRange`] below the log start or above the log end.
+    /// [`LogError::OffsetOutOfRange`] below the log start or above the log end. A slice ends before known damage, and a read at
+    /// the damage gives [`LogError::KnownDamage`].
     pub fn read(
         &self,
         start_offset: i64,
@@ -123,6 +182,9 @@ impl PartitionLog {
             log_end_offset,
             segment_base_offset: -1,
             path: PathBuf::new(),
+            readable_end: 0,
+            offset_limit: log_end_offset,
+            is_misplaced: false,
         };
         let bound_offset = upper_bound_offset.min(log_end_offset);
         if start_offset >= bound_offset {
@@ -134,21 +196,30 @@ impl PartitionLog {
             if segment.base_offset >= bound_offset {
                 break;
             }
-            let Some(first) = segment.find(start_offset)? else { continue };
+            let first = segment.find(start_offset)?;
+            segment.check_undamaged(
+                start_offset..first.map_or(bound_offset, |it| it.header.base_offset.min(bound_offset)),
+            )?;
+            let Some(first) = first else { continue };
+            let next_base_offset = segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset);
+            slice.position = first.position;
+            slice.path = segment.log.path();
+            slice.offset_limit = next_base_offset.min(log_end_offset);
+            slice.is_misplaced = first.header.last_offset() >= slice.offset_limit;
             if first.header.last_offset() >= bound_offset {
                 break;
             }
-            let next_base_offset = segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset);
             let is_last = next_base_offset >= bound_offset;
             let end = if is_last { Self::end_position(segment, bound_offset)? } else { segment.size_bytes() };
+            let damage_position = segment.next_damage(first.position);
+            slice.readable_end = damage_position.unwrap_or_else(|| segment.size_bytes());
+            let end = end.min(slice.readable_end);
             let first_size = first.header.size_bytes();
             let limit = if min_one_batch { max_bytes.max(first_size) } else { max_bytes };
             slice.size_bytes = limit.min(end.saturating_sub(first.position) as usize);
             slice.first_batch_incomplete = limit < first_size;
-            slice.is_at_segment_end = next_base_offset <= bound_offset;
-            slice.position = first.position;
+            slice.is_at_segment_end = next_base_offset <= bound_offset || damage_position == Some(end);
             slice.file = Some(segment.log.get()?);
-            slice.path = segment.log.path();
             slice.segment_base_offset = segment.base_offset;
             break;
         }
@@ -195,6 +266,8 @@ impl PartitionLog {
             }
             let mut from = start_offset;
             while let Some(batch) = segment.find_by_timestamp(timestamp_ms, from)? {
+                // The first such record may be a damaged one.
+                segment.check_undamaged(start_offset..batch.header.base_offset)?;
                 if let Some(found) = find_record(segment, &batch, |record_timestamp_ms, record_offset| {
                     record_timestamp_ms >= timestamp_ms && record_offset >= start_offset
                 })? {
@@ -202,6 +275,7 @@ impl PartitionLog {
                 }
                 from = batch.header.next_offset();
             }
+            segment.check_undamaged(start_offset..i64::MAX)?;
         }
         Ok(None)
     }
@@ -220,6 +294,7 @@ impl PartitionLog {
             }
         }
         let Some((timestamp_ms, segment)) = newest else { return Ok(None) };
+        segment.check_undamaged(self.log_start_offset()..i64::MAX)?;
         let Some(batch) = segment.find_by_timestamp(timestamp_ms, self.log_start_offset())? else { return Ok(None) };
         if batch.header.records_count == 0 {
             return self.offset_of_max_timestamp_left();

@@ -1,4 +1,4 @@
-//! Puts a cleaned segment in the place of those it was made from; [`crate::cleaner`] has the protocol.
+//! Puts cleaned or repaired segments in the place of those that they were made from; [`crate::cleaner`] has the protocol.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl PartitionLog {
     }
 
     /// Puts `cleaned` in the place of `sources`. False, and nothing has changed, if they are not the log's any more.
-    pub(super) fn replace(&self, sources: &[Arc<Segment>], cleaned: &Arc<Segment>, disruptions: u64) -> Result<bool> {
+    pub(super) fn replace(&self, sources: &[Arc<Segment>], cleaned: &[Arc<Segment>], disruptions: u64) -> Result<bool> {
         let _flush = self.flush_lock();
         self.check_online()?;
         if !self.has_still(sources, disruptions) {
@@ -66,7 +66,9 @@ impl PartitionLog {
         }
         if let Err(error) = self.to_swap(cleaned) {
             // A start would finish a whole swap, whatever became of the log meanwhile.
-            self.or_offline(self.rename_files(cleaned, SWAP, CLEANED, SEGMENT_FILES))?;
+            for segment in cleaned {
+                self.or_offline(self.rename_files(segment, SWAP, CLEANED, SEGMENT_FILES))?;
+            }
             return Err(error);
         }
         // There is no way back from here: what fails now leaves files that only a start puts in order.
@@ -74,32 +76,40 @@ impl PartitionLog {
         Ok(true)
     }
 
-    fn to_swap(&self, cleaned: &Segment) -> Result<()> {
+    /// The first segment is renamed last: a start discards the `.swap` files that follow a `.cleaned` one.
+    fn to_swap(&self, cleaned: &[Arc<Segment>]) -> Result<()> {
         let mut log_last = SEGMENT_FILES;
         log_last.reverse();
-        self.rename_files(cleaned, CLEANED, SWAP, log_last)?;
+        for segment in cleaned.iter().rev() {
+            self.rename_files(segment, CLEANED, SWAP, log_last)?;
+        }
         self.sync_directory()
     }
 
-    fn finish_swap(&self, sources: &[Arc<Segment>], cleaned: &Arc<Segment>, delay_ms: i64) -> Result<()> {
+    fn finish_swap(&self, sources: &[Arc<Segment>], cleaned: &[Arc<Segment>], delay_ms: i64) -> Result<()> {
+        let is_gone = |base_offset: &i64| cleaned.binary_search_by_key(base_offset, |new| new.base_offset).is_err();
+        let gone: Vec<i64> = sources.iter().map(|source| source.base_offset).filter(is_gone).collect();
         {
             let mut appender = self.appender();
             let mut segments = self.segments().to_vec();
-            let first = segments.partition_point(|segment| segment.base_offset < cleaned.base_offset);
-            segments.splice(first..first + sources.len(), [cleaned.clone()]);
+            let first = segments.partition_point(|segment| segment.base_offset < sources[0].base_offset);
+            segments.splice(first..first + sources.len(), cleaned.iter().cloned());
             self.replace_segments(segments);
-            for gone in &sources[1..] {
-                appender.snapshots.remove(&gone.base_offset);
+            for base_offset in &gone {
+                appender.snapshots.remove(base_offset);
             }
         }
         for source in sources {
             source.retire();
             self.set_aside(source.base_offset, &SEGMENT_FILES, delay_ms)?;
+            self.remove_damage_marker(source)?;
         }
-        for gone in &sources[1..] {
-            self.set_aside(gone.base_offset, &[FileKind::ProducerSnapshot], delay_ms)?;
+        for base_offset in gone {
+            self.set_aside(base_offset, &[FileKind::ProducerSnapshot], delay_ms)?;
         }
-        self.rename_files(cleaned, SWAP, "", SEGMENT_FILES)?;
+        for segment in cleaned {
+            self.rename_files(segment, SWAP, "", SEGMENT_FILES)?;
+        }
         self.directory_dirty.store(true, Ordering::Release);
         Ok(())
     }

@@ -105,6 +105,7 @@ struct Seen {
 }
 
 fn seen(log: &PartitionLog) -> Seen {
+    crate::support::assert_scrub_finds_nothing(log);
     let mut records_count = 0;
     let mut next_offset = log.log_start_offset();
     while next_offset < log.log_end_offset() {

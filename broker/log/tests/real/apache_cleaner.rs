@@ -179,6 +179,7 @@ fn apache_and_kedge_leave_the_same() {
     for index in [0, 1] {
         let log = manager.get(&partition(index)).unwrap();
         assert_eq!(log.cleanable_range(cleaned_to(index)).unwrap().dirty_bytes, 0);
+        crate::support::assert_scrub_finds_nothing(&log);
         write(&log, 2, now_ms + 1_000);
         let (cleaned, result) = clean(&manager).unwrap();
         assert_eq!((cleaned, result.unwrap().unwrap().first_dirty_offset), (partition(index), end_offset));

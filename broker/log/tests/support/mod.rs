@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use bytes::Bytes;
 use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
 use kedge_log::{
-    AppendOptions, AppendOrigin, FileCache, LogConfig, LogManager, ManualClock, OpenLog, PartitionLog, TopicPartition,
+    AppendOptions, AppendOrigin, FileCache, Findings, LogConfig, LogManager, LogScrub, ManualClock, OpenLog,
+    PartitionLog, TopicPartition,
 };
 pub(crate) use kedge_protocol::split_mix::Random;
 use kedge_protocol::{Uuid, batch::BatchBuilder};
@@ -294,4 +295,19 @@ pub(crate) fn configure_all(manager: &LogManager, config: &LogConfig) {
     for (_, log) in manager.partitions() {
         log.set_config(config.clone());
     }
+}
+
+/// Scrubs a whole log.
+pub(crate) fn scrub(log: &PartitionLog) -> Findings {
+    let mut scrub = LogScrub::of_log(log);
+    while !scrub.is_done() {
+        log.scrub_step(&mut scrub).unwrap();
+    }
+    scrub.findings().clone()
+}
+
+#[track_caller]
+pub(crate) fn assert_scrub_finds_nothing(log: &PartitionLog) {
+    let findings = scrub(log);
+    assert_eq!((findings.damaged_segments, findings.corrections), (0, 0), "in {}", log.directory().display());
 }

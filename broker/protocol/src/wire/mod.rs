@@ -95,3 +95,25 @@ pub trait Request: Message {
     /// The message that answers it, in the same version.
     type Response: Message;
 }
+
+/// Makes two types the request and the response of one of Kedge's private APIs, which has only version 0.
+#[macro_export]
+macro_rules! private_api {
+    ($key:expr, $request:ident, $response:ident) => {
+        $crate::private_api!($request);
+        $crate::private_api!($response);
+
+        impl $crate::Request for $request {
+            const KEY: $crate::ApiKey = $key;
+            type Response = $response;
+        }
+    };
+    ($message:ident) => {
+        impl $crate::Message for $message {
+            const NAME: &'static str = stringify!($message);
+            const MIN_VERSION: i16 = 0;
+            const MAX_VERSION: i16 = 0;
+            const FIRST_FLEXIBLE: i16 = i16::MAX;
+        }
+    };
+}

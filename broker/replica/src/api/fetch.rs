@@ -47,10 +47,10 @@ const FIRST_RESPONSE_LIMIT_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
 const FIRST_ZSTD_VERSION: i16 = 10;
 const FIRST_RACK_VERSION: i16 = 11;
-const FIRST_TOPIC_ID_VERSION: i16 = 13;
+pub(crate) const FIRST_TOPIC_ID_VERSION: i16 = 13;
 const FIRST_LEADER_HINT_VERSION: i16 = 16;
 /// Kafka's debugging consumer.
-const DEBUGGING_REPLICA_ID: i32 = -2;
+pub(crate) const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 
 /// The handler.
@@ -84,6 +84,7 @@ pub async fn fetch(
         image: image.clone(),
         context: &context,
         is_follower,
+        is_repair: reader == Reader::Debugger && context.would_authorize(Operation::ClusterAction, Resource::Cluster),
         may_replicate: !is_follower || context.authorize(Operation::ClusterAction, Resource::Cluster),
         last_asked: RefCell::default(),
     };
@@ -166,6 +167,8 @@ struct Targeting<'a> {
     image: Arc<Image>,
     context: &'a RequestContext,
     is_follower: bool,
+    /// A broker reads for a repair. As for replication, it needs no permission on the topic.
+    is_repair: bool,
     may_replicate: bool,
     /// The topic that was asked for last, and whether it may be read: partitions of a topic stand together.
     last_asked: RefCell<(String, bool)>,
@@ -173,7 +176,7 @@ struct Targeting<'a> {
 
 impl Targeting<'_> {
     fn may_read(&self, topic_name: &str) -> bool {
-        if self.is_follower || topic_name.is_empty() || self.context.authorizer.allows_all() {
+        if self.is_follower || self.is_repair || topic_name.is_empty() || self.context.authorizer.allows_all() {
             return true;
         }
         let mut last = self.last_asked.borrow_mut();
@@ -264,7 +267,7 @@ fn failed(code: ErrorCode, session_id: i32) -> Answer<FetchResponse> {
 fn reader_of(request: &FetchRequest) -> Reader {
     let state = &request.replica_state;
     let (replica_id, broker_epoch) =
-        if state.replica_id >= 0 { (state.replica_id, state.replica_epoch) } else { (request.replica_id, -1) };
+        if state.replica_id != -1 { (state.replica_id, state.replica_epoch) } else { (request.replica_id, -1) };
     match replica_id {
         0.. => Reader::Follower { broker_id: replica_id, broker_epoch },
         DEBUGGING_REPLICA_ID => Reader::Debugger,

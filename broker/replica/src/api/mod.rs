@@ -5,3 +5,4 @@ pub mod fetch;
 pub mod leader_hint;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
+pub mod scrub;

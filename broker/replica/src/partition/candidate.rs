@@ -77,9 +77,13 @@ impl Partition {
         RoleChange::Candidate
     }
 
+    pub(crate) fn is_candidate(&self) -> bool {
+        matches!(self.read_state().role, Role::Candidate(_))
+    }
+
     /// Notes where a follower's log ends, if this replica is a candidate in the follower's epoch (-1 if it sends none).
     pub(crate) fn note_log_end(&self, follower: BrokerId, current_leader_epoch: i32, end: LogEnd) {
-        if !matches!(self.read_state().role, Role::Candidate(_)) {
+        if !self.is_candidate() {
             return;
         }
         let mut state = self.write_state();

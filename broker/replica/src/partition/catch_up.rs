@@ -13,6 +13,12 @@ pub(super) struct CatchUp {
     has_fetched: bool,
 }
 
+impl CatchUp {
+    fn is_complete_at(&self, log_end_offset: i64) -> bool {
+        self.has_fetched && self.leader_end_offset.is_some_and(|end| log_end_offset >= end)
+    }
+}
+
 impl Partition {
     /// Whether the fetcher has to ask where the leader's log ends.
     pub(crate) fn needs_leader_end(&self) -> bool {
@@ -25,13 +31,16 @@ impl Partition {
     }
 
     pub(crate) fn note_accepted_fetch(&self, leader_epoch: i32) {
-        self.update_catch_up(leader_epoch, |catch_up| catch_up.has_fetched = true);
+        let log = self.log();
+        let is_news = |catch_up: &CatchUp| !catch_up.has_fetched || catch_up.is_complete_at(log.log_end_offset());
+        if log.may_be_incomplete()
+            && matches!(&self.read_state().role, Role::Follower { catch_up, .. } if is_news(catch_up))
+        {
+            self.update_catch_up(leader_epoch, |catch_up| catch_up.has_fetched = true);
+        }
     }
 
     fn update_catch_up(&self, epoch: i32, update: impl FnOnce(&mut CatchUp)) {
-        if !self.log().may_be_incomplete() {
-            return;
-        }
         let mut state = self.write_state();
         let Role::Follower { leader_epoch, catch_up, .. } = &mut state.role else { return };
         if *leader_epoch != epoch {
@@ -39,7 +48,7 @@ impl Partition {
         }
         update(catch_up);
         let log = self.log();
-        if catch_up.has_fetched && catch_up.leader_end_offset.is_some_and(|end| log.log_end_offset() >= end) {
+        if catch_up.is_complete_at(log.log_end_offset()) {
             log.set_may_be_incomplete(false);
         }
     }

@@ -60,7 +60,7 @@ impl Partition {
             appended => appended,
         };
         // A full disk has to hear of deleted records, which may be what makes room again.
-        if matches!(appended, Ok(_) | Err(LogError::DiskFull { .. })) {
+        if appended.as_ref().err().is_none_or(LogError::is_disk_full) {
             self.follow_offsets(leader_high_watermark, leader_log_start_offset)?;
         }
         // What could not be appended has crossed the network too.

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice};
+use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice, LogError, SliceCheck};
 use kedge_metadata_state::BrokerId;
+use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use tracing::info;
 
@@ -15,6 +16,9 @@ use crate::{
     link::LogEnd,
 };
 
+/// Checking more than this may take longer than a task should hold its thread.
+const LARGE_SLICE_BYTES: usize = 256 << 10;
+
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reader {
@@ -22,7 +26,7 @@ pub(crate) enum Reader {
     Consumer { read_committed: bool },
     /// A follower, up to the log end; what it asks for is what it has.
     Follower { broker_id: BrokerId, broker_epoch: i64 },
-    /// Kafka's debugging consumer (replica id −2), up to the log end.
+    /// Kafka's debugging consumer (replica id −2), up to the log end of any replica. A repair reads as this.
     Debugger,
 }
 
@@ -116,7 +120,8 @@ impl Partition {
         let state = self.read_state();
         let leader = match Self::leader_in(&state.role, fetch.current_leader_epoch) {
             Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)
-                if *source != Source::Leader && matches!(state.role, Role::Follower { .. }) =>
+                if reader == Reader::Debugger
+                    || (*source != Source::Leader && matches!(state.role, Role::Follower { .. })) =>
             {
                 None
             }
@@ -179,7 +184,14 @@ impl Partition {
             Reader::Consumer { read_committed: false } => read_to(high_watermark),
             Reader::Follower { .. } | Reader::Debugger => read_to(follower_end),
         };
-        let (mut slice, aborted) = found.map_err(|error| self.failed(&error))?;
+        let (mut slice, aborted) = found.map_err(|error| match error {
+            // A repair has to know that it need not ask again.
+            LogError::KnownDamage { .. } if reader == Reader::Debugger => ErrorCode::CORRUPT_MESSAGE,
+            error => self.failed(&error),
+        })?;
+        if let Some(check) = check_for(reader, leader) {
+            self.check_slice(&mut slice, check)?;
+        }
         read.available_bytes = slice.size_bytes;
         if slice.first_batch_incomplete {
             // Half a batch is of no use to anyone since Fetch v3; the next request will have room for it.
@@ -207,6 +219,15 @@ impl Partition {
         }
         read.slice = Some(slice);
         Ok(read)
+    }
+
+    /// Shortens a slice to the batches before any damage in it. It is an error if none is left.
+    fn check_slice(&self, slice: &mut FetchSlice, check: SliceCheck) -> Result<(), ErrorCode> {
+        let checked =
+            if slice.size_bytes > LARGE_SLICE_BYTES { may_block(|| slice.check(check)) } else { slice.check(check) };
+        let Err(error) = checked else { return Ok(()) };
+        self.failed(&error);
+        if slice.is_empty() { Err(ErrorCode::KAFKA_STORAGE_ERROR) } else { Ok(()) }
     }
 
     /// None unless the reader is an in-sync follower.
@@ -253,5 +274,21 @@ impl Partition {
             self.high_watermark_moved.wake();
         }
         Ok(())
+    }
+}
+
+/// What has to be checked before a reader gets the records. An in-sync follower reads what has just been written.
+fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck> {
+    match (reader, leader) {
+        (Reader::Debugger, _) => Some(SliceCheck::Everything),
+        // It may have rejected a CRC, which it cannot tell the leader.
+        (Reader::Follower { broker_id, .. }, Some(leader)) if leader.is_stalled(broker_id) => {
+            Some(SliceCheck::Everything)
+        }
+        // It would take a damaged offset for a gap, and skip the records in it.
+        (Reader::Follower { broker_id, .. }, Some(leader)) if !leader.isr().contains(&broker_id) => {
+            Some(SliceCheck::Offsets)
+        }
+        _ => None,
     }
 }

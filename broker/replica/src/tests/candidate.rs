@@ -8,10 +8,9 @@ use kedge_protocol::{
         offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     },
 };
-use tokio::time::{sleep, timeout};
 
 use super::{
-    replication::{Pair, TIMEOUT, led_by, pair_started_by},
+    replication::{Pair, led_by, pair_started_by, until},
     *,
 };
 use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::offsets_for_leader_epochs, link::LogEnd};
@@ -19,15 +18,6 @@ use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::off
 fn comparing(broker_id: BrokerId) -> TestBroker {
     let defaults = ReplicaConfig::for_test(broker_id);
     TestBroker::start_with(ReplicaConfig { comparison_timeout_ms: 300_000, min_insync_replicas: 2, ..defaults })
-}
-
-async fn until(is_done: impl Fn() -> bool) {
-    let poll = async {
-        while !is_done() {
-            sleep(Duration::from_millis(5)).await;
-        }
-    };
-    timeout(TIMEOUT, poll).await.unwrap();
 }
 
 fn replica(broker: &TestBroker) -> Arc<crate::Partition> {
@@ -58,7 +48,7 @@ async fn a_candidate_serves_nobody_and_is_complete_once_it_has_caught_up() {
         .await;
     let expected = [(1, LogEnd::EMPTY), (2, LogEnd { last_epoch: 0, end_offset: 2 })];
     assert_eq!(candidate.comparison().unwrap().log_ends, expected.into());
-    assert_eq!(pair.brokers[0].manager.awaited_brokers(), [[2]]);
+    assert_eq!(pair.brokers[0].manager.gauges().awaited_brokers, [[2]]);
     assert_eq!(pair.append(0, "c", 1).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     assert_eq!(pair.brokers[0].manager.read_committed_local(id(0), 0, 100), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
 

@@ -9,6 +9,7 @@ mod moves;
 mod partition;
 mod relay;
 mod replication;
+mod scrub;
 mod storage;
 
 use std::{
@@ -40,7 +41,7 @@ use crate::{
     LinkCell, Linked,
     link::{
         CommittedIsr, Comparison, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply,
-        LinkError, ProducerIdBlock, Verdict,
+        LinkError, ProducerIdBlock, Transfer, Verdict,
     },
 };
 
@@ -61,6 +62,7 @@ pub(super) struct FakeLink {
     pub(super) assigned: Mutex<Vec<DirectoryAssignment>>,
     /// The answer to every comparison of logs. Without one, this controller does not support the request.
     pub(super) verdict: Mutex<Option<Verdict>>,
+    pub(super) transfers: Mutex<Vec<Transfer>>,
 }
 
 #[async_trait]
@@ -104,6 +106,11 @@ impl ControllerLink for FakeLink {
     async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
         let verdict = self.verdict.lock().clone().ok_or(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION))?;
         Ok(vec![verdict; comparisons.len()])
+    }
+
+    async fn transfer_leadership(&self, transfers: Vec<Transfer>) -> Result<(), LinkError> {
+        self.transfers.lock().extend(transfers);
+        Ok(())
     }
 
     async fn assign_directories(&self, assignments: Vec<DirectoryAssignment>) -> Result<(), LinkError> {

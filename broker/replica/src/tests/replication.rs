@@ -4,6 +4,7 @@ use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
     node_api,
+    scrub_api::ScrubRequest,
 };
 use kedge_protocol::messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest};
 use tokio::{net::TcpListener, sync::watch, time::timeout};
@@ -11,7 +12,7 @@ use tokio::{net::TcpListener, sync::watch, time::timeout};
 use super::*;
 use crate::{
     AppendOrigin, ImageCell, Published, SourceStamp,
-    api::{fetch, list_offsets, offset_for_leader_epoch},
+    api::{fetch, list_offsets, offset_for_leader_epoch, scrub},
     waiters::Waiter,
 };
 
@@ -57,6 +58,11 @@ fn serve(
     let mut apis = ApiTable::new();
     if manner.is_kedge {
         node_api::serve(&mut apis, |_, ()| async {});
+        let replicas = broker.manager.clone();
+        apis.serve(scrub::VERSIONS, move |context, request: ScrubRequest| {
+            let response = scrub::scrub(&replicas, &context, &request);
+            async move { response.into() }
+        });
     }
     let (replicas, cell) = (broker.manager.clone(), images.clone());
     apis.serve(0..=manner.fetch_version, move |context, request: FetchRequest| {
@@ -88,6 +94,20 @@ fn serve(
 
 pub(super) async fn pair() -> Pair {
     pair_of(KEDGE, TestBroker::start).await
+}
+
+/// Neither lists a private API.
+pub(super) async fn apache_pair(fetch_version: i16) -> Pair {
+    pair_of(Manner { is_kedge: false, fetch_version, ..KEDGE }, TestBroker::start).await
+}
+
+pub(super) async fn until(is_done: impl Fn() -> bool) {
+    let poll = async {
+        while !is_done() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(TIMEOUT, poll).await.unwrap();
 }
 
 /// With `kedge.produce.forwarding.enable`.
@@ -160,7 +180,7 @@ async fn a_leader_change_truncates_what_the_new_leader_never_had() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_apache_leader_that_knows_no_topic_id_is_asked_by_name_and_a_kedge_never() {
-    let [kedge, apache] = [pair().await, pair_of(Manner { is_kedge: false, ..KEDGE }, TestBroker::start).await];
+    let [kedge, apache] = [pair().await, apache_pair(KEDGE.fetch_version).await];
     for pair in [&kedge, &apache] {
         pair.brokers[1].switch_to(|image| image.dialect = Dialect::ZOOKEEPER);
         // The leader does not hear of the topic.

@@ -70,8 +70,8 @@ use kedge_protocol::{
     },
 };
 
-use kedge_net::dispatch::ApiTable;
-use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch};
+use kedge_net::{dispatch::ApiTable, scrub_api::ScrubRequest};
+use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch, scrub};
 
 use crate::services::Broker;
 
@@ -117,6 +117,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(DescribeConfigsRequest, 0..=4, describe_configs::handle);
     serve!(DescribeLogDirsRequest, 0..=4, describe_log_dirs::handle);
     serve!(AlterReplicaLogDirsRequest, 0..=2, alter_replica_log_dirs::handle);
+    serve!(ScrubRequest, scrub::VERSIONS, of_leaders::scrub);
     serve!(DescribeClusterRequest, 0..=1, describe_cluster::handle);
     serve!(CreateTopicsRequest, 0..=7, forward::handle);
     serve!(DeleteTopicsRequest, 0..=6, forward::handle);

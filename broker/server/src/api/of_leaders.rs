@@ -1,13 +1,17 @@
-//! What is asked of a partition's leader alone: its replicas have the answer.
+//! The requests that the replica manager answers alone.
 
 use std::sync::Arc;
 
-use kedge_net::{context::RequestContext, dispatch::Answer};
+use kedge_net::{
+    context::RequestContext,
+    dispatch::Answer,
+    scrub_api::{ScrubRequest, ScrubResponse},
+};
 use kedge_protocol::messages::{
     FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochResponse,
 };
-use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch};
+use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch, scrub};
 
 use crate::services::Broker;
 
@@ -33,4 +37,12 @@ pub(crate) async fn offset_for_leader_epoch(
     request: OffsetForLeaderEpochRequest,
 ) -> Answer<OffsetForLeaderEpochResponse> {
     offset_for_leader_epoch::offsets_for_leader_epochs(&broker.replicas, &broker.image, &context, request).into()
+}
+
+pub(crate) async fn scrub(
+    broker: Arc<Broker>,
+    context: RequestContext,
+    request: ScrubRequest,
+) -> Answer<ScrubResponse> {
+    scrub::scrub(&broker.replicas, &context, &request).into()
 }

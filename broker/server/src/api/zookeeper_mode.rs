@@ -8,7 +8,11 @@ use kedge_controller_shell::{
 };
 use kedge_log::TopicPartition;
 use kedge_metadata_state::TopicIdPartition;
-use kedge_net::{dispatch::ApiTable, node_api::NODE_API, rights::COMPARE_LOGS_API};
+use kedge_net::{
+    dispatch::ApiTable,
+    node_api::NODE_API,
+    rights::{COMPARE_LOGS_API, TRANSFER_LEADERSHIP_API},
+};
 use kedge_protocol::{
     ApiKey, ErrorCode,
     messages::{LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest},
@@ -19,7 +23,7 @@ use super::{controlled_shutdown, leader_and_isr, stop_replica, update_metadata};
 use crate::metadata_source::rpc::{HostedReplicas, RpcInlet, StoppedReplica};
 
 /// What is served before the controller has told this broker of the cluster: what tells it, and what brokers ask of it as a controller.
-pub const SERVED_FIRST: [ApiKey; 8] = [
+pub const SERVED_FIRST: [ApiKey; 9] = [
     ApiKey::LEADER_AND_ISR,
     ApiKey::STOP_REPLICA,
     ApiKey::UPDATE_METADATA,
@@ -27,10 +31,12 @@ pub const SERVED_FIRST: [ApiKey; 8] = [
     ApiKey::ALTER_PARTITION,
     ApiKey::ALLOCATE_PRODUCER_IDS,
     COMPARE_LOGS_API,
+    TRANSFER_LEADERSHIP_API,
     NODE_API,
 ];
 
-/// Adds LeaderAndIsr, StopReplica, UpdateMetadata, ControlledShutdown, AlterPartition, AllocateProducerIds and CompareLogs to a broker's table.
+/// Adds LeaderAndIsr, StopReplica, UpdateMetadata, ControlledShutdown, AlterPartition, AllocateProducerIds, CompareLogs and
+/// TransferLeadership to a broker's table.
 pub fn serve_zookeeper_apis(
     table: &mut ApiTable,
     inlet: &RpcInlet,
@@ -55,6 +61,7 @@ pub fn serve_zookeeper_apis(
     controller_api::serve(table, controller, 0..=3, partitions::alter_partition);
     controller_api::serve(table, controller, 0..=0, partitions::allocate_producer_ids);
     controller_api::serve(table, controller, 0..=0, controller_api::compare_logs::compare_logs);
+    controller_api::serve(table, controller, 0..=0, controller_api::transfer_leadership::transfer_leadership);
 }
 
 impl HostedReplicas for ReplicaManager {

@@ -126,6 +126,14 @@ pub(super) const LOG_DIRS: &str = r"Example:
   # Show the replicas of a topic on brokers 1 and 2
   kedge log-dirs --bootstrap-server localhost:9092 --describe --broker-list 1,2 --topic-list orders";
 
+pub(super) const SCRUB: &str = r"Examples:
+  # Check all logs, repair what is damaged, and wait for the result
+  kedge scrub --bootstrap-server localhost:9092
+  # Show the known damage of one topic
+  kedge scrub --bootstrap-server localhost:9092 --topic orders --describe
+
+The exit code is 1 if damage is left, or if a replica was not checked. The brokers go on if the command is interrupted.";
+
 pub(super) const LEADER_ELECTION: &str = r"Example:
   # Return the leadership of all partitions to their preferred replicas
   kedge leader-election --bootstrap-server localhost:9092 --election-type preferred --all-topic-partitions";

@@ -45,6 +45,7 @@ use kedge_tools::{
     },
     produce::{self, ProduceArgs},
     reassign::{self, ReassignArgs},
+    scrub::{self, ScrubArgs},
     topics::{self, TopicsArgs},
     transactions::{self, TransactionsArgs},
 };
@@ -133,6 +134,9 @@ enum Command {
     /// Shows the log directories of brokers and the size of each replica in them.
     #[command(after_help = examples::LOG_DIRS)]
     LogDirs(LogDirsArgs),
+    /// Checks the brokers' logs for damage, and repairs it from other replicas.
+    #[command(after_help = examples::SCRUB)]
+    Scrub(ScrubArgs),
     /// Triggers a preferred or an unclean leader election.
     #[command(after_help = examples::LEADER_ELECTION)]
     LeaderElection(LeaderElectionArgs),
@@ -211,6 +215,7 @@ pub fn main() -> ExitCode {
         Command::Cluster(command) => tool(|out| cluster::run(&command, out)),
         Command::GetOffsets(args) => tool(|out| get_offsets::run(&args, out)),
         Command::LogDirs(args) => tool(|out| log_dirs::run(&args, out)),
+        Command::Scrub(args) => tool(|out| scrub::run(&args, out)),
         Command::LeaderElection(args) => tool(|out| leader_election::run(&args, out)),
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),

@@ -31,13 +31,13 @@ use kedge_replica::{
     ImageCell, SourceStamp,
     link::{
         CommittedIsr, Comparison, ControllerLink, DirectoryAssignment, Heartbeat, HeartbeatReply, IsrChange, IsrReply,
-        LinkError, ProducerIdBlock, Verdict,
+        LinkError, ProducerIdBlock, Transfer, Verdict,
     },
 };
 use tokio::sync::watch;
 
 use super::{
-    compare_logs, create_topics,
+    compare_logs, create_topics, transfer_leadership,
     way::{ActiveController, ControllerWay},
 };
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
@@ -218,6 +218,10 @@ impl ControllerLink for KRaftLink {
 
     async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
         compare_logs(&self.isr_changes, self.request_timeout, self.broker_id, comparisons).await
+    }
+
+    async fn transfer_leadership(&self, transfers: Vec<Transfer>) -> Result<(), LinkError> {
+        transfer_leadership(&self.isr_changes, self.request_timeout, self.broker_id, transfers).await
     }
 
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {

@@ -8,7 +8,7 @@ pub mod zookeeper;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kedge_controller_shell::api::compare_logs::CompareLogsRequest;
+use kedge_controller_shell::api::{compare_logs::CompareLogsRequest, transfer_leadership::TransferLeadershipRequest};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
@@ -16,7 +16,7 @@ use kedge_protocol::{
     messages::{CreateTopicsRequest, CreateTopicsResponse},
     wire::{Decoder, Encoder},
 };
-use kedge_replica::link::{Comparison, LinkError, Verdict};
+use kedge_replica::link::{Comparison, LinkError, Transfer, Verdict};
 
 use way::ControllerWay;
 
@@ -51,4 +51,15 @@ async fn compare_logs(
 ) -> Result<Vec<Verdict>, LinkError> {
     let request = CompareLogsRequest { broker_id, comparisons };
     Ok(way.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await?.verdicts)
+}
+
+/// See [`kedge_replica::link::ControllerLink::transfer_leadership`].
+async fn transfer_leadership(
+    way: &ControllerWay,
+    timeout: Duration,
+    broker_id: BrokerId,
+    transfers: Vec<Transfer>,
+) -> Result<(), LinkError> {
+    let request = TransferLeadershipRequest { broker_id, transfers };
+    way.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
 }

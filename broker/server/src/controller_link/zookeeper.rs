@@ -39,7 +39,7 @@ use kedge_replica::{
     ImageCell, LinkCell,
     link::{
         Comparison, ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock,
-        SHOWN_TIMEOUT, Verdict,
+        SHOWN_TIMEOUT, Transfer, Verdict,
     },
 };
 use parking_lot::Mutex;
@@ -53,6 +53,7 @@ use self::{own_writes::OwnWrites, shown::Named};
 use super::{
     compare_logs, create_topics,
     kraft::{by_topic, isr_replies},
+    transfer_leadership,
     way::{ActiveController, ControllerWay},
 };
 use crate::metadata_source::{rpc::RpcInlet, switch::TreeView};
@@ -468,6 +469,10 @@ impl ControllerLink for ZooKeeperLink {
 
     async fn compare_logs(&self, comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
         compare_logs(&self.isr_changes, self.config.request_timeout, self.config.broker_id, comparisons).await
+    }
+
+    async fn transfer_leadership(&self, transfers: Vec<Transfer>) -> Result<(), LinkError> {
+        transfer_leadership(&self.isr_changes, self.config.request_timeout, self.config.broker_id, transfers).await
     }
 
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {

@@ -208,6 +208,13 @@ families! {
             "Free space on the log directory's file system.", "";
         DIRECTORY_RESERVE = Gauge "kedge_log_directory_reserve_bytes" ["logDirectory"]
             "The free space below which the log directory rejects produced records.", "";
+        SCRUBBED_BYTES = Counter "kedge_log_scrubbed_bytes_total" [] "Bytes of segments that scrubs have checked.", "";
+        SCRUB_CORRECTIONS = Counter "kedge_log_corrected_indexes_total" []
+            "Wrong indexes, and wrong leader epochs in batch headers, that scrubs have corrected.", "";
+        DAMAGED_REPLICAS = Gauge "kedge_log_damaged_replicas" [] "Replicas with damaged records that are not repaired yet.", "";
+        REPAIRED_SEGMENTS = Counter "kedge_log_repaired_segments_total" [] "Damaged segments that were repaired.", "";
+        REMOVED_REPLICAS = Gauge "kedge_log_removed_replicas" []
+            "Logs that a reassignment has removed, and that are kept until the leader has scrubbed its own.", "";
         MAX_DIRTY = Gauge "kafka_log_logcleanermanager_max_dirty_percent" []
             "Highest percentage (0 to 100) of uncleaned bytes in any compacted log.",
             "kafka.log:type=LogCleanerManager,name=max-dirty-percent";
@@ -215,7 +222,7 @@ families! {
             "Milliseconds since the log cleaner last looked for a log to clean.",
             "kafka.log:type=LogCleanerManager,name=time-since-last-run-ms";
         UNCLEANABLE = Gauge "kafka_log_logcleanermanager_uncleanable_partitions_count" ["logDirectory"]
-            "Partitions that the log cleaner failed to clean. They are not compacted until the broker restarts.",
+            "Partitions that the log cleaner failed to clean. They are not compacted until they are repaired, or the broker restarts.",
             "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count";
     }
 

@@ -35,6 +35,9 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     count(&FAILED_REPLICA_FETCHES, &metrics.failed_replica_fetches);
     count(&TRUNCATIONS, &metrics.truncations);
     count(&TRUNCATIONS_BELOW_HIGH_WATERMARK, &metrics.truncations_below_high_watermark);
+    count(&SCRUBBED_BYTES, &metrics.scrubbed_bytes);
+    count(&SCRUB_CORRECTIONS, &metrics.scrub_corrections);
+    count(&REPAIRED_SEGMENTS, &metrics.repaired_segments);
 
     let rates = replicas.throttled_rates();
     page.put(&LEADER_THROTTLED, &[], rates.leader);
@@ -51,10 +54,12 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     gauge(&AT_MIN_ISR, gauges.at_min_isr_partitions);
     gauge(&REASSIGNING, gauges.reassigning_partitions);
     gauge(&OFFLINE_REPLICAS, gauges.offline_partitions);
+    gauge(&DAMAGED_REPLICAS, gauges.damaged_partitions);
+    gauge(&REMOVED_REPLICAS, gauges.removed_partitions);
     gauge(&FETCH_SESSIONS, gauges.fetch_sessions);
     gauge(&FETCH_SESSION_PARTITIONS, gauges.fetch_session_partitions);
 
-    collect_waits(&replicas.awaited_brokers(), page);
+    collect_waits(&gauges.awaited_brokers, page);
 
     let directories = replicas.logs().dirs();
     page.put(&OFFLINE_DIRECTORIES, &[], directories.iter().filter(|directory| !directory.online).count() as f64);

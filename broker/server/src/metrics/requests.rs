@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use kedge_net::{
     node_api::NODE_API,
     request_metrics::RequestMetrics,
-    rights::{COMPARE_LOGS_API, RAFT_RPC_API},
+    rights::{COMPARE_LOGS_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API},
 };
 use kedge_protocol::ApiKey;
 
@@ -16,6 +16,8 @@ fn label(key: ApiKey) -> Cow<'static, str> {
     match key {
         RAFT_RPC_API => "KedgeRaft".into(),
         COMPARE_LOGS_API => "KedgeCompareLogs".into(),
+        TRANSFER_LEADERSHIP_API => "KedgeTransferLeadership".into(),
+        SCRUB_API => "KedgeScrub".into(),
         NODE_API => "KedgeNode".into(),
         _ if key.info().is_some() => key.name().into(),
         _ => key.0.to_string().into(),

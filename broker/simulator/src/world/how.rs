@@ -3,7 +3,7 @@
 use kedge_controller::Random;
 use kedge_metadata_store::planted::PlantedBug;
 
-use super::cleanup;
+use super::{cleanup, damage};
 use crate::{
     faults::{self, Kind},
     plan,
@@ -27,6 +27,8 @@ pub(crate) struct How {
     pub(crate) has_power_loss: bool,
     /// On top of the other faults, one broker loses power, its partitions, or a bit of each.
     pub(crate) has_data_loss: bool,
+    /// On top of the other faults, every broker has old batches damaged, each one other batches.
+    pub(crate) has_damage: bool,
     /// The network has partial and one-way partitions, and refuses connections.
     pub(crate) has_partitions: bool,
     /// File operations fail.
@@ -41,13 +43,14 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 9] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 10] {
         [
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
             ("KEDGE_SIMULATOR_PIPELINING", &mut self.has_pipelining),
             ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
             ("KEDGE_SIMULATOR_DATA_LOSS", &mut self.has_data_loss),
+            ("KEDGE_SIMULATOR_DAMAGE", &mut self.has_damage),
             ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
             ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
             ("KEDGE_SIMULATOR_ZOOKEEPER", &mut self.is_on_zookeeper),
@@ -71,6 +74,9 @@ impl How {
         if self.has_data_loss {
             plan::add_data_loss(&mut plan, random);
         }
+        if self.has_damage {
+            plan::add_damage(&mut plan, random);
+        }
         plan
     }
 
@@ -84,6 +90,9 @@ impl How {
             properties += "replica.high.watermark.checkpoint.interval.ms=1000\n";
             let interval_ms = random.one_of(&[700, 60_000]);
             properties += &format!("log.flush.offset.checkpoint.interval.ms={interval_ms}\n");
+        }
+        if self.has_damage {
+            properties += damage::PROPERTIES;
         }
         if self.has_cleanup {
             properties += &cleanup::draw_properties(random);

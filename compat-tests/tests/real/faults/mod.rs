@@ -16,3 +16,4 @@ mod lost_replica;
 mod n_minus_one;
 mod one_identity;
 mod power_loss;
+mod scrub;

@@ -6,6 +6,7 @@ mod configs;
 mod elections;
 mod ended;
 mod isr;
+mod leadership_transfer;
 mod log_comparison;
 mod other;
 mod placement;

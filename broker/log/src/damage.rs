@@ -1,0 +1,38 @@
+//! A part of a segment that is known to be damaged, and the file that remembers this over a restart.
+//!
+//! The marker is the empty file `<base offset>.damaged` beside the segment. It has no positions, because Apache Kafka or an operator
+//! may change the segment while Kedge is stopped. Opening the log checks a marked segment again.
+
+use std::ops::Range;
+
+const MARKER_SUFFIX: &str = ".damaged";
+
+/// Bytes of a segment that are not intact batches, or records that are missing at its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Damage {
+    /// The base offset of the segment.
+    pub segment_base_offset: i64,
+    /// The bytes in the segment's file.
+    pub positions: Range<u64>,
+    /// The offsets between the intact batches on both sides. It is empty if no record can be missing.
+    pub offsets: Range<i64>,
+    /// What is wrong at its start.
+    pub problem: String,
+}
+
+impl Damage {
+    /// Whether one of these offsets may be in the damaged part.
+    pub fn overlaps(&self, offsets: &Range<i64>) -> bool {
+        self.offsets.start.max(offsets.start) < self.offsets.end.min(offsets.end)
+    }
+}
+
+pub(crate) fn marker_name(base_offset: i64) -> String {
+    format!("{base_offset:020}{MARKER_SUFFIX}")
+}
+
+/// The base offset of the marked segment, if the file is a marker.
+pub(crate) fn parse_marker(file_name: &str) -> Option<i64> {
+    let base_offset = file_name.strip_suffix(MARKER_SUFFIX)?.parse().ok()?;
+    (marker_name(base_offset) == file_name).then_some(base_offset)
+}

@@ -1,0 +1,67 @@
+//! Logs that a reassignment has taken from this broker, and that are kept until another replica is known to be intact.
+//!
+//! Such a log has the name of a deleted one, so Apache Kafka and older versions of Kedge delete it when they start. The file
+//! `kedge-removed-replica` in its directory has the format of an offset checkpoint, with the partition and its high watermark.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::LogManager;
+use crate::checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+use crate::error::{LogError, Result};
+use crate::names::TopicPartition;
+use crate::partition_log::{OpenLog, PartitionLog};
+
+const REMOVED_REPLICA: &str = "kedge-removed-replica";
+
+impl LogManager {
+    /// Like [`LogManager::delete`], but the files stay readable until [`LogManager::delete_removed`].
+    pub fn remove_and_keep(&self, topic_partition: &TopicPartition) -> Result<()> {
+        let unknown = || LogError::UnknownPartition { partition: topic_partition.to_string() };
+        let log = self.get(topic_partition).ok_or_else(unknown)?;
+        let path = self.rename_away(topic_partition, "delete")?;
+        let content = BTreeMap::from([(topic_partition.clone(), log.high_watermark())]);
+        self.removed.lock().insert(path.clone(), log);
+        self.delete_future(topic_partition)?;
+        write_offset_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA), &content)
+    }
+
+    /// The logs that are kept.
+    pub fn removed_logs(&self) -> Vec<Arc<PartitionLog>> {
+        self.removed.lock().values().cloned().collect()
+    }
+
+    /// Has the files of such a log removed, after the usual delay.
+    pub fn delete_removed(&self, log: &PartitionLog) {
+        let path = log.directory();
+        if self.removed.lock().remove(&path).is_some() {
+            log.release();
+            self.delete_later(path);
+        }
+    }
+
+    /// Takes a `-delete` directory that the start has found.
+    pub(super) fn load_deleted(&self, path: PathBuf) -> Result<()> {
+        match self.open_removed(&path) {
+            Ok(Some(log)) => drop(self.removed.lock().insert(path, Arc::new(log))),
+            Ok(None) => self.delete_later(path),
+            Err(problem) if problem.is_damage() => {
+                tracing::warn!("{problem}; deleting this log, which a reassignment has removed");
+                self.delete_later(path);
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn open_removed(&self, path: &Path) -> Result<Option<PartitionLog>> {
+        let mut content = read_offset_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA))?;
+        let Some((topic_partition, high_watermark)) = content.pop_first() else { return Ok(None) };
+        // Only its last segment is recovered. Whoever reads from it checks every batch.
+        let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
+        let (log, _) = PartitionLog::open_unconfigured(OpenLog { recovery_point: i64::MAX, high_watermark, ..open })?;
+        log.release();
+        Ok(Some(log))
+    }
+}

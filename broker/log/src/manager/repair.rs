@@ -1,0 +1,87 @@
+//! The manager's part of scrub and repair: it keeps the cleaner away from a repair, and remembers when each log was scrubbed.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::{Arc, atomic::Ordering};
+
+use super::{LogManager, Placed, cleaning::Claim, log_dir::LogDir};
+use crate::checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+use crate::error::{LogError, Result};
+use crate::files::FileSystem;
+use crate::names::TopicPartition;
+use crate::partition_log::{PartitionLog, RepairScope, Rewrite, VerifiedBatches};
+
+/// It has the format of an offset checkpoint, with times instead of offsets. Apache Kafka ignores it.
+const SCRUB_CHECKPOINT: &str = "kedge-scrub-checkpoint";
+
+/// A repair that is under way. The log does not change before [`Repair::commit`].
+pub struct Repair<'a> {
+    manager: &'a LogManager,
+    placed: Placed,
+    scope: RepairScope,
+    /// Dropped before the claim, because the cleaner uses the same file names.
+    rewrite: Rewrite,
+    _claim: Claim<'a>,
+}
+
+impl LogManager {
+    /// Begins to write segments of a log again. None while the cleaner works on the log.
+    pub fn begin_repair(&self, log: &Arc<PartitionLog>, scope: RepairScope) -> Result<Option<Repair<'_>>> {
+        let placed = self.placed(log.topic_partition()).filter(|placed| Arc::ptr_eq(&placed.log, log));
+        let placed = placed.ok_or_else(|| LogError::Changed { path: log.directory() })?;
+        let Some(claim) = self.cleaning.claim(log.topic_partition()) else { return Ok(None) };
+        let rewrite = Rewrite::begin(log.clone(), scope)?;
+        Ok(Some(Repair { manager: self, placed, scope, rewrite, _claim: claim }))
+    }
+
+    /// Notes that the whole log has just been scrubbed.
+    pub fn note_scrubbed(&self, log: &PartitionLog) {
+        log.set_scrubbed_at_ms(self.clock.now_ms());
+        self.has_new_scrub_times.store(true, Ordering::Release);
+    }
+
+    /// Writes the times of the last scrubs, if one has changed. Returns the directories in which that failed.
+    pub fn checkpoint_scrub_times(&self) -> Vec<(PathBuf, LogError)> {
+        if !self.has_new_scrub_times.swap(false, Ordering::AcqRel) {
+            return Vec::new();
+        }
+        self.in_every_dir(|index, dir| {
+            let times = self.offsets_in(index, |log| Some(log.scrubbed_at_ms()), |_| 0);
+            write_offset_checkpoint(self.file_system(), &dir.path.join(SCRUB_CHECKPOINT), &times)
+        })
+    }
+}
+
+/// If the file is damaged, every log is due.
+pub(super) fn read_scrub_times(file_system: &dyn FileSystem, dir: &LogDir) -> Result<BTreeMap<TopicPartition, i64>> {
+    match read_offset_checkpoint(file_system, &dir.path.join(SCRUB_CHECKPOINT)) {
+        Err(LogError::InvalidFile { .. }) => Ok(BTreeMap::new()),
+        times => times,
+    }
+}
+
+impl Repair<'_> {
+    /// The offsets whose batches are to be pushed, in order.
+    pub fn offsets(&self) -> Range<i64> {
+        self.rewrite.offsets()
+    }
+
+    /// Writes the next batches.
+    pub fn push(&mut self, batches: &VerifiedBatches) -> Result<()> {
+        self.rewrite.push(batches).map_err(|error| self.rewrite.explain(error))
+    }
+
+    /// Replaces the old segments. With `saves`, they are kept like truncated records, and their new paths are returned.
+    pub fn commit(mut self, saves: bool) -> Result<Vec<PathBuf>> {
+        let manager = self.manager;
+        let topic_partition = self.placed.log.topic_partition();
+        if self.scope == RepairScope::SealedSegments {
+            // The new segments may have values that a tombstone deletes. Compaction has to see them before it drops the tombstone.
+            manager.dirs[self.placed.dir].reset_cleaned_offset(manager.file_system(), topic_partition)?;
+        }
+        let saved = self.rewrite.commit(saves).map_err(|error| self.rewrite.explain(error))?;
+        manager.cleaning.forget(topic_partition);
+        Ok(saved)
+    }
+}

@@ -1,0 +1,294 @@
+//! Writes new segments for a repair, and puts them in the place of the damaged ones as the cleaner does ([`crate::cleaner`]).
+//!
+//! The caller decides where each batch comes from: this log, or another replica. The old files are not changed.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use kedge_protocol::batch::{BatchHeader, BatchIter, BatchView};
+
+use super::{PartitionLog, SliceCheck, transaction_marker};
+use crate::config::LogConfig;
+use crate::error::{LogError, Result};
+use crate::names::FileKind;
+use crate::producer_state::{EndedTransaction, ProducerState};
+use crate::reserve::Writer;
+use crate::segment::{Segment, SegmentWriter};
+
+const BUFFER_BYTES: usize = 1 << 20;
+
+/// Which segments a repair writes again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RepairScope {
+    /// The sealed segment with this base offset. Its intact batches stay as they are.
+    Segment(i64),
+    /// All sealed segments, from a replica that may have been compacted differently.
+    SealedSegments,
+}
+
+/// Batches that may be written by a repair: their CRCs are correct, their offsets ascend, and they belong to this log's history.
+#[derive(Clone, Debug)]
+pub struct VerifiedBatches {
+    bytes: Bytes,
+    /// Where the next read starts. It is the end of the wanted offsets if the replica has no more batches among them.
+    pub next_offset: i64,
+    /// No offset is left out.
+    pub is_contiguous: bool,
+}
+
+impl VerifiedBatches {
+    /// `headers` are those of the first batches of `records`. With `is_complete`, no wanted batch follows them.
+    fn new(records: &Bytes, headers: &[BatchHeader], wanted: &Range<i64>, is_complete: bool) -> VerifiedBatches {
+        let mut next_offset = wanted.start;
+        let mut is_contiguous = true;
+        for header in headers {
+            // An old message has only the offset of its last record.
+            is_contiguous &= header.base_offset <= next_offset || header.is_legacy();
+            next_offset = header.next_offset();
+        }
+        VerifiedBatches {
+            bytes: records.slice(..headers.iter().map(BatchHeader::size_bytes).sum::<usize>()),
+            is_contiguous: is_contiguous && (!is_complete || next_offset == wanted.end),
+            next_offset: if is_complete { wanted.end } else { next_offset },
+        }
+    }
+
+    /// Their size.
+    pub fn size_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+}
+
+/// The headers of the leading batches whose CRCs are correct and whose offsets ascend.
+fn intact_headers(records: &[u8]) -> Vec<BatchHeader> {
+    let mut headers: Vec<BatchHeader> = Vec::new();
+    for batch in BatchIter::of_any_format(records).map_while(|batch| batch.ok().filter(|it| it.validate_crc().is_ok()))
+    {
+        // Either offset may be the damaged one.
+        if headers.pop_if(|previous| batch.header.base_offset < previous.next_offset()).is_some() {
+            break;
+        }
+        headers.push(batch.header);
+    }
+    headers
+}
+
+impl PartitionLog {
+    /// This log's own batches from `wanted.start` on: up to `max_bytes`, or one batch.
+    pub fn read_verified(&self, wanted: &Range<i64>, max_bytes: usize) -> Result<VerifiedBatches> {
+        let mut slice = self.read(wanted.start, max_bytes, wanted.end, true)?;
+        slice.check(SliceCheck::Everything)?;
+        let records = slice.read_bytes()?;
+        let headers = intact_headers(&records);
+        if headers.is_empty() && !slice.is_empty() {
+            return Err(self.changed());
+        }
+        Ok(VerifiedBatches::new(&records, &headers, wanted, slice.is_empty()))
+    }
+
+    /// The leading batches that can be used of those that another replica has sent for `wanted.start`. None if it has sent
+    /// nothing of use. `committed_end` is its high watermark.
+    pub fn verify(&self, records: &Bytes, wanted: &Range<i64>, committed_end: i64) -> Option<VerifiedBatches> {
+        let headers = intact_headers(records);
+        let is_wanted =
+            |header: &&BatchHeader| wanted.contains(&header.last_offset()) && self.has_had(header, committed_end);
+        let count = headers.iter().take_while(is_wanted).count();
+        let is_complete =
+            committed_end >= wanted.end && headers.get(count).is_some_and(|next| next.base_offset >= wanted.end);
+        (count > 0 || is_complete).then(|| VerifiedBatches::new(records, &headers[..count], wanted, is_complete))
+    }
+
+    /// Whether another replica's batch is the one that this log had. An offset and a leader epoch identify a record. Without
+    /// epochs, it has to be committed on both replicas.
+    fn has_had(&self, header: &BatchHeader, committed_end: i64) -> bool {
+        match self.leader_epoch_of(header.last_offset()).filter(|_| header.partition_leader_epoch >= 0) {
+            Some(leader_epoch) => leader_epoch == header.partition_leader_epoch,
+            None => header.last_offset() < committed_end.min(self.high_watermark()),
+        }
+    }
+}
+
+/// New segments that are being written. Dropping it removes their files.
+pub(crate) struct Rewrite {
+    log: Arc<PartitionLog>,
+    config: Arc<LogConfig>,
+    sources: Vec<Arc<Segment>>,
+    disruptions: u64,
+    end_offset: i64,
+    /// The offset after the last batch that was written.
+    next_offset: i64,
+    /// One at the base offset of each source so far, and more where the batches need the room.
+    segments: Vec<Arc<Segment>>,
+    /// That of the last of `segments`.
+    writer: Option<SegmentWriter>,
+    producers: ProducerState,
+    /// The entries for the transaction indexes, by the offset of their marker.
+    aborted: BTreeMap<i64, EndedTransaction>,
+}
+
+impl Rewrite {
+    /// [`LogError::Changed`] if the log has no such segments.
+    pub(crate) fn begin(log: Arc<PartitionLog>, scope: RepairScope) -> Result<Rewrite> {
+        let config = log.config()?;
+        let flush = log.flush_lock();
+        let mut appender = log.appender();
+        log.check_online()?;
+        if log.active_segment().damage().is_some() {
+            log.roll_to(&mut appender, log.log_end_offset())?;
+        }
+        drop(appender);
+        let segments = log.segments();
+        let sealed = &segments[..segments.len() - 1];
+        let chosen = match scope {
+            RepairScope::Segment(base_offset) => {
+                sealed.iter().position(|segment| segment.base_offset == base_offset).map(|index| index..index + 1)
+            }
+            RepairScope::SealedSegments => Some(0..sealed.len()).filter(|all| !all.is_empty()),
+        };
+        let chosen = chosen.ok_or_else(|| log.changed())?;
+        let first = &segments[chosen.start];
+        // The stored entries also know of batches that are lost or compacted away, but not of those that come back.
+        let (producers, stored) = match scope {
+            RepairScope::Segment(_) => (log.snapshot_at(first.base_offset)?, first.transaction_index.entries()?),
+            RepairScope::SealedSegments => {
+                log.check_space(Writer::Copy, log.size_bytes() as usize)?;
+                (None, Vec::new())
+            }
+        };
+        let disruptions = log.disruptions();
+        drop(flush);
+        Ok(Rewrite {
+            config,
+            disruptions,
+            end_offset: segments[chosen.end].base_offset,
+            next_offset: first.base_offset,
+            segments: Vec::new(),
+            writer: None,
+            producers: producers.unwrap_or_default(),
+            aborted: stored.into_iter().map(|entry| (entry.last_offset, entry)).collect(),
+            sources: segments[chosen].to_vec(),
+            log,
+        })
+    }
+
+    /// The offsets whose batches are to be pushed.
+    pub(crate) fn offsets(&self) -> Range<i64> {
+        self.sources[0].base_offset.max(self.log.log_start_offset()).min(self.end_offset)..self.end_offset
+    }
+
+    pub(crate) fn push(&mut self, batches: &VerifiedBatches) -> Result<()> {
+        self.log.check_space(Writer::Cleaner, batches.size_bytes())?;
+        for batch in BatchIter::of_any_format(&batches.bytes) {
+            self.push_batch(&batch.map_err(LogError::ReplicatedBatch)?)?;
+        }
+        Ok(())
+    }
+
+    fn push_batch(&mut self, batch: &BatchView<'_>) -> Result<()> {
+        let header = &batch.header;
+        self.begin_segments_up_to(header.last_offset())?;
+        let base_offset = self.segments.last().map_or(i64::MAX, |segment| segment.base_offset);
+        if header.base_offset < self.next_offset.max(base_offset) || header.last_offset() >= self.end_offset {
+            return Err(LogError::UnexpectedAppendOffset {
+                first_offset: header.base_offset,
+                last_offset: header.last_offset(),
+                log_end_offset: self.next_offset,
+            });
+        }
+        let size_bytes = self.writer.as_ref().map_or(0, SegmentWriter::size_bytes);
+        let size_bytes_max = self.source_of(base_offset).size_bytes().max(u64::from(self.config.segment_bytes));
+        let lowest_base_offset = header.last_offset() - i64::from(i32::MAX);
+        if (size_bytes > 0 && size_bytes + batch.bytes.len() as u64 > size_bytes_max)
+            || base_offset < lowest_base_offset
+        {
+            self.begin_segment(self.next_offset.max(lowest_base_offset))?;
+        }
+        self.writer.as_mut().expect("a segment has begun").push(header, batch.bytes)?;
+        if let Some(entry) = self.producers.apply(header, transaction_marker(header, batch.bytes)) {
+            self.aborted.entry(entry.last_offset).or_insert(entry);
+        }
+        // Otherwise it would remember every transaction as not replicated.
+        self.producers.on_high_watermark(header.next_offset());
+        self.next_offset = header.next_offset();
+        Ok(())
+    }
+
+    /// Each source gets a successor of its own name, so that a start after a crash removes all of them.
+    fn begin_segments_up_to(&mut self, offset: i64) -> Result<()> {
+        loop {
+            let begun = self.segments.last().map_or(i64::MIN, |segment| segment.base_offset);
+            let next = self.sources.get(self.sources.partition_point(|source| source.base_offset <= begun));
+            match next.map(|source| source.base_offset).filter(|base_offset| *base_offset <= offset) {
+                Some(base_offset) => self.begin_segment(base_offset)?,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    fn begin_segment(&mut self, base_offset: i64) -> Result<()> {
+        self.finish_segment(base_offset)?;
+        let segment = self.log.create_cleaned(base_offset, self.disruptions)?.ok_or_else(|| self.log.changed())?;
+        self.segments.push(segment.clone());
+        self.writer = Some(SegmentWriter::new(segment, self.config.clone(), BUFFER_BYTES));
+        Ok(())
+    }
+
+    fn finish_segment(&mut self, end_offset: i64) -> Result<()> {
+        let Some((writer, segment)) = self.writer.take().zip(self.segments.last()) else { return Ok(()) };
+        segment.add_aborted(self.aborted.range(segment.base_offset..end_offset).map(|(_, entry)| *entry))?;
+        writer.finish()?;
+        self.log.date_cleaned(segment, self.source_of(segment.base_offset))?;
+        segment.release();
+        Ok(())
+    }
+
+    fn source_of(&self, offset: i64) -> &Segment {
+        &self.sources[self.sources.partition_point(|source| source.base_offset <= offset) - 1]
+    }
+
+    /// Replaces the old segments. With `saves`, they are kept like truncated records, and their new paths are returned.
+    pub(crate) fn commit(&mut self, saves: bool) -> Result<Vec<PathBuf>> {
+        self.begin_segments_up_to(self.end_offset)?;
+        self.finish_segment(self.end_offset)?;
+        let saved = if saves { self.log.save(None, &self.sources)? } else { Vec::new() };
+        if !self.log.replace(&self.sources, &self.segments, self.disruptions)? {
+            return Err(self.log.changed());
+        }
+        self.segments.clear();
+        Ok(saved)
+    }
+
+    /// A failure after retention or a truncation has taken the files away is not one of the disk.
+    pub(crate) fn explain(&self, error: LogError) -> LogError {
+        let is_outdated = !self.log.is_offline() && !self.log.has_still(&self.sources, self.disruptions);
+        if is_outdated { self.log.changed() } else { error }
+    }
+}
+
+impl Drop for Rewrite {
+    fn drop(&mut self) {
+        // After a swap that stopped half-way, the `.cleaned` files tell the next start to undo it.
+        if !self.log.is_offline() {
+            self.segments.iter().for_each(|segment| self.log.discard(segment));
+        }
+    }
+}
+
+impl PartitionLog {
+    fn changed(&self) -> LogError {
+        LogError::Changed { path: self.directory() }
+    }
+
+    /// The producer snapshot of this offset, if there is an intact one.
+    pub(super) fn snapshot_at(&self, offset: i64) -> Result<Option<ProducerState>> {
+        let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(offset));
+        match self.cache.file_system().read(&path) {
+            Ok(bytes) => Ok(ProducerState::from_snapshot(&bytes, offset).ok()),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(LogError::storage("read", &path)(error)),
+        }
+    }
+}

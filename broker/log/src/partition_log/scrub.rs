@@ -1,0 +1,316 @@
+//! Scrubs a log: checks its segments in steps, marks their damaged parts, and corrects the indexes.
+//!
+//! A step takes no lock while it reads. The result for a segment counts only if the log still has that segment, and was not
+//! truncated meanwhile. Otherwise that part of the log is checked again.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::PartitionLog;
+use crate::damage::{Damage, marker_name};
+use crate::error::{LogError, Result};
+use crate::producer_state::EndedTransaction;
+use crate::scrub::{BatchCheck, EpochCheck, IndexCheck, TransactionCheck};
+use crate::segment::Segment;
+
+const STEP_BYTES: u64 = 1 << 20;
+/// Where a batch has its leader epoch.
+const LEADER_EPOCH_POSITION: u64 = 12;
+
+/// The progress of a scrub. [`PartitionLog::scrub_step`] advances it.
+pub struct LogScrub {
+    /// The offsets whose segments are still to be checked.
+    remaining: Range<i64>,
+    current: Option<SegmentScrub>,
+    previous: Option<Arc<Segment>>,
+    /// None unless the scrub has begun at the log's first segment.
+    transactions: Option<TransactionCheck>,
+    findings: Findings,
+}
+
+/// What a scrub has found. [`PartitionLog::damage`] has the damaged parts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Findings {
+    /// The number of segments with damage.
+    pub damaged_segments: usize,
+    /// The number of indexes and of batches' leader epochs that were wrong, and are corrected.
+    pub corrections: u64,
+    /// Offsets between the last batch of a segment and the next segment. Compaction leaves such gaps, and so does a lost file.
+    pub gaps: Vec<Range<i64>>,
+}
+
+struct SegmentScrub {
+    segment: Arc<Segment>,
+    disruptions: u64,
+    /// The next segment's base offset. For the active segment, it is the log end offset when its check began.
+    end_offset: i64,
+    is_sealed: bool,
+    batches: BatchCheck,
+    /// None if an index cannot be read.
+    indexes: Option<IndexCheck>,
+    epochs: EpochCheck,
+    aborted: Vec<EndedTransaction>,
+}
+
+impl LogScrub {
+    /// A scrub of the records that the log has now.
+    pub fn of_log(log: &PartitionLog) -> LogScrub {
+        LogScrub { transactions: Some(TransactionCheck::default()), ..LogScrub::of_offsets(0..log.log_end_offset()) }
+    }
+
+    /// A scrub of the segment with this offset. It does not check the transaction index.
+    pub fn of_segment(offset: i64) -> LogScrub {
+        LogScrub::of_offsets(offset..offset.saturating_add(1))
+    }
+
+    fn of_offsets(remaining: Range<i64>) -> LogScrub {
+        LogScrub { remaining, current: None, previous: None, transactions: None, findings: Findings::default() }
+    }
+
+    /// Whether no step is left.
+    pub fn is_done(&self) -> bool {
+        self.remaining.is_empty()
+    }
+
+    /// What it has found so far.
+    pub fn findings(&self) -> &Findings {
+        &self.findings
+    }
+
+    fn forget_transactions(&mut self) {
+        self.transactions = self.transactions.take().map(|_| TransactionCheck::default());
+    }
+}
+
+impl PartitionLog {
+    /// The known damage from the log start offset on, in the order of the offsets. Reads stop before it.
+    pub fn damage(&self) -> Vec<Damage> {
+        let log_start_offset = self.log_start_offset();
+        let segments = self.peek_segments();
+        let all = segments.iter().filter_map(|segment| segment.damage()).flat_map(|damage| damage.to_vec());
+        all.filter(|damage| damage.offsets.end > log_start_offset).collect()
+    }
+
+    /// When the whole log was last scrubbed, in milliseconds since 1970. It is 0 if it never was.
+    pub fn scrubbed_at_ms(&self) -> i64 {
+        self.scrubbed_at_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_scrubbed_at_ms(&self, time_ms: i64) {
+        self.scrubbed_at_ms.store(time_ms, Ordering::Relaxed);
+    }
+
+    /// Checks about a megabyte, or the rest of a segment if that is less. Returns the number of bytes.
+    pub fn scrub_step(&self, scrub: &mut LogScrub) -> Result<u64> {
+        let mut current = match scrub.current.take() {
+            Some(current) => current,
+            None => self.begin_segment(scrub)?,
+        };
+        let SegmentScrub { segment, batches, indexes, epochs, .. } = &mut current;
+        let transactions = &mut scrub.transactions;
+        let stepped = segment.log.get().and_then(|file| {
+            batches.step(&*file, &segment.log.path(), STEP_BYTES, &mut |batch| {
+                indexes.iter_mut().for_each(|indexes| indexes.note(batch));
+                transactions.iter_mut().for_each(|transactions| transactions.note(batch));
+                epochs.note(batch);
+            })
+        });
+        match stepped {
+            Ok(size_bytes) if current.batches.is_done() => self.finish_segment(scrub, current).map(|()| size_bytes),
+            Ok(size_bytes) => {
+                scrub.current = Some(current);
+                Ok(size_bytes)
+            }
+            Err(error) => {
+                scrub.forget_transactions();
+                if self.has_still(&[current.segment], current.disruptions) { Err(error) } else { Ok(0) }
+            }
+        }
+    }
+
+    fn begin_segment(&self, scrub: &mut LogScrub) -> Result<SegmentScrub> {
+        let _flush = self.flush_lock();
+        let appender = self.appender();
+        self.check_online()?;
+        let segments = self.segments();
+        let following = segments.partition_point(|segment| segment.base_offset <= scrub.remaining.start).max(1);
+        let segment = segments[following - 1].clone();
+        let next_base_offset = segments.get(following).map(|next| next.base_offset);
+        let end_offset = next_base_offset.unwrap_or_else(|| self.log_end_offset());
+        let batches = BatchCheck::new(segment.base_offset..end_offset, segment.size_bytes());
+        let epochs = EpochCheck::new(self.epochs.read().cache.clone());
+        // The indexes of the active segment have to match the size above.
+        let _appender = next_base_offset.is_none().then_some(appender);
+        // A file that was removed is then damage, and not a failure of the disk.
+        segment.log.create()?;
+        let offset_entries = unless_unreadable(segment.offset_index.entries())?;
+        let time_entries = unless_unreadable(segment.time_index.entries())?;
+        let entries = offset_entries.zip(time_entries);
+        let aborted = unless_unreadable(segment.transaction_index.entries())?.unwrap_or_default();
+        let follows_previous = match (scrub.previous.take(), following.checked_sub(2)) {
+            (Some(previous), Some(index)) => Arc::ptr_eq(&previous, &segments[index]),
+            _ => false,
+        };
+        if !follows_previous {
+            scrub.forget_transactions();
+        }
+        scrub.transactions.iter_mut().for_each(|transactions| transactions.begin_segment(&aborted));
+        Ok(SegmentScrub {
+            indexes: entries.map(|(offsets, times)| IndexCheck::new(segment.base_offset, offsets, times)),
+            segment,
+            disruptions: self.disruptions(),
+            end_offset,
+            is_sealed: next_base_offset.is_some(),
+            batches,
+            epochs,
+            aborted,
+        })
+    }
+
+    fn finish_segment(&self, scrub: &mut LogScrub, checked: SegmentScrub) -> Result<()> {
+        let _flush = self.flush_lock();
+        self.check_online()?;
+        let segment = checked.segment.clone();
+        if !self.has_still(std::slice::from_ref(&segment), checked.disruptions) {
+            return Ok(());
+        }
+        scrub.remaining.start = if checked.is_sealed { checked.end_offset } else { scrub.remaining.end };
+        scrub.previous = Some(segment.clone());
+        let mut damage = checked.batches.damage().to_vec();
+        let gap = checked.batches.next_offset()..checked.end_offset;
+        if checked.is_sealed && !gap.is_empty() && damage.last().is_none_or(|last| last.offsets.end < gap.end) {
+            // Only another replica can tell that records are missing here.
+            let known = segment.damage().and_then(|known| known.last().filter(|last| last.offsets == gap).cloned());
+            match known {
+                Some(missing) => damage.push(missing),
+                None => scrub.findings.gaps.push(gap),
+            }
+        }
+        let is_intact = damage.is_empty();
+        scrub.findings.damaged_segments += usize::from(!is_intact);
+        self.set_damage(&segment, damage)?;
+        if is_intact {
+            scrub.findings.corrections += self.correct(checked, scrub.transactions.as_mut())?;
+        }
+        Ok(())
+    }
+
+    /// Makes the other files of an intact segment match its batches. Returns the number of corrections.
+    fn correct(&self, checked: SegmentScrub, transactions: Option<&mut TransactionCheck>) -> Result<u64> {
+        let SegmentScrub { segment, end_offset, is_sealed, indexes, epochs, aborted, .. } = checked;
+        let path = segment.log.path();
+        let mut corrections = 0;
+        for (position, leader_epoch) in epochs.finish() {
+            tracing::warn!(
+                "the batch at byte {position} of {} has a wrong leader epoch: correcting it",
+                path.display()
+            );
+            segment.log.write_all_at(&[&leader_epoch.to_be_bytes()], position + LEADER_EPOCH_POSITION)?;
+            segment.log.sync()?;
+            corrections += 1;
+        }
+        if indexes.is_none_or(|indexes| indexes.is_wrong(is_sealed)) {
+            tracing::warn!("an index of {} does not match the log: rebuilding it", path.display());
+            segment.rebuild_indexes(&self.config().unwrap_or_default())?;
+            corrections += 1;
+        }
+        if let Some(transactions) = transactions {
+            transactions.keep_entries_in_gap(end_offset);
+            let mut entries = transactions.end_segment();
+            if entries != aborted {
+                tracing::warn!("the transaction index of {} does not match the log: correcting it", path.display());
+                let _appender = self.appender();
+                if !is_sealed {
+                    entries.extend(segment.transaction_index.entries()?.into_iter().skip(aborted.len()));
+                }
+                segment.replace_aborted(entries)?;
+                corrections += 1;
+            }
+        }
+        if corrections > 0 {
+            segment.sync(true)?;
+        }
+        Ok(corrections)
+    }
+
+    /// Marks one of the [gaps](Findings::gaps) as damage, because another replica has records in it.
+    pub fn note_missing(&self, gap: Range<i64>) -> Result<()> {
+        let _flush = self.flush_lock();
+        self.check_online()?;
+        let segments = self.segments();
+        let Some(pair) = segments.windows(2).find(|pair| pair[1].base_offset == gap.end) else { return Ok(()) };
+        let segment = &pair[0];
+        let mut damage = segment.damage().map_or_else(Vec::new, |known| known.to_vec());
+        // A repair may have filled the gap since it was found.
+        if segment.next_offset()? != gap.start || damage.iter().any(|known| known.overlaps(&gap)) {
+            return Ok(());
+        }
+        damage.push(Damage {
+            segment_base_offset: segment.base_offset,
+            positions: segment.size_bytes()..segment.size_bytes(),
+            offsets: gap,
+            problem: "records are missing after the end of this file".to_owned(),
+        });
+        self.set_damage(segment, damage)
+    }
+
+    /// Replaces what is known of a segment's damage. The caller holds the flush lock.
+    fn set_damage(&self, segment: &Arc<Segment>, damage: Vec<Damage>) -> Result<()> {
+        if damage.is_empty() {
+            self.remove_damage_marker(segment)?;
+            segment.set_damage(damage);
+            return Ok(());
+        }
+        let known = segment.damage();
+        if let Some(first) = damage.iter().find(|found| known.as_ref().is_none_or(|known| !known.contains(found))) {
+            tracing::error!(
+                offsets = ?first.offsets,
+                damaged_parts = damage.len(),
+                "{} is damaged at byte {}: {}. This replica does not serve these records until it is repaired",
+                segment.log.path().display(),
+                first.positions.start,
+                first.problem
+            );
+        }
+        segment.set_damage(damage);
+        let marker = self.directory.join(&marker_name(segment.base_offset));
+        self.cache.file_system().open(&marker, true).map_err(LogError::storage("create", &marker))?;
+        self.sync_directory()?;
+        // A repair replaces sealed segments only, and recovery would truncate the active one at the damage.
+        let mut appender = self.appender();
+        if Arc::ptr_eq(segment, &self.active_segment()) {
+            self.roll_to(&mut appender, self.log_end_offset())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_damage_marker(&self, segment: &Segment) -> Result<()> {
+        match segment.damage() {
+            Some(_) => self.remove_if_there(&self.directory.join(&marker_name(segment.base_offset))),
+            None => Ok(()),
+        }
+    }
+
+    /// Finds the damage in a segment that has a marker, when the log is opened.
+    pub(super) fn check_marked_segment(&self, base_offset: i64) -> Result<()> {
+        let segments = self.segments();
+        let segment = segments.iter().find(|segment| segment.base_offset == base_offset);
+        let mut scrub = LogScrub::of_segment(base_offset);
+        while segment.is_some() && !scrub.is_done() {
+            self.scrub_step(&mut scrub)?;
+        }
+        match segment.and_then(|segment| segment.damage()) {
+            Some(_) => Ok(()),
+            None => self.remove_if_there(&self.directory.join(&marker_name(base_offset))),
+        }
+    }
+}
+
+/// An index that cannot be read is written again. If the disk has failed, that write shows it.
+fn unless_unreadable<T>(entries: Result<T>) -> Result<Option<T>> {
+    match entries {
+        Err(error) if error.is_storage() => Ok(None),
+        entries => entries.map(Some),
+    }
+}

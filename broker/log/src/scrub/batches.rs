@@ -1,0 +1,231 @@
+//! Checks the CRCs and the order of the offsets in a segment, and finds where each damaged part begins and ends.
+
+use std::ops::Range;
+use std::path::Path;
+
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, HEADER_SIZE_BYTES};
+
+use crate::damage::Damage;
+use crate::error::{LogError, Result};
+use crate::files::RawFile;
+use crate::partition_log::transaction_marker;
+use crate::producer_state::EndTransaction;
+use crate::scan::BatchScanner;
+
+const WINDOW_BYTES: usize = 256 << 10;
+/// A larger batch is read only if another one follows it. A damaged length could otherwise allocate a gigabyte.
+const TRUSTED_BATCH_BYTES: usize = 16 << 20;
+
+/// A batch that has passed the check.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IntactBatch {
+    pub(crate) position: u64,
+    pub(crate) header: BatchHeader,
+    pub(crate) marker: Option<EndTransaction>,
+}
+
+impl IntactBatch {
+    fn end_position(&self) -> u64 {
+        self.position + self.header.size_bytes() as u64
+    }
+}
+
+/// The check of one segment, which can be run in steps.
+pub(crate) struct BatchCheck {
+    /// From the segment's base offset to the next segment's, or to the log end.
+    offsets: Range<i64>,
+    size_bytes: u64,
+    position: u64,
+    /// The offset after the last intact batch.
+    next_offset: i64,
+    /// The last batch with a correct CRC. The CRC does not cover its offset, which only the next batch confirms.
+    unconfirmed: Option<IntactBatch>,
+    /// The start and the problem of a damaged part whose end is not known yet.
+    open_damage: Option<(u64, String)>,
+    /// `position` is inside damaged bytes, and not at the start of a batch.
+    is_searching: bool,
+    damage: Vec<Damage>,
+}
+
+impl BatchCheck {
+    pub(crate) fn new(offsets: Range<i64>, size_bytes: u64) -> BatchCheck {
+        BatchCheck {
+            next_offset: offsets.start,
+            offsets,
+            size_bytes,
+            position: 0,
+            unconfirmed: None,
+            open_damage: None,
+            is_searching: false,
+            damage: Vec::new(),
+        }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.position >= self.size_bytes
+    }
+
+    /// The offset after the last intact batch so far.
+    pub(crate) fn next_offset(&self) -> i64 {
+        self.next_offset
+    }
+
+    /// The damaged parts. The list is complete when the check is done.
+    pub(crate) fn damage(&self) -> &[Damage] {
+        &self.damage
+    }
+
+    /// Checks about `max_bytes` more bytes, and returns how many. `visit` gets each intact batch, in order.
+    pub(crate) fn step(
+        &mut self,
+        file: &dyn RawFile,
+        path: &Path,
+        max_bytes: u64,
+        visit: &mut dyn FnMut(&IntactBatch),
+    ) -> Result<u64> {
+        let scanner = BatchScanner::new(file, path, 0, self.size_bytes);
+        let mut scanner = scanner.with_window(WINDOW_BYTES).with_bad_sectors_as_zeros();
+        let start = self.position;
+        let stop = self.size_bytes.min(start.saturating_add(max_bytes));
+        while self.position < stop {
+            if self.is_searching {
+                self.search(&mut scanner, stop)?;
+                continue;
+            }
+            match self.batch_at(&mut scanner, self.position)? {
+                Ok(batch) => self.take(batch, visit),
+                Err(problem) => self.pass_damage(&mut scanner, &problem, visit)?,
+            }
+        }
+        if self.is_done() {
+            self.confirm(visit);
+            self.close_damage(self.size_bytes, self.offsets.end);
+        }
+        Ok(self.position - start)
+    }
+
+    /// Takes a batch with a correct CRC. If its offset is out of order, either it or the batch before it is damaged.
+    fn take(&mut self, batch: IntactBatch, visit: &mut dyn FnMut(&IntactBatch)) {
+        let base_offset = batch.header.base_offset;
+        let lowest_offset = self.unconfirmed.map_or(self.next_offset, |previous| previous.header.next_offset());
+        self.position = batch.end_position();
+        if base_offset >= lowest_offset {
+            self.confirm(visit);
+            self.unconfirmed = Some(batch);
+            return;
+        }
+        // An offset that is too high leaves a gap before its batch.
+        let may_be_too_high = |previous: &mut IntactBatch| {
+            previous.header.base_offset > self.next_offset && base_offset >= self.next_offset
+        };
+        let Some(previous) = self.unconfirmed.take_if(may_be_too_high) else {
+            self.confirm(visit);
+            return self.begin_damage(batch.position, &misplaced(base_offset));
+        };
+        self.begin_damage(previous.position, &misplaced(previous.header.base_offset));
+        // Unless the previous batch fills that gap exactly, compaction may have made it, and either batch may be the wrong one.
+        if base_offset == self.next_offset + i64::from(previous.header.last_offset_delta) + 1 {
+            self.unconfirmed = Some(batch);
+        }
+    }
+
+    /// Notes that no intact batch is at `position`, and moves on.
+    fn pass_damage(
+        &mut self,
+        scanner: &mut BatchScanner<'_>,
+        problem: &BatchError,
+        visit: &mut dyn FnMut(&IntactBatch),
+    ) -> Result<()> {
+        self.confirm(visit);
+        self.begin_damage(self.position, problem);
+        // The stated length is usually right, and a search could take a batch inside a record's value for a real one.
+        if let Ok(header) = self.header_at(scanner, self.position)? {
+            let stated_end = self.position + header.size_bytes() as u64;
+            if stated_end == self.size_bytes || self.batch_at(scanner, stated_end)?.is_ok() {
+                self.position = stated_end;
+                return Ok(());
+            }
+        }
+        self.position += 1;
+        self.is_searching = true;
+        Ok(())
+    }
+
+    /// Moves on byte by byte, to the next intact batch or to `stop`.
+    fn search(&mut self, scanner: &mut BatchScanner<'_>, stop: u64) -> Result<()> {
+        while self.position < stop {
+            let header = BatchHeader::parse_any(scanner.bytes(self.position, HEADER_SIZE_BYTES)?);
+            if let Ok(header) = header
+                && (self.next_offset..self.offsets.end).contains(&header.base_offset)
+                && self.is_followed(scanner, self.position, &header)?
+                && self.batch_at(scanner, self.position)?.is_ok()
+            {
+                self.is_searching = false;
+                break;
+            }
+            self.position += 1;
+        }
+        Ok(())
+    }
+
+    fn confirm(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
+        let Some(batch) = self.unconfirmed.take() else { return };
+        self.close_damage(batch.position, batch.header.base_offset);
+        self.next_offset = batch.header.next_offset();
+        visit(&batch);
+    }
+
+    fn begin_damage(&mut self, position: u64, problem: &BatchError) {
+        self.open_damage.get_or_insert_with(|| (position, problem.to_string()));
+    }
+
+    fn close_damage(&mut self, end_position: u64, end_offset: i64) {
+        let Some((position, problem)) = self.open_damage.take() else { return };
+        self.damage.push(Damage {
+            segment_base_offset: self.offsets.start,
+            positions: position..end_position,
+            offsets: self.next_offset..end_offset,
+            problem,
+        });
+    }
+
+    /// The batch at `position`, if its CRC is correct and its offsets belong into this segment.
+    fn batch_at(&self, scanner: &mut BatchScanner<'_>, position: u64) -> Result<Parsed<IntactBatch>> {
+        let header = match self.header_at(scanner, position)? {
+            Ok(header) => header,
+            Err(problem) => return Ok(Err(problem)),
+        };
+        if header.size_bytes() > TRUSTED_BATCH_BYTES && !self.is_followed(scanner, position, &header)? {
+            return Ok(Err(BatchError::InvalidLength { batch_length: header.batch_length }));
+        }
+        let bytes = scanner.bytes(position, header.size_bytes())?;
+        let is_inside = header.base_offset >= self.offsets.start
+            && header.last_offset() < self.offsets.end
+            && i32::try_from(header.last_offset() - self.offsets.start).is_ok();
+        Ok(match (BatchView { header, position: 0, bytes }).validate_crc() {
+            Ok(()) if is_inside => Ok(IntactBatch { position, header, marker: transaction_marker(&header, bytes) }),
+            Ok(()) => Err(misplaced(header.base_offset)),
+            Err(problem) => Err(problem),
+        })
+    }
+
+    fn header_at(&self, scanner: &mut BatchScanner<'_>, position: u64) -> Result<Parsed<BatchHeader>> {
+        match scanner.header_at(position) {
+            Err(LogError::Corrupt { source, .. }) => Ok(Err(source)),
+            header => header.map(Ok),
+        }
+    }
+
+    /// Whether the segment ends after this batch, or another header follows it.
+    fn is_followed(&self, scanner: &mut BatchScanner<'_>, position: u64, header: &BatchHeader) -> Result<bool> {
+        let end = position + header.size_bytes() as u64;
+        Ok(end == self.size_bytes || (end < self.size_bytes && self.header_at(scanner, end)?.is_ok()))
+    }
+}
+
+/// The inner result of a read: the file could be read, but its bytes may be wrong.
+type Parsed<T> = std::result::Result<T, BatchError>;
+
+fn misplaced(base_offset: i64) -> BatchError {
+    BatchError::InvalidField { field: "baseOffset", value: base_offset }
+}

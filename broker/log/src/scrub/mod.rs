@@ -1,0 +1,14 @@
+//! The checks of a scrub (`docs/decisions/0031-scrub-and-repair.md`). They change nothing; `partition_log/scrub.rs` acts on their results.
+//!
+//! - `batches` reads a segment, and separates its intact batches from its damaged parts.
+//! - `indexes`, `transactions` and `epochs` compare the intact batches with the files that describe them.
+
+mod batches;
+mod epochs;
+mod indexes;
+mod transactions;
+
+pub(crate) use batches::{BatchCheck, IntactBatch};
+pub(crate) use epochs::EpochCheck;
+pub(crate) use indexes::IndexCheck;
+pub(crate) use transactions::TransactionCheck;

@@ -1,0 +1,495 @@
+//! Scrub and repair of one log, with an intact copy of it as the other replica.
+
+use std::{fs, io, ops::Range, path::Path, path::PathBuf, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use kedge_log::{
+    AppendOptions, AppendOrigin, CleanerMemory, Findings, LogConfig, LogError, LogManager, PartitionLog, RepairScope,
+    SliceCheck,
+    faulty_files::{Faults, FaultyFileSystem, Operation},
+};
+use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType};
+
+use super::{Bench, START_MS, TOPIC_ID, orders};
+use crate::support::{
+    CreateWithDefaults, Random, assert_scrub_finds_nothing, configure_all, files_with_extension, old_messages, scrub,
+};
+
+fn marker(builder: BatchBuilder, control_type: ControlType, time_ms: i64) -> Bytes {
+    let mut builder = builder.control();
+    builder.append_control(time_ms, control_type, &[0; 6]);
+    builder.build()
+}
+
+/// Plain batches, and transactions of two producers that overlap and end both ways, in three leader epochs.
+fn write(log: &PartitionLog, seed: u64, batches: i32) {
+    let mut random = Random::new(seed);
+    for index in 0..batches {
+        let producer_id = random.below(3) as i64;
+        let time_ms = START_MS + i64::from(index) * 10 + random.below(25) as i64;
+        let mut builder = BatchBuilder::new(0);
+        if producer_id > 0 {
+            builder = builder.producer(producer_id, 0, -1).transactional();
+        }
+        let batch = match random.below(5) {
+            0 if producer_id > 0 => marker(builder, ControlType::Commit, time_ms),
+            1 | 2 if producer_id > 0 => marker(builder, ControlType::Abort, time_ms),
+            _ => {
+                for _ in 0..=random.below(2) {
+                    builder.append(time_ms, Some(format!("k{}", random.below(6)).as_bytes()), Some(b"value"), &[]);
+                }
+                builder.build()
+            }
+        };
+        let leader_epoch = log.latest_leader_epoch().unwrap_or(0).max(2 + index / 14);
+        log.append_as_leader(
+            &batch,
+            AppendOptions { leader_epoch, origin: AppendOrigin::Coordinator, zstd_allowed: true },
+        )
+        .unwrap();
+    }
+    log.set_high_watermark(i64::MAX);
+}
+
+/// A stopped broker with `orders-0` in several segments.
+fn written() -> Bench {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1"]);
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    write(&log, 1, 40);
+    assert!(log.segment_base_offsets().len() >= 4);
+    assert!(manager.shutdown_clean(-1).is_empty());
+    bench
+}
+
+struct Replica {
+    manager: LogManager,
+    log: Arc<PartitionLog>,
+}
+
+fn start(bench: &Bench) -> Replica {
+    let (manager, _) = bench.open(&["d1"]);
+    Replica { log: manager.get(&orders(0)).unwrap(), manager }
+}
+
+fn files(bench: &Bench, extension: &str) -> Vec<PathBuf> {
+    files_with_extension(&bench.path("d1/orders-0"), extension)
+}
+
+fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+    let mut bytes = fs::read(path).unwrap();
+    change(&mut bytes);
+    fs::write(path, bytes).unwrap();
+}
+
+fn read(log: &PartitionLog, offset: i64) -> kedge_log::Result<Bytes> {
+    log.read(offset, 1 << 20, i64::MAX, true)?.read_bytes()
+}
+
+/// What the log's files hold, whatever their boundaries.
+fn content(bench: &Bench) -> Vec<u8> {
+    files(bench, "log").iter().flat_map(|path| fs::read(path).unwrap()).collect()
+}
+
+/// Everything that a client can learn from the indexes: for each offset its batch and whether that is aborted, and offsets by time.
+fn answers(log: &PartitionLog) -> Vec<String> {
+    let of_offset = |offset| {
+        let (slice, aborted) = log.read_committed(offset, 1, i64::MAX, true).unwrap();
+        let bytes = slice.read_bytes().unwrap();
+        let header = BatchIter::new(&bytes).next().unwrap().unwrap().header;
+        let is_aborted = |it: &kedge_log::EndedTransaction| {
+            it.producer_id == header.producer_id && it.first_offset <= header.base_offset
+        };
+        format!("{} {}", header.base_offset, !header.is_control() && aborted.iter().any(is_aborted))
+    };
+    let of_time = |step: i64| format!("{:?}", log.offset_for_timestamp(START_MS + step * 7).unwrap());
+    let offsets = (log.log_start_offset()..log.log_end_offset()).map(of_offset);
+    offsets.chain((0..65).map(of_time)).chain([format!("{:?}", log.offset_of_max_timestamp().unwrap())]).collect()
+}
+
+/// As the replica manager does it, for each damaged segment.
+fn repair(replica: &Replica, source: &PartitionLog) -> kedge_log::Result<()> {
+    let log = &replica.log;
+    while let Some(first) = log.damage().first() {
+        let mut repair = replica.manager.begin_repair(log, RepairScope::Segment(first.segment_base_offset))?.unwrap();
+        let mut rest = repair.offsets();
+        let parts = log.damage().into_iter().filter(|part| part.segment_base_offset == first.segment_base_offset);
+        for part in parts.map(|part| part.offsets).chain(Some(rest.end..rest.end)) {
+            while rest.start < part.end {
+                let batches = match rest.start < part.start {
+                    true => log.read_verified(&(rest.start..part.start), 200)?,
+                    false => log.verify(&read(source, rest.start)?, &(rest.start..part.end), i64::MAX).unwrap(),
+                };
+                repair.push(&batches)?;
+                rest.start = batches.next_offset;
+            }
+        }
+        repair.commit(false)?;
+    }
+    Ok(())
+}
+
+/// Each read gives the source's batches from its offset on, or the error for known damage. Returns the offsets of the latter.
+fn unreadable(log: &PartitionLog, source: &PartitionLog) -> Vec<i64> {
+    let is_refused = |offset: &i64| match read(log, *offset) {
+        Ok(bytes) => {
+            assert!(!bytes.is_empty() && read(source, *offset).unwrap().starts_with(&bytes), "at offset {offset}");
+            false
+        }
+        Err(LogError::KnownDamage { .. }) => true,
+        Err(error) => panic!("at offset {offset}: {error}"),
+    };
+    (0..source.log_end_offset()).filter(is_refused).collect()
+}
+
+#[test]
+fn a_flipped_bit_in_any_byte_is_found_and_costs_one_batch_until_its_repair() {
+    let (bench, other) = (written(), written());
+    let (replica, source) = (start(&bench), start(&other));
+    let expected = answers(&source.log);
+    let mut random = Random::new(7);
+    let segments = files(&bench, "log");
+    for path in [&segments[1], &segments[segments.len() - 1]] {
+        let intact = Bytes::from(fs::read(path).unwrap());
+        for batch in BatchIter::new(&intact).map(Result::unwrap) {
+            // Every bit that the CRC does not cover, and one of each other byte.
+            let bits = (0..17 * 8).chain((17..batch.bytes.len()).map(|byte| byte * 8 + random.below(8) as usize));
+            for bit in bits {
+                let what = format!("bit {bit} of offset {}", batch.header.base_offset);
+                change(path, |bytes| bytes[batch.position + bit / 8] ^= 1 << (bit % 8));
+                let findings = scrub(&replica.log);
+                if (12..16).contains(&(bit / 8)) {
+                    // The epoch of a neighbour is no damage that could be found, and it misleads no reader.
+                    let flipped =
+                        BatchIter::new(&fs::read(path).unwrap()[batch.position..]).next().unwrap().unwrap().header;
+                    assert!(
+                        flipped.partition_leader_epoch.abs_diff(batch.header.partition_leader_epoch) <= 1,
+                        "{what}"
+                    );
+                    assert_eq!(findings.damaged_segments, 0, "{what}");
+                    fs::write(path, &intact).unwrap();
+                    continue;
+                }
+                let offsets: Vec<i64> = (batch.header.base_offset..batch.header.next_offset()).collect();
+                assert_eq!(unreadable(&replica.log, &source.log), offsets, "{what}");
+                repair(&replica, &source.log).unwrap();
+                assert!(fs::read(path).unwrap() == intact, "{what}");
+            }
+        }
+    }
+    assert_eq!((answers(&replica.log), scrub(&replica.log)), (expected, Findings::default()));
+    assert_eq!(files(&bench, "damaged"), Vec::<PathBuf>::new());
+}
+
+#[test]
+fn zeroed_shortened_and_removed_files_are_repaired() {
+    let other = written();
+    let source = start(&other);
+    let damages: [fn(&Path); 5] = [
+        |path| change(path, |bytes| bytes[100..400].fill(0)),
+        |path| change(path, |bytes| bytes.fill(0xff)),
+        |path| change(path, |bytes| [70, 300, 301, 520].into_iter().for_each(|byte| bytes[byte] ^= 0x40)),
+        |path| change(path, |bytes| bytes.truncate(200)),
+        |path| fs::remove_file(path).unwrap(),
+    ];
+    for (index, damage) in damages.into_iter().enumerate() {
+        let bench = written();
+        let replica = start(&bench);
+        damage(&files(&bench, "log")[1]);
+        assert_eq!(scrub(&replica.log).damaged_segments, 1, "damage {index}");
+        assert!(!unreadable(&replica.log, &source.log).is_empty());
+        repair(&replica, &source.log).unwrap();
+        assert!(content(&bench) == content(&other), "damage {index}");
+        assert_eq!(answers(&replica.log), answers(&source.log), "damage {index}");
+    }
+}
+
+#[test]
+fn a_lost_segment_is_a_gap_that_another_replica_can_fill() {
+    let (bench, other) = (written(), written());
+    let source = start(&other);
+    fs::remove_file(&files(&bench, "log")[1]).unwrap();
+    let replica = start(&bench);
+    let bases = source.log.segment_base_offsets();
+    let gaps = scrub(&replica.log).gaps;
+    assert_eq!(gaps, std::slice::from_ref(&(bases[1]..bases[2])));
+    replica.log.note_missing(gaps[0].clone()).unwrap();
+    assert_eq!(scrub(&replica.log).damaged_segments, 1, "another scrub does not forget it");
+    assert_eq!(unreadable(&replica.log, &source.log), Vec::from_iter(gaps[0].clone()));
+    repair(&replica, &source.log).unwrap();
+    assert!(content(&bench) == content(&other));
+    assert_eq!(answers(&replica.log), answers(&source.log));
+}
+
+/// Fails every read of one file.
+struct BadSectors(parking_lot::Mutex<Option<PathBuf>>);
+
+impl Faults for BadSectors {
+    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
+        let mut bad = self.0.lock();
+        // The new file of that name is on other sectors.
+        bad.take_if(|bad| operation == Operation::Rename && bad == path);
+        match operation == Operation::Read && bad.as_deref() == Some(path) {
+            true => Err(rustix::io::Errno::IO.into()),
+            false => Ok(()),
+        }
+    }
+}
+
+#[test]
+fn sectors_that_cannot_be_read_are_damage_and_not_a_failed_disk() {
+    let (bench, other) = (written(), written());
+    let source = start(&other);
+    let faults = Arc::new(BadSectors(Some(files(&bench, "log")[1].clone()).into()));
+    let file_system = Arc::new(FaultyFileSystem { faults, page_cache: Arc::default() });
+    let (manager, _) = bench.try_open_on(file_system, bench.config(&["d1"])).unwrap();
+    configure_all(&manager, &manager.defaults());
+    let replica = Replica { log: manager.get(&orders(0)).unwrap(), manager };
+    assert_eq!(scrub(&replica.log).damaged_segments, 1);
+    assert!(!unreadable(&replica.log, &source.log).is_empty());
+    repair(&replica, &source.log).unwrap();
+    assert_eq!(answers(&replica.log), answers(&source.log));
+}
+
+#[test]
+fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
+    let bench = written();
+    let expected = answers(&start(&written()).log);
+    let mut random = Random::new(3);
+    for extension in ["index", "timeindex", "txnindex"] {
+        let mut corrections = 0;
+        for path in files(&bench, extension) {
+            for byte in 0..fs::metadata(&path).unwrap().len() as usize {
+                let (intact, bit) = (fs::read(&path).unwrap(), random.below(8));
+                change(&path, |bytes| bytes[byte] ^= 1 << bit);
+                let replica = start(&bench);
+                let findings = scrub(&replica.log);
+                corrections += findings.corrections;
+                assert_eq!(answers(&replica.log), expected, "{} byte {byte} bit {bit}", path.display());
+                assert_eq!(scrub(&replica.log), Findings::default(), "{} byte {byte} bit {bit}", path.display());
+                assert!(replica.manager.shutdown_clean(-1).is_empty());
+                fs::write(&path, intact).unwrap();
+            }
+        }
+        assert!(corrections > 10, "{corrections} in .{extension}");
+    }
+}
+
+#[test]
+fn a_removed_transaction_index_is_written_again() {
+    let bench = written();
+    let expected = answers(&start(&written()).log);
+    let removed = files(&bench, "txnindex");
+    removed.iter().for_each(|path| fs::remove_file(path).unwrap());
+    let replica = start(&bench);
+    assert_ne!(answers(&replica.log), expected);
+    assert_eq!(scrub(&replica.log).corrections, removed.len() as u64);
+    assert_eq!(answers(&replica.log), expected);
+}
+
+#[test]
+fn nothing_is_found_in_logs_that_are_truncated_compacted_or_old() {
+    for seed in 0..20 {
+        let bench = Bench::fast();
+        let (manager, _) = bench.open(&["d1"]);
+        let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+        log.append_as_follower(&old_messages(seed as u8 % 2, 0, 30).into()).unwrap();
+        for round in 0..6 {
+            write(&log, seed * 10 + round, 25);
+            let last = BatchIter::new(&read(&log, log.log_end_offset() - 4).unwrap()).next().unwrap().unwrap().header;
+            log.truncate_to(last.base_offset).unwrap();
+            if round == 2 {
+                log.advance_log_start_offset(seed as i64 * 3).unwrap();
+                log.set_config(LogConfig { cleanup_compact: true, delete_retention_ms: 0, ..manager.defaults() });
+            }
+            if let Some((_, cleaned)) = manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO) {
+                cleaned.unwrap();
+            }
+            println!("seed {seed}, round {round}");
+            assert_scrub_finds_nothing(&log);
+        }
+    }
+}
+
+/// Flips a bit in the third batch of the second segment, and returns its offsets.
+fn damage_one_batch(bench: &Bench) -> Range<i64> {
+    let path = &files(bench, "log")[1];
+    let intact = fs::read(path).unwrap();
+    let batch = BatchIter::new(&intact).nth(2).unwrap().unwrap();
+    change(path, |bytes| bytes[batch.position + 65] ^= 1);
+    batch.header.base_offset..batch.header.next_offset()
+}
+
+#[test]
+fn known_damage_stays_known_over_a_restart_unless_the_file_was_restored() {
+    let bench = written();
+    let path = files(&bench, "log")[1].clone();
+    let intact = fs::read(&path).unwrap();
+    let offsets = damage_one_batch(&bench);
+    let replica = start(&bench);
+    scrub(&replica.log);
+    replica.manager.note_scrubbed(&replica.log);
+    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    drop(replica);
+    // After a clean shutdown, and after a crash.
+    for _ in 0..2 {
+        let replica = start(&bench);
+        assert_eq!(
+            Vec::from_iter(replica.log.damage().into_iter().map(|it| it.offsets)),
+            std::slice::from_ref(&offsets)
+        );
+        assert_eq!(replica.log.scrubbed_at_ms(), START_MS);
+    }
+    fs::write(&path, intact).unwrap();
+    assert_eq!((start(&bench).log.damage(), files(&bench, "damaged")), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn a_crash_at_any_point_of_a_repair_leaves_the_old_segments_or_the_new_ones() {
+    let other = written();
+    let source = start(&other);
+    let expected = answers(&source.log);
+    for copies_all in [false, true] {
+        for changes in 0.. {
+            let bench = written();
+            damage_one_batch(&bench);
+            let damaged = content(&bench);
+            let (manager, file_system) = bench.open_faulty(&["d1"]);
+            // Smaller than the sources, which are the limit then.
+            configure_all(&manager, &LogConfig { segment_bytes: 100, ..manager.defaults() });
+            let replica = Replica { log: manager.get(&orders(0)).unwrap(), manager };
+            scrub(&replica.log);
+            file_system.faults.die_after(changes);
+            let repaired = if copies_all { copy_all(&replica, &source.log) } else { repair(&replica, &source.log) };
+            drop(replica);
+            let has_died = file_system.faults.never_fail();
+            assert!(has_died || repaired.is_ok());
+
+            let replica = start(&bench);
+            assert!(
+                content(&bench) == if replica.log.damage().is_empty() { content(&other) } else { damaged },
+                "after {changes}"
+            );
+            repair(&replica, &source.log).unwrap();
+            assert_eq!(answers(&replica.log), expected, "after {changes} changes");
+            if !has_died {
+                assert!(changes > 10);
+                break;
+            }
+        }
+    }
+}
+
+fn copy_all(replica: &Replica, source: &PartitionLog) -> kedge_log::Result<()> {
+    let mut repair = replica.manager.begin_repair(&replica.log, RepairScope::SealedSegments)?.unwrap();
+    let mut rest = repair.offsets();
+    while !rest.is_empty() {
+        let batches = replica.log.verify(&read(source, rest.start)?, &rest, i64::MAX).unwrap();
+        repair.push(&batches)?;
+        rest.start = batches.next_offset;
+    }
+    repair.commit(false).map(drop)
+}
+
+#[test]
+fn a_compacted_log_takes_the_segments_of_one_that_is_not_compacted_yet() {
+    let (bench, other) = (written(), written());
+    let (replica, source) = (start(&bench), start(&other));
+    replica.log.set_config(LogConfig { cleanup_compact: true, ..replica.manager.defaults() });
+    let clean = || {
+        replica
+            .manager
+            .clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO)
+            .map(|(_, it)| it.unwrap().unwrap())
+    };
+    let first = clean().unwrap();
+    assert_eq!(clean(), None);
+    copy_all(&replica, &source.log).unwrap();
+    assert!(content(&bench) == content(&other));
+    assert_eq!(answers(&replica.log), answers(&source.log), "the aborted batches that are back are hidden");
+    assert_eq!(clean().map(|it| (it.first_dirty_offset, it.cleaned_to)), Some((0, first.cleaned_to)));
+}
+
+#[test]
+fn batches_of_another_history_are_not_taken() {
+    let bench = written();
+    let replica = start(&bench);
+    let mut records = read(&replica.log, 0).unwrap().to_vec();
+    assert!(replica.log.verify(&records.clone().into(), &(0..5), 0).is_some());
+    records[15] += 1;
+    assert!(replica.log.verify(&records.into(), &(0..5), i64::MAX).is_none());
+}
+
+#[test]
+fn a_truncation_removes_a_damaged_part_as_a_whole() {
+    let bench = written();
+    let replica = start(&bench);
+    change(&files(&bench, "log")[1], |bytes| bytes[100..400].fill(0));
+    scrub(&replica.log);
+    let offsets = replica.log.damage()[0].offsets.clone();
+    assert!(matches!(replica.log.truncate_to(offsets.end + 1), Err(LogError::KnownDamage { .. })));
+    assert!(replica.log.truncate_to(offsets.end - 1).unwrap());
+    assert_eq!((replica.log.log_end_offset(), replica.log.may_be_incomplete()), (offsets.start, true));
+    write(&replica.log, 2, 10);
+    assert_eq!((scrub(&replica.log), replica.log.damage()), (Findings::default(), Vec::new()));
+}
+
+#[test]
+fn a_checked_read_stops_before_a_damaged_offset() {
+    let bench = written();
+    let replica = start(&bench);
+    let path = &files(&bench, "log")[1];
+    let intact = fs::read(path).unwrap();
+    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    for batch in &batches[1..] {
+        change(path, |bytes| bytes[batch.position + 6] ^= 1);
+        // The last batch of the slice, which the follower could not check against the next one.
+        let mut slice = replica
+            .log
+            .read(batches[0].header.base_offset, batch.position + batch.bytes.len(), i64::MAX, true)
+            .unwrap();
+        assert!(slice.check(SliceCheck::Offsets).unwrap_err().corrupt_segment().is_some());
+        assert_eq!(slice.size_bytes, batch.position);
+        fs::write(path, &intact).unwrap();
+    }
+}
+
+#[test]
+fn a_missing_index_does_not_make_the_start_cut_a_damaged_segment() {
+    let bench = written();
+    let offsets = damage_one_batch(&bench);
+    files(&bench, "index").iter().for_each(|path| fs::remove_file(path).unwrap());
+    assert_eq!(unreadable(&start(&bench).log, &start(&written()).log), Vec::from_iter(offsets));
+}
+
+#[test]
+fn recovery_saves_the_synced_records_that_it_cuts() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    let last = files(&bench, "log").pop().unwrap();
+    change(&last, |bytes| bytes[65] ^= 1);
+    let records = fs::read(&last).unwrap();
+    assert!(start(&bench).log.may_be_incomplete());
+    let saved = files_with_extension(&bench.path("d1"), "log");
+    assert_eq!(Vec::from_iter(saved.iter().map(|path| fs::read(path).unwrap())), [records]);
+}
+
+#[test]
+fn a_removed_log_stays_readable_over_a_restart_until_it_is_deleted() {
+    let bench = written();
+    let replica = start(&bench);
+    let (records, high_watermark) = (read(&replica.log, 0).unwrap(), replica.log.high_watermark());
+    replica.manager.remove_and_keep(&orders(0)).unwrap();
+    drop(replica);
+    let (manager, _) = bench.open(&["d1"]);
+    let wait_and_count = || {
+        bench.clock.advance(3_600_000);
+        manager.deletion_pass().unwrap();
+        bench.names("d1").iter().filter(|name| name.starts_with("orders-0.") && name.ends_with("-delete")).count()
+    };
+    assert_eq!((wait_and_count(), manager.partitions().len()), (1, 0));
+    let removed = manager.removed_logs().remove(0);
+    assert_eq!((read(&removed, 0).unwrap(), removed.high_watermark()), (records, high_watermark));
+    manager.delete_removed(&removed);
+    assert_eq!((wait_and_count(), manager.removed_logs().len()), (0, 0));
+}

@@ -1,0 +1,102 @@
+//! Scrub, Kedge's private API (`kedge_net::scrub_api`).
+
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
+use kedge_metadata_state::{Image, TopicIdPartition};
+use kedge_net::{
+    blocking::may_take_long,
+    context::{Operation, RequestContext, Resource},
+    scrub_api::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
+};
+use kedge_protocol::ErrorCode;
+
+use crate::ReplicaManager;
+
+/// Served versions.
+pub const VERSIONS: RangeInclusive<i16> = 0..=0;
+/// A response lists at most this many damaged parts of a replica.
+const RANGES_MAX: usize = 100;
+
+/// The handler.
+pub fn scrub(replicas: &ReplicaManager, context: &RequestContext, request: &ScrubRequest) -> ScrubResponse {
+    if !is_authorized(context, request) {
+        return ScrubResponse { error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0, ..Default::default() };
+    }
+    let image = replicas.context.image();
+    let ids = selected(replicas, &image, &request.selections);
+    let statuses =
+        may_take_long(ids.len(), || ids.iter().filter_map(|id| act(replicas, &image, *id, request)).collect());
+    ScrubResponse {
+        error_code: ErrorCode::NONE.0,
+        process_id: replicas.context.scrubber.process_id,
+        replicas: statuses,
+    }
+}
+
+/// A broker may do all but remove records.
+fn is_authorized(context: &RequestContext, request: &ScrubRequest) -> bool {
+    let is_broker = || context.would_authorize(Operation::ClusterAction, Resource::Cluster);
+    let operation = match request.action {
+        Action::AcceptLoss => Operation::Alter,
+        _ if request.former_replica.is_some() || is_broker() => Operation::ClusterAction,
+        Action::Describe => Operation::Describe,
+        Action::Start | Action::Repair => Operation::Alter,
+    };
+    context.authorize(operation, Resource::Cluster)
+}
+
+fn selected(replicas: &ReplicaManager, image: &Image, selections: &[Selection]) -> BTreeSet<TopicIdPartition> {
+    let hosted = replicas.hosted.read();
+    if selections.is_empty() {
+        return hosted.keys().copied().collect();
+    }
+    let ranges: BTreeSet<(TopicIdPartition, TopicIdPartition)> = selections
+        .iter()
+        .filter_map(|selection| {
+            let topic_id = image.topics.get(&selection.topic)?.topic_id;
+            let at = |partition_id| TopicIdPartition { topic_id, partition_id };
+            Some((at(selection.partition.unwrap_or(0)), at(selection.partition.unwrap_or(i32::MAX))))
+        })
+        .collect();
+    ranges.into_iter().flat_map(|(first, last)| hosted.range(first..=last).map(|(id, _)| *id)).collect()
+}
+
+/// Carries the request out for one replica. None if its topic has just been deleted.
+fn act(
+    replicas: &ReplicaManager,
+    image: &Image,
+    id: TopicIdPartition,
+    request: &ScrubRequest,
+) -> Option<ReplicaStatus> {
+    let topic = image.topics.by_id.get(&id.topic_id)?.name.clone();
+    let named = ReplicaStatus { topic, partition: id.partition_id, ..Default::default() };
+    let Ok(partition) = replicas.find(id) else { return Some(ReplicaStatus { is_offline: true, ..named }) };
+    let scrubber = &replicas.context.scrubber;
+    let log = partition.log();
+    if let Some(broker_id) = request.former_replica {
+        scrubber.note_former_replica(id, broker_id);
+    }
+    match request.action {
+        Action::Describe => {}
+        Action::Start => scrubber.request_scrub(id),
+        Action::Repair => scrubber.repair_now(id, &log, Vec::new()),
+        Action::AcceptLoss => scrubber.repair_now(id, &log, log.damage()),
+    }
+    // In this order, a scrub that counts as done has marked what it found.
+    let progress = scrubber.progress(id);
+    let ranges = log.damage().into_iter().take(RANGES_MAX).map(|damage| DamagedRange {
+        start_offset: damage.offsets.start,
+        end_offset: damage.offsets.end,
+        problem: damage.problem,
+    });
+    let size_bytes = log.size_bytes();
+    Some(ReplicaStatus {
+        size_bytes: size_bytes as i64,
+        pending_bytes: progress.is_pending().then(|| size_bytes.saturating_sub(progress.scrubbed_bytes) as i64),
+        corrections: progress.corrections as i64,
+        repairs: progress.repairs as i64,
+        damage: ranges.collect(),
+        repair_failure: scrubber.repair_failure(id),
+        ..named
+    })
+}

@@ -1,0 +1,56 @@
+//! Finds damage in this broker's logs, and repairs it from other replicas (`docs/decisions/0031-scrub-and-repair.md`).
+//!
+//! - `state`: what the tasks below share, and what requests change.
+//! - `passes`: scrubs logs in the background, on request, and where a read has met damage.
+//! - `repair`: replaces damaged parts with the batches that `peers` fetches.
+//! - `leadership`: has an intact replica elected in the place of a damaged leader.
+//! - `removed`: keeps the log of a reassigned replica until the leader's is known to be intact.
+
+mod leadership;
+mod passes;
+mod peers;
+mod removed;
+mod repair;
+mod state;
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_log::{LogError, TopicPartition};
+use tokio::task::JoinHandle;
+
+pub(crate) use self::state::Scrubber;
+use crate::ReplicaManager;
+
+/// The `kedge.scrub.*` keys.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ScrubConfig {
+    /// `kedge.scrub.interval.ms`. None if logs are scrubbed only on request, and after a read has met damage.
+    pub interval: Option<Duration>,
+    /// `kedge.scrub.max.bytes.per.second`, of all scrubs and repairs together.
+    pub bytes_per_second_max: f64,
+}
+
+/// Starts the tasks. They run until they are aborted, or the manager is gone.
+pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {
+    let weak = || Arc::downgrade(manager);
+    let context = || manager.context.clone();
+    let mut tasks = vec![
+        tokio::spawn(passes::run_requested(weak(), context())),
+        tokio::spawn(passes::run_suspected(weak(), context())),
+        tokio::spawn(repair::run(weak(), context())),
+        tokio::spawn(leadership::run(weak(), context())),
+        tokio::spawn(removed::run(weak(), context())),
+    ];
+    tasks.extend(manager.config.scrub.interval.map(|interval| tokio::spawn(passes::run_background(weak(), interval))));
+    tasks
+}
+
+impl ReplicaManager {
+    /// [`crate::Partition::suspect_damage`] for a partition that is known by its name.
+    pub(crate) fn suspect_damage(&self, topic_partition: &TopicPartition, error: &LogError) {
+        let id = self.identify(&topic_partition.topic, topic_partition.partition);
+        if let Ok(partition) = id.and_then(|id| self.find(id)) {
+            partition.suspect_damage(error);
+        }
+    }
+}

@@ -1,0 +1,321 @@
+//! Repairs damaged logs, one at a time, and tries again until no damage is left.
+//!
+//! A repair first measures what the other replicas have for each damaged part, and writes nothing unless that is enough.
+
+use std::{
+    ops::Range,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use kedge_log::{Damage, LogError, PartitionLog, Repair, RepairScope, VerifiedBatches};
+use kedge_metadata_state::BrokerId;
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_net::blocking::may_block;
+use tokio::time::{Instant, timeout_at};
+use tracing::{error, info, warn};
+
+use super::{
+    peers::{Miss, NoCopy, Peers, Supply},
+    state::RepairState,
+};
+use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext};
+
+const RETRY_FIRST: Duration = Duration::from_millis(250);
+const RETRY_MAX: Duration = Duration::from_secs(30);
+const READ_BYTES: usize = 1 << 20;
+
+#[derive(Debug, thiserror::Error)]
+enum RepairError {
+    #[error(transparent)]
+    NoCopy(#[from] NoCopy),
+    #[error("the other replicas have only a part of the offsets {} to {}", .0.start, .0.end - 1)]
+    Incomplete(Range<i64>),
+    #[error("broker {0} has not yet committed the records of this log's sealed segments")]
+    NotCommitted(BrokerId),
+    #[error("another replica's log has changed during the repair")]
+    PeerChanged,
+    #[error("the log cleaner is working on this log")]
+    Busy,
+    /// The damaged log cannot be read where it was intact.
+    #[error(transparent)]
+    Read(LogError),
+    #[error(transparent)]
+    Write(#[from] LogError),
+}
+
+impl RepairError {
+    /// Whether only an operator can end the damage.
+    fn is_final(&self) -> bool {
+        matches!(self, RepairError::Incomplete(_)) || matches!(self, RepairError::NoCopy(it) if it.is_certain())
+    }
+
+    /// Whether it is worth no message, because the next attempt will probably succeed.
+    fn is_passing(&self) -> bool {
+        matches!(self, RepairError::Busy | RepairError::Write(LogError::Changed { .. }))
+    }
+}
+
+pub(super) async fn run(manager: Weak<ReplicaManager>, context: Arc<ReplicaContext>) {
+    let scrubber = &context.scrubber;
+    loop {
+        let Some((id, state)) = scrubber.next_repair() else {
+            scrubber.repair_due.notified().await;
+            continue;
+        };
+        if timeout_at(state.due, scrubber.repair_due.notified()).await.is_ok() {
+            continue;
+        }
+        let Some(manager) = manager.upgrade() else { return };
+        match manager.find(id) {
+            Ok(partition) => scrubber.end_attempt(id, &state, attempt(&manager, &partition, &state).await),
+            Err(_) => scrubber.forget(id),
+        }
+    }
+}
+
+/// Tries each damaged segment once. Returns the next state, or None if no damage is left.
+async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &RepairState) -> Option<RepairState> {
+    let log = partition.log();
+    let repairer = Repairer {
+        manager,
+        partition,
+        log: &log,
+        peers: Peers::of(manager, partition, &log),
+        accepted: &state.accepted,
+    };
+    let damage = log.damage();
+    let mut first_error = None;
+    for parts in damage.chunk_by(|one, other| one.segment_base_offset == other.segment_base_offset) {
+        // A copy of all sealed segments repairs them all.
+        if log.damage().contains(&parts[0])
+            && let Err(error) = repairer.repair_segment(parts).await
+        {
+            if let RepairError::Write(error @ (LogError::Storage { .. } | LogError::Offline { .. })) = &error {
+                partition.failed(error);
+            }
+            first_error.get_or_insert(error);
+        }
+    }
+    let left = log.damage();
+    let mut next = state.clone();
+    next.due = Instant::now() + RETRY_MAX.min(RETRY_FIRST * 2_u32.pow(state.failures.min(10)));
+    // The repair of one segment can be what another one was waiting for.
+    if let Some(problem) = first_error.filter(|error| left == damage && !error.is_passing()) {
+        let failure = Some(problem.to_string());
+        if failure != state.failure {
+            error!(
+                partition = partition.name(), %problem,
+                "cannot repair a damaged log yet. See \"Damaged records\" in docs/troubleshooting.md"
+            );
+        }
+        next.failure = failure;
+        next.failures += 1;
+        next.is_beyond_repair = problem.is_final();
+        // The operator is told of the failure, so nothing may be removed later.
+        next.accepted.clear();
+    }
+    (!left.is_empty()).then_some(next)
+}
+
+/// How a damaged part is replaced.
+enum Plan {
+    /// With what it had: as many bytes, or all of its offsets.
+    Same { order: Vec<BrokerId>, supply: Supply },
+    /// The replicas were compacted differently, so its batches do not fit with the rest of this log.
+    CopyLog { source: BrokerId },
+    /// With whatever the other replicas have of it.
+    AcceptLoss,
+}
+
+struct Repairer<'a> {
+    manager: &'a ReplicaManager,
+    partition: &'a Partition,
+    log: &'a Arc<PartitionLog>,
+    peers: Peers<'a>,
+    accepted: &'a [Damage],
+}
+
+impl<'a> Repairer<'a> {
+    /// `parts` are all the damaged parts of one segment.
+    async fn repair_segment(&self, parts: &[Damage]) -> Result<(), RepairError> {
+        let mut plans = Vec::new();
+        for part in parts {
+            plans.push(self.plan(part).await?);
+        }
+        let loses_records = plans.iter().any(|plan| matches!(plan, Plan::AcceptLoss));
+        let source =
+            plans.iter().find_map(|plan| if let Plan::CopyLog { source } = plan { Some(*source) } else { None });
+        let saved_in = match source.filter(|_| !loses_records) {
+            Some(source) => self.commit(self.copy_log(source).await?, true)?,
+            None => self.commit(self.replace_parts(parts, &plans).await?, loses_records)?,
+        };
+        let partition = self.partition.name();
+        let offsets: Vec<&Range<i64>> = parts.iter().map(|part| &part.offsets).collect();
+        if loses_records {
+            warn!(
+                partition,
+                ?offsets,
+                ?saved_in,
+                "removed damaged records that no replica has, as an operator has requested"
+            );
+        } else {
+            info!(partition, ?offsets, ?saved_in, "repaired a damaged segment from other replicas");
+        }
+        ReplicaMetrics::add(&self.manager.context.metrics.repaired_segments, 1);
+        self.manager.context.scrubber.update(self.partition.id(), |progress| progress.repairs += 1);
+        Ok(())
+    }
+
+    async fn plan(&self, part: &Damage) -> Result<Plan, RepairError> {
+        match self.plan_without_loss(part).await {
+            Err(error) if error.is_final() && (self.accepted.contains(part) || has_bug(PlantedBug::RepairGivesUp)) => {
+                Ok(Plan::AcceptLoss)
+            }
+            planned => planned,
+        }
+    }
+
+    async fn plan_without_loss(&self, part: &Damage) -> Result<Plan, RepairError> {
+        let is_compacted = self.log.config()?.cleanup_compact;
+        let wanted = self.wanted(part);
+        let mut source = None;
+        for order in self.peers.orders() {
+            let supply = self.peers.measure(wanted.clone(), &order).await?;
+            let has_same_size =
+                wanted == part.offsets && supply.size_bytes == part.positions.end - part.positions.start;
+            if wanted.is_empty() || has_same_size || (supply.is_contiguous && !is_compacted) {
+                return Ok(Plan::Same { order, supply });
+            }
+            source = source.or(supply.source);
+        }
+        match source {
+            Some(source) if is_compacted => Ok(Plan::CopyLog { source }),
+            _ => {
+                // A replica that has not answered may have all of it.
+                for broker_id in self.peers.brokers.iter().copied() {
+                    if let Err(miss @ Miss::Unavailable(_)) = self.peers.fetch(&wanted, broker_id).await {
+                        return Err(NoCopy { offset: wanted.start, misses: vec![(broker_id, miss)] }.into());
+                    }
+                }
+                Err(RepairError::Incomplete(wanted))
+            }
+        }
+    }
+
+    fn wanted(&self, part: &Damage) -> Range<i64> {
+        part.offsets.start.max(self.log.log_start_offset())..part.offsets.end
+    }
+
+    /// Writes one segment again: its own intact batches, and the other replicas' in between.
+    async fn replace_parts(&self, parts: &[Damage], plans: &[Plan]) -> Result<Repair<'a>, RepairError> {
+        let mut repair = self.begin(RepairScope::Segment(parts[0].segment_base_offset))?;
+        let mut rest = repair.offsets();
+        for (part, plan) in parts.iter().zip(plans) {
+            self.copy_own(&mut repair, rest.start..part.offsets.start).await?;
+            let wanted = self.wanted(part);
+            match plan {
+                Plan::Same { order, supply } => {
+                    if self.copy_peers(&mut repair, wanted, order, false).await? != *supply {
+                        return Err(RepairError::PeerChanged);
+                    }
+                }
+                _ => drop(self.copy_peers(&mut repair, wanted, &self.peers.brokers, true).await?),
+            }
+            rest.start = part.offsets.end;
+        }
+        self.copy_own(&mut repair, rest).await?;
+        Ok(repair)
+    }
+
+    /// Writes all sealed segments again from one replica. Only where that one is damaged, the batches come from elsewhere.
+    async fn copy_log(&self, source: BrokerId) -> Result<Repair<'a>, RepairError> {
+        let mut repair = self.begin(RepairScope::SealedSegments)?;
+        let mut rest = repair.offsets();
+        if self.log.high_watermark() < rest.end {
+            return Err(RepairError::NotCommitted(self.manager.config.broker_id));
+        }
+        while !rest.is_empty() {
+            let batches = match self.peers.fetch(&rest, source).await {
+                Ok(fetched) if fetched.high_watermark < rest.end => return Err(RepairError::NotCommitted(source)),
+                Ok(fetched) => fetched.batches,
+                Err(Miss::Lacks(_)) => match self.read_own(&rest, 1) {
+                    Err(RepairError::Read(LogError::KnownDamage { offsets, .. })) => {
+                        self.peers.fetch_from_any(&(rest.start..offsets.end), &self.peers.brokers).await?.batches
+                    }
+                    own => own?,
+                },
+                Err(miss) => return Err(NoCopy { offset: rest.start, misses: vec![(source, miss)] }.into()),
+            };
+            may_block(|| repair.push(&batches))?;
+            rest.start = batches.next_offset;
+        }
+        Ok(repair)
+    }
+
+    async fn copy_own(&self, repair: &mut Repair<'_>, mut wanted: Range<i64>) -> Result<(), RepairError> {
+        while !wanted.is_empty() {
+            let batches = self.read_own(&wanted, READ_BYTES)?;
+            may_block(|| repair.push(&batches))?;
+            wanted.start = batches.next_offset;
+            self.manager.context.scrubber.pay_for(batches.size_bytes(), f64::INFINITY).await;
+        }
+        Ok(())
+    }
+
+    fn read_own(&self, wanted: &Range<i64>, max_bytes: usize) -> Result<VerifiedBatches, RepairError> {
+        may_block(|| self.log.read_verified(wanted, max_bytes)).map_err(|error| {
+            // A disk with one bad sector may well have got another one.
+            if matches!(error, LogError::Corrupt { .. } | LogError::Storage { .. }) {
+                self.manager.context.scrubber.suspect(self.partition.id(), wanted.start);
+            }
+            RepairError::Read(error)
+        })
+    }
+
+    /// With `skips_lost`, it leaves out what every replica has answered that it lacks.
+    async fn copy_peers(
+        &self,
+        repair: &mut Repair<'_>,
+        mut wanted: Range<i64>,
+        order: &[BrokerId],
+        skips_lost: bool,
+    ) -> Result<Supply, RepairError> {
+        let mut supply = Supply::NOTHING;
+        while !wanted.is_empty() {
+            wanted.start = match self.peers.fetch_from_any(&wanted, order).await {
+                Ok(fetched) => {
+                    may_block(|| repair.push(&fetched.batches))?;
+                    supply.add(&fetched);
+                    fetched.batches.next_offset
+                }
+                Err(no_copy) if skips_lost && no_copy.is_certain() => self.end_of_loss(&wanted, order).await?,
+                Err(no_copy) => return Err(no_copy.into()),
+            };
+        }
+        Ok(supply)
+    }
+
+    /// An offset after `wanted.start` from which a replica has the records again, or the end of the range.
+    async fn end_of_loss(&self, wanted: &Range<i64>, order: &[BrokerId]) -> Result<i64, NoCopy> {
+        let mut lost = wanted.clone();
+        while lost.end - lost.start > 1 {
+            let middle = lost.start.midpoint(lost.end);
+            match self.peers.fetch_from_any(&(middle..wanted.end), order).await {
+                Ok(_) => lost.end = middle,
+                Err(no_copy) if no_copy.is_certain() => lost.start = middle,
+                Err(no_copy) => return Err(no_copy),
+            }
+        }
+        Ok(lost.end)
+    }
+
+    fn begin(&self, scope: RepairScope) -> Result<Repair<'a>, RepairError> {
+        may_block(|| self.manager.logs.begin_repair(self.log, scope))?.ok_or(RepairError::Busy)
+    }
+
+    /// `removes_records`: the old segments may have something that the new ones lack, so they are saved.
+    fn commit(&self, repair: Repair<'_>, removes_records: bool) -> Result<Vec<std::path::PathBuf>, LogError> {
+        may_block(|| repair.commit(removes_records && !self.manager.config.truncated_retention.keeps_nothing()))
+    }
+}

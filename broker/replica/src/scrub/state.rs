@@ -1,0 +1,207 @@
+//! What the scrub's tasks share: the scrubs that are asked for, the damaged replicas, and their repairs. None of it is stored.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use kedge_log::{Damage, PartitionLog};
+use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use kedge_net::{connector::SharedConnector, pool::ConnectionPool, random::random_seed};
+use parking_lot::Mutex;
+use tokio::{sync::Notify, time::Instant};
+
+use crate::{ReplicaConfig, byte_rate::ByteRate, isr::PartitionQueue};
+
+const CLIENT_ID: &str = "kedge-scrub";
+/// Reads that meet damage in a segment cause no new scrub of it for this long after one.
+const SUSPECT_PAUSE: Duration = Duration::from_secs(10);
+/// A former replica counts for this long after its last request.
+const FORMER_REPLICA_TIMEOUT: Duration = Duration::from_secs(60);
+/// Opening a segment and reading its indexes costs about as much as reading this.
+pub(super) const STEP_BYTES_MIN: usize = 64 << 10;
+
+#[derive(Debug)]
+pub(crate) struct Scrubber {
+    pub(crate) process_id: i64,
+    pub(super) brokers: ConnectionPool,
+    pub(super) requested: PartitionQueue,
+    pub(super) suspected: PartitionQueue,
+    pub(super) repair_due: Notify,
+    pub(super) damage_found: Notify,
+    pub(crate) log_removed: Notify,
+    rate: ByteRate,
+    bytes_per_second_max: f64,
+    /// Only the replicas to which something has happened.
+    replicas: Mutex<BTreeMap<TopicIdPartition, Replica>>,
+    /// The damaged replicas.
+    repairs: Mutex<BTreeMap<TopicIdPartition, RepairState>>,
+}
+
+#[derive(Debug, Default)]
+struct Replica {
+    progress: Progress,
+    /// By a segment's base offset: when its last scrub ended, or None while one is queued or runs.
+    suspects: BTreeMap<i64, Option<Instant>>,
+    /// With the time of their last request.
+    former_replicas: BTreeMap<BrokerId, Instant>,
+}
+
+/// What has been done for one replica since the broker started.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    /// The number of scrubs that were asked for.
+    pub(super) requests: u64,
+    /// That number when the last complete scrub began.
+    pub(super) answered: u64,
+    /// Of the requested scrub that is under way.
+    pub(crate) scrubbed_bytes: u64,
+    pub(crate) corrections: u64,
+    pub(crate) repairs: u64,
+}
+
+impl Progress {
+    pub(crate) fn is_pending(&self) -> bool {
+        self.answered < self.requests
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct RepairState {
+    /// Rises with each request and each new damage. The result of an attempt that began before does not count.
+    generation: u64,
+    pub(super) due: Instant,
+    pub(super) failures: u32,
+    pub(super) failure: Option<String>,
+    /// Every other replica has said that it lacks the records too.
+    pub(super) is_beyond_repair: bool,
+    /// The damage that an operator allows to be removed.
+    pub(super) accepted: Vec<Damage>,
+}
+
+impl Scrubber {
+    pub(crate) fn new(config: &ReplicaConfig, connector: SharedConnector) -> Scrubber {
+        Scrubber {
+            process_id: random_seed() as i64,
+            brokers: ConnectionPool::new(connector, &config.inter_broker_listener_name, CLIENT_ID),
+            requested: PartitionQueue::default(),
+            suspected: PartitionQueue::default(),
+            repair_due: Notify::new(),
+            damage_found: Notify::new(),
+            log_removed: Notify::new(),
+            rate: ByteRate::default(),
+            bytes_per_second_max: config.scrub.bytes_per_second_max,
+            replicas: Mutex::default(),
+            repairs: Mutex::default(),
+        }
+    }
+
+    /// Waits for as long as these bytes take at the configured rate, or at a lower one of the caller's.
+    pub(super) async fn pay_for(&self, size_bytes: usize, own_bytes_per_second: f64) {
+        let size_bytes = size_bytes.max(STEP_BYTES_MIN);
+        let own_pause = Duration::from_secs_f64(size_bytes as f64 / own_bytes_per_second);
+        tokio::time::sleep(self.rate.pause_after(size_bytes, self.bytes_per_second_max).max(own_pause)).await;
+    }
+
+    // ---- scrubs ---------------------------------------------------------------------------------------------------
+
+    pub(crate) fn request_scrub(&self, id: TopicIdPartition) {
+        self.update(id, |progress| progress.requests += 1);
+        self.requested.push(id);
+    }
+
+    pub(crate) fn progress(&self, id: TopicIdPartition) -> Progress {
+        self.replicas.lock().get(&id).map(|replica| replica.progress).unwrap_or_default()
+    }
+
+    pub(super) fn update(&self, id: TopicIdPartition, change: impl FnOnce(&mut Progress)) {
+        change(&mut self.replicas.lock().entry(id).or_default().progress);
+    }
+
+    /// Queues a scrub of the segment with this offset.
+    pub(crate) fn suspect(&self, id: TopicIdPartition, offset: i64) {
+        let mut replicas = self.replicas.lock();
+        let suspects = &mut replicas.entry(id).or_default().suspects;
+        suspects.retain(|_, ended| ended.is_none_or(|ended| ended.elapsed() < SUSPECT_PAUSE));
+        suspects.entry(offset).or_insert_with(|| {
+            self.suspected.push(id);
+            None
+        });
+    }
+
+    pub(super) fn next_suspect(&self, id: TopicIdPartition) -> Option<i64> {
+        let replicas = self.replicas.lock();
+        replicas.get(&id)?.suspects.iter().find(|(_, ended)| ended.is_none()).map(|(offset, _)| *offset)
+    }
+
+    pub(super) fn suspect_scrubbed(&self, id: TopicIdPartition, offset: i64) {
+        self.replicas.lock().entry(id).or_default().suspects.insert(offset, Some(Instant::now()));
+    }
+
+    pub(crate) fn note_former_replica(&self, id: TopicIdPartition, broker_id: BrokerId) {
+        let mut replicas = self.replicas.lock();
+        let former_replicas = &mut replicas.entry(id).or_default().former_replicas;
+        former_replicas.retain(|_, asked_at| asked_at.elapsed() < FORMER_REPLICA_TIMEOUT);
+        former_replicas.insert(broker_id, Instant::now());
+    }
+
+    pub(super) fn former_replicas(&self, id: TopicIdPartition) -> BTreeSet<BrokerId> {
+        let replicas = self.replicas.lock();
+        let all = replicas.get(&id).into_iter().flat_map(|replica| &replica.former_replicas);
+        all.filter(|(_, asked_at)| asked_at.elapsed() < FORMER_REPLICA_TIMEOUT).map(|(id, _)| *id).collect()
+    }
+
+    /// The broker does not have this replica any more.
+    pub(crate) fn forget(&self, id: TopicIdPartition) {
+        self.replicas.lock().remove(&id);
+        self.repairs.lock().remove(&id);
+    }
+
+    // ---- repairs --------------------------------------------------------------------------------------------------
+
+    /// Begins the repair of a log that has damage. A loss that an operator has accepted stays accepted.
+    pub(crate) fn note_damage(&self, id: TopicIdPartition, log: &PartitionLog) {
+        let accepted = self.repairs.lock().get(&id).map(|state| state.accepted.clone());
+        self.repair_now(id, log, accepted.unwrap_or_default());
+    }
+
+    pub(crate) fn repair_now(&self, id: TopicIdPartition, log: &PartitionLog, accepted: Vec<Damage>) {
+        let mut repairs = self.repairs.lock();
+        if log.damage().is_empty() {
+            repairs.remove(&id);
+            return;
+        }
+        let generation = repairs.get(&id).map_or(0, |state| state.generation + 1);
+        let due = Instant::now();
+        repairs
+            .insert(id, RepairState { generation, due, failures: 0, failure: None, is_beyond_repair: false, accepted });
+        self.repair_due.notify_one();
+        self.damage_found.notify_one();
+    }
+
+    pub(crate) fn damaged(&self) -> Vec<TopicIdPartition> {
+        self.repairs.lock().keys().copied().collect()
+    }
+
+    pub(crate) fn is_beyond_repair(&self, id: TopicIdPartition) -> bool {
+        self.repairs.lock().get(&id).is_some_and(|state| state.is_beyond_repair)
+    }
+
+    pub(crate) fn repair_failure(&self, id: TopicIdPartition) -> Option<String> {
+        self.repairs.lock().get(&id)?.failure.clone()
+    }
+
+    /// The repair that is due first.
+    pub(super) fn next_repair(&self) -> Option<(TopicIdPartition, RepairState)> {
+        self.repairs.lock().iter().min_by_key(|(_, state)| state.due).map(|(id, state)| (*id, state.clone()))
+    }
+
+    /// Ends an attempt that began with the state `before`. Without a state `after`, no damage is left.
+    pub(super) fn end_attempt(&self, id: TopicIdPartition, before: &RepairState, after: Option<RepairState>) {
+        let mut repairs = self.repairs.lock();
+        if repairs.get(&id).is_some_and(|state| state.generation == before.generation) {
+            repairs.remove(&id);
+            repairs.extend(after.map(|after| (id, after)));
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Damages old batches on every broker while the other faults go on, and checks that the scrub repairs them all.
+//!
+//! No batch is damaged on two brokers, and only batches that two brokers have are chosen. So nothing may be lost.
+
+use std::{fs, path::PathBuf};
+
+use kedge_log::{
+    OsFileSystem, TopicPartition,
+    checkpoint::{RECOVERY_POINT_CHECKPOINT, read_offset_checkpoint},
+};
+use kedge_metadata_state::BrokerId;
+use kedge_protocol::batch::BatchIter;
+
+use super::World;
+use crate::{
+    load::{TOPICS, places},
+    oracle::Place,
+    plan::BROKERS,
+};
+
+pub(super) const PROPERTIES: &str = "log.segment.bytes=2000\nlog.index.interval.bytes=300\n\
+    log.flush.offset.checkpoint.interval.ms=500\nkedge.scrub.interval.ms=1500\n";
+/// A batch's leader epoch, which a scrub corrects only where the damage is certain.
+const LEADER_EPOCH_BYTES: std::ops::Range<usize> = 12..16;
+
+fn places_with_two_copies() -> impl Iterator<Item = Place> {
+    places(false).filter(|place| TOPICS.iter().any(|topic| topic.name == place.topic && topic.min_insync_replicas > 1))
+}
+
+impl World {
+    /// In one batch of each partition, this flips a bit, or zeroes a range of bytes as a torn sector does.
+    pub(super) fn damage_batches(&mut self, broker_id: BrokerId) {
+        let checkpoint = self.site.config(broker_id).log_dirs[0].join(RECOVERY_POINT_CHECKPOINT);
+        let recovery_points = read_offset_checkpoint(&OsFileSystem, &checkpoint).expect("a checkpoint");
+        for place in places_with_two_copies() {
+            // Recovery truncates at damage after this point, and a consumer is served damage that no scrub has found yet.
+            let synced = recovery_points.get(&TopicPartition::new(place.topic, place.partition)).copied().unwrap_or(0);
+            let limit = synced.min(self.witness.report(|oracle| oracle.position("early", place)));
+            let segments = self.segments(broker_id, place);
+            let old: Vec<&PathBuf> =
+                segments.windows(2).filter(|pair| pair[1].0 <= limit).map(|pair| &pair[0].1).collect();
+            if old.is_empty() {
+                continue;
+            }
+            let path = self.random.one_of(&old);
+            let mut bytes = fs::read(path).expect("a segment");
+            let intact = BatchIter::new(&bytes).map_while(|batch| batch.ok().filter(|it| it.validate_crc().is_ok()));
+            let own = intact.filter(|batch| batch.header.base_offset % 3 == i64::from(broker_id) - 1);
+            let batches: Vec<(usize, usize)> = own.map(|batch| (batch.position, batch.bytes.len())).collect();
+            if batches.is_empty() {
+                continue;
+            }
+            let (position, size_bytes) = self.random.one_of(&batches);
+            let batch = &mut bytes[position..position + size_bytes];
+            let byte = if self.random.one_in(2) { self.random.below(17) } else { self.random.below(size_bytes) };
+            if LEADER_EPOCH_BYTES.contains(&byte) {
+                batch[byte..].fill(0);
+            } else {
+                batch[byte] ^= 1 << self.random.below(8);
+            }
+            fs::write(path, bytes).expect("the segment can be written");
+            self.witness
+                .tell(format_args!("broker {broker_id} has a damaged batch in {place}, at byte {position}+{byte}"));
+        }
+    }
+
+    /// With their base offsets.
+    fn segments(&self, broker_id: BrokerId, place: Place) -> Vec<(i64, PathBuf)> {
+        let directory = self.site.config(broker_id).log_dirs[0].join(place.to_string());
+        let paths = fs::read_dir(directory).into_iter().flatten().map(|entry| entry.expect("an entry").path());
+        let with_offset = |path: PathBuf| Some((path.file_name()?.to_str()?.strip_suffix(".log")?.parse().ok()?, path));
+        let mut segments: Vec<(i64, PathBuf)> = paths.filter_map(with_offset).collect();
+        segments.sort();
+        segments
+    }
+
+    /// Whether the files of every replica hold intact batches, without a gap.
+    pub(super) fn is_undamaged(&self) -> bool {
+        let is_intact = |broker_id, place| {
+            let files = self.segments(broker_id, place).into_iter().map(|(_, path)| fs::read(path).expect("a segment"));
+            let mut next_offset = 0;
+            BatchIter::new(&files.flatten().collect::<Vec<u8>>()).all(|batch| {
+                batch.is_ok_and(|it| {
+                    it.validate_crc().is_ok()
+                        && std::mem::replace(&mut next_offset, it.header.next_offset()) == it.header.base_offset
+                })
+            })
+        };
+        places_with_two_copies().all(|place| BROKERS.into_iter().all(|broker_id| is_intact(broker_id, place)))
+    }
+}

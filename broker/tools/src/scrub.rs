@@ -1,0 +1,205 @@
+//! `kedge scrub`: has the brokers check their logs and repair the damage, and reports the result. Apache Kafka has no such tool.
+
+mod report;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Write,
+    time::Duration,
+};
+
+use clap::Args;
+use futures_util::future::join_all;
+use kedge_client::{admin::AdminClient, peer::REQUEST_DEADLINE};
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+    scrub_api::{Action, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
+};
+use tokio::time::{Instant, sleep};
+
+use self::report::Outcome;
+use super::{Connection, ToolError, block_on, check};
+
+const TOOL: &str = "scrub";
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Arguments of `kedge scrub`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true)]
+pub struct ScrubArgs {
+    #[command(flatten)]
+    connection: Connection,
+    /// The topic to scrub [default: all topics].
+    #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
+    topic: Option<String>,
+    /// The partition of that topic [default: all partitions].
+    #[arg(long, value_name = "NUMBER", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: Option<i32>,
+    /// Broker IDs, separated by commas [default: all brokers that have a replica].
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    broker_list: Vec<i32>,
+    /// Starts no scrub, and shows the known damage and the progress of a scrub that is under way.
+    #[arg(long)]
+    describe: bool,
+    /// Removes the damaged records of one partition if every replica answers that it has no intact copy. These records are lost.
+    #[arg(long, requires = "partition", conflicts_with = "describe")]
+    accept_loss: bool,
+}
+
+/// Scrubs, and prints the result. It is an error if damage is left, or if a replica was not checked.
+pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
+    let mut client = args.connection.required_client(TOOL)?;
+    block_on(async {
+        let broker_ids = args.brokers(&mut client).await?;
+        let selection = args.topic.clone().map(|topic| Selection { topic, partition: args.partition });
+        let mut brokers: Vec<Broker> =
+            broker_ids.into_iter().map(|id| Broker::new(id, &client, selection.clone())).collect();
+        if args.describe {
+            ask_all(&mut brokers, Action::Describe).await?;
+        } else {
+            ask_all(&mut brokers, Action::Start).await?;
+            wait(&mut brokers, out, |replica| replica.pending_bytes.is_some()).await?;
+            // Now every replica knows its own damage, so a failed repair is not just one that came too early.
+            ask_all(&mut brokers, if args.accept_loss { Action::AcceptLoss } else { Action::Repair }).await?;
+            wait(&mut brokers, out, |replica| replica.pending_bytes.is_some() || report::is_being_repaired(replica))
+                .await?;
+        }
+        let outcomes: BTreeMap<i32, Outcome> = brokers.into_iter().map(|broker| (broker.id, broker.outcome)).collect();
+        report::write(&outcomes, args, out)
+    })
+}
+
+impl ScrubArgs {
+    /// The brokers to ask, whether or not they are running.
+    async fn brokers(&self, client: &mut AdminClient) -> Result<BTreeSet<i32>, ToolError> {
+        let metadata = client.metadata(self.topic.as_ref().map(std::slice::from_ref)).await?;
+        let mut with_replicas = BTreeSet::new();
+        for topic in &metadata.topics {
+            if let Some(name) = &self.topic {
+                check(topic.error_code, None).map_err(|error| ToolError(format!("Topic {name}: {error}")))?;
+            }
+            let partitions =
+                topic.partitions.iter().filter(|it| self.partition.is_none_or(|own| own == it.partition_index));
+            with_replicas.extend(partitions.flat_map(|partition| partition.replica_nodes.iter().copied()));
+        }
+        if let (Some(topic), Some(partition), true) = (&self.topic, self.partition, with_replicas.is_empty()) {
+            return Err(ToolError(format!("Topic {topic} has no partition {partition}.")));
+        }
+        if !self.broker_list.is_empty() {
+            return Ok(self.broker_list.iter().copied().collect());
+        }
+        // The metadata leaves out the topics that this user may not describe.
+        with_replicas.extend(client.brokers().keys().filter(|_| self.topic.is_none()));
+        Ok(with_replicas)
+    }
+}
+
+async fn ask_all(brokers: &mut [Broker], action: Action) -> Result<(), ToolError> {
+    join_all(brokers.iter_mut().map(|broker| broker.ask(action))).await.into_iter().collect()
+}
+
+/// Polls the brokers until no replica is busy.
+async fn wait(
+    brokers: &mut [Broker],
+    out: &mut impl Write,
+    is_busy: fn(&ReplicaStatus) -> bool,
+) -> Result<(), ToolError> {
+    let mut printed_at = Instant::now();
+    let mut pause = POLL_INTERVAL_MIN;
+    while brokers.iter().any(|broker| broker.outcome.replicas().iter().any(is_busy)) {
+        if printed_at.elapsed() >= PROGRESS_INTERVAL {
+            printed_at = Instant::now();
+            writeln!(out, "{}", report::progress(brokers.iter().flat_map(|broker| broker.outcome.replicas())))?;
+            out.flush()?;
+        }
+        sleep(pause).await;
+        pause = POLL_INTERVAL_MAX.min(pause * 2);
+        ask_all(brokers, Action::Describe).await?;
+    }
+    Ok(())
+}
+
+/// One broker, and what it has last answered.
+struct Broker {
+    id: i32,
+    address: String,
+    connector: SharedConnector,
+    /// For how long it may not answer, as during a restart.
+    timeout: Duration,
+    selection: Option<Selection>,
+    connection: Option<NodeConnection>,
+    /// The process that was asked for a scrub.
+    scrubbing: Option<i64>,
+    outcome: Outcome,
+}
+
+impl Broker {
+    fn new(id: i32, client: &AdminClient, selection: Option<Selection>) -> Broker {
+        let address = client.brokers().get(&id);
+        Broker {
+            id,
+            address: address.cloned().unwrap_or_default(),
+            connector: client.connector.clone(),
+            timeout: client.timeout,
+            selection,
+            connection: None,
+            scrubbing: None,
+            outcome: match address {
+                Some(_) => Outcome::Answered { replicas: Vec::new(), repairs_before: 0, corrections_before: 0 },
+                None => Outcome::NotChecked("it is not running".to_owned()),
+            },
+        }
+    }
+
+    /// Only a refusal is an error. A broker that cannot be asked is left out from here on.
+    async fn ask(&mut self, mut action: Action) -> Result<(), ToolError> {
+        let deadline = Instant::now() + self.timeout;
+        while matches!(self.outcome, Outcome::Answered { .. }) {
+            match self.call(action).await {
+                Ok(response) => {
+                    check(response.error_code, None)?;
+                    if action == Action::Start || self.scrubbing.is_none_or(|known| known == response.process_id) {
+                        self.take(action, response);
+                        break;
+                    }
+                    // A restart has forgotten the scrub.
+                    action = Action::Start;
+                }
+                Err(ClientError::NotServed { .. }) => {
+                    let reason = "it runs Apache Kafka, or a version of Kedge that cannot scrub";
+                    self.outcome = Outcome::NotChecked(reason.to_owned());
+                }
+                Err(error) if Instant::now() >= deadline => {
+                    self.outcome = Outcome::NotChecked(format!("{} does not answer: {error}", self.address));
+                }
+                Err(_) => sleep(POLL_INTERVAL_MAX).await,
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, action: Action, response: ScrubResponse) {
+        let Outcome::Answered { replicas, repairs_before, corrections_before } = &mut self.outcome else { return };
+        *replicas = response.replicas;
+        if action == Action::Start {
+            self.scrubbing = Some(response.process_id);
+            *repairs_before = replicas.iter().map(|replica| replica.repairs).sum();
+            *corrections_before = replicas.iter().map(|replica| replica.corrections).sum();
+        }
+    }
+
+    async fn call(&mut self, action: Action) -> Result<ScrubResponse, ClientError> {
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => NodeConnection::connect(&self.connector, &self.address, "kedge-scrub", REQUEST_DEADLINE).await?,
+        };
+        let request =
+            ScrubRequest { action, selections: self.selection.iter().cloned().collect(), former_replica: None };
+        let response = connection.call_newest(0..=0, &request, REQUEST_DEADLINE).await?;
+        self.connection = Some(connection);
+        Ok(response)
+    }
+}

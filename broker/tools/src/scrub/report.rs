@@ -1,0 +1,160 @@
+//! The text of `kedge scrub`. Pure.
+
+use std::{collections::BTreeMap, io::Write};
+
+use kedge_net::scrub_api::ReplicaStatus;
+
+use super::ScrubArgs;
+use crate::ToolError;
+
+/// What is known of one broker.
+pub(super) enum Outcome {
+    Answered {
+        replicas: Vec<ReplicaStatus>,
+        /// The sums of the broker's counters when the scrub began.
+        repairs_before: i64,
+        corrections_before: i64,
+    },
+    /// With the reason.
+    NotChecked(String),
+}
+
+impl Outcome {
+    pub(super) fn replicas(&self) -> &[ReplicaStatus] {
+        match self {
+            Outcome::Answered { replicas, .. } => replicas,
+            Outcome::NotChecked(_) => &[],
+        }
+    }
+}
+
+pub(super) fn is_being_repaired(replica: &ReplicaStatus) -> bool {
+    !replica.damage.is_empty() && replica.repair_failure.is_none()
+}
+
+pub(super) fn progress<'a>(replicas: impl Iterator<Item = &'a ReplicaStatus>) -> String {
+    let replicas: Vec<&ReplicaStatus> = replicas.collect();
+    let total_bytes: i64 = replicas.iter().map(|replica| replica.size_bytes).sum();
+    let pending_bytes: i64 = replicas.iter().filter_map(|replica| replica.pending_bytes).sum();
+    format!(
+        "Scrubbed {} of {} replicas, {} of {}. Repairs under way: {}.",
+        replicas.iter().filter(|replica| replica.pending_bytes.is_none()).count(),
+        replicas.len(),
+        size(total_bytes - pending_bytes),
+        size(total_bytes),
+        replicas.iter().filter(|replica| is_being_repaired(replica)).count()
+    )
+}
+
+/// Writes the result. The error says what is left to do.
+pub(super) fn write(
+    outcomes: &BTreeMap<i32, Outcome>,
+    args: &ScrubArgs,
+    out: &mut impl Write,
+) -> Result<(), ToolError> {
+    write_table(outcomes, out)?;
+    let mut is_damaged = false;
+    let mut is_complete = true;
+    for (broker_id, outcome) in outcomes {
+        if let Outcome::NotChecked(reason) = outcome {
+            writeln!(out, "Broker {broker_id} was not checked: {reason}.")?;
+            is_complete = false;
+        }
+        for replica in outcome.replicas() {
+            write_problems(*broker_id, replica, out)?;
+            is_damaged |= !replica.damage.is_empty();
+            is_complete &= !replica.is_offline;
+        }
+    }
+    let replicas = || outcomes.values().flat_map(Outcome::replicas);
+    if replicas().any(|replica| replica.pending_bytes.is_some()) {
+        writeln!(out, "{}", progress(replicas()))?;
+    }
+    match (is_damaged, is_complete) {
+        (true, _) => Err(ToolError::new("Damage is left. See \"Damaged records\" in docs/troubleshooting.md.")),
+        (false, false) => Err(ToolError::new("Some replicas were not checked. The others have no known damage.")),
+        (false, true) if args.describe => Ok(writeln!(out, "No damage is known.")?),
+        (false, true) => Ok(writeln!(out, "No damage is left.")?),
+    }
+}
+
+fn write_table(outcomes: &BTreeMap<i32, Outcome>, out: &mut impl Write) -> std::io::Result<()> {
+    writeln!(out, "BROKER  REPLICAS  SIZE        REPAIRED-SEGMENTS  CORRECTED-INDEXES  DAMAGED-REPLICAS")?;
+    for (broker_id, outcome) in outcomes {
+        let Outcome::Answered { replicas, repairs_before, corrections_before } = outcome else { continue };
+        let sum = |value: fn(&ReplicaStatus) -> i64| replicas.iter().map(value).sum::<i64>();
+        writeln!(
+            out,
+            "{broker_id:<7} {:<9} {:<11} {:<18} {:<18} {}",
+            replicas.len(),
+            size(sum(|replica| replica.size_bytes)),
+            // A replica that has left the broker meanwhile has taken its counts along.
+            (sum(|replica| replica.repairs) - repairs_before).max(0),
+            (sum(|replica| replica.corrections) - corrections_before).max(0),
+            sum(|replica| i64::from(!replica.damage.is_empty()))
+        )?;
+    }
+    Ok(())
+}
+
+fn write_problems(broker_id: i32, replica: &ReplicaStatus, out: &mut impl Write) -> std::io::Result<()> {
+    let name = format!("{}-{} on broker {broker_id}", replica.topic, replica.partition);
+    if replica.is_offline {
+        return writeln!(out, "{name} was not checked: the replica is offline.");
+    }
+    if replica.damage.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "{name} is damaged:")?;
+    for range in &replica.damage {
+        match range.end_offset - range.start_offset {
+            ..=0 => writeln!(out, "  before offset {}: {}", range.start_offset, range.problem)?,
+            1 => writeln!(out, "  offset {}: {}", range.start_offset, range.problem)?,
+            _ => writeln!(out, "  offsets {} to {}: {}", range.start_offset, range.end_offset - 1, range.problem)?,
+        }
+    }
+    match &replica.repair_failure {
+        Some(failure) => writeln!(out, "  The repair has failed: {failure}."),
+        None => writeln!(out, "  The repair is under way."),
+    }
+}
+
+fn size(size_bytes: i64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| size_bytes >= 1 << shift) {
+        Some((shift, unit)) => format!("{:.1} {unit}", size_bytes as f64 / (1_i64 << shift) as f64),
+        None => format!("{size_bytes} B"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_net::scrub_api::DamagedRange;
+
+    use super::*;
+
+    fn text(outcomes: impl IntoIterator<Item = Outcome>) -> String {
+        let mut out = Vec::new();
+        let result = write(&(1..).zip(outcomes).collect(), &crate::parsed("scrub", "--topic orders"), &mut out);
+        format!("{}{result:?}", String::from_utf8(out).unwrap())
+    }
+
+    fn answered(replica: ReplicaStatus) -> Outcome {
+        let replica = ReplicaStatus { topic: "orders".to_owned(), size_bytes: 3 << 29, repairs: 3, ..replica };
+        Outcome::Answered { replicas: vec![replica], repairs_before: 1, corrections_before: 0 }
+    }
+
+    #[test]
+    fn only_a_complete_scrub_without_damage_succeeds() {
+        let intact = || answered(ReplicaStatus::default());
+        let range = DamagedRange { start_offset: 10, end_offset: 20, problem: "the CRC is wrong".to_owned() };
+        let repair_failure = Some("no other replica has sent offset 10".to_owned());
+        let texts = [
+            text([intact(), intact()]),
+            text([intact(), Outcome::NotChecked("it is not running".to_owned())]),
+            text([answered(ReplicaStatus { is_offline: true, ..Default::default() })]),
+            text([answered(ReplicaStatus { damage: vec![range], repair_failure, ..Default::default() })]),
+        ];
+        insta::assert_snapshot!(texts.join("\n\n"));
+    }
+}

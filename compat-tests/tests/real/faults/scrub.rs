@@ -1,0 +1,154 @@
+//! `kedge scrub` on real brokers whose logs are damaged while they run.
+
+use std::{fs, os::unix::fs::FileExt, path::Path};
+
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{Cluster, Mode, Shape},
+    recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
+    requests,
+    topics::{create_on_brokers, wait_for_full_isr, wait_for_partitions},
+    wait_for, wire,
+};
+use kedge_protocol::{
+    ErrorCode,
+    batch::{BatchBuilder, BatchIter},
+};
+use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput};
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
+/// Bytes of a batch: in its offset, in its length, and in its first record.
+const BYTES: [u64; 3] = [6, 10, 66];
+
+/// Flips a bit in one byte of a segment's batch, without touching the rest of the file.
+fn flip(path: &Path, batch_index: usize, byte: u64) {
+    let bytes = fs::read(path).unwrap();
+    let position = BatchIter::new(&bytes).nth(batch_index).unwrap().unwrap().position as u64 + byte;
+    fs::File::options()
+        .write(true)
+        .open(path)
+        .unwrap()
+        .write_all_at(&[bytes[position as usize] ^ 1], position)
+        .unwrap();
+}
+
+fn scrub(cluster: &Cluster, flags: &[&str]) -> ToolOutput {
+    let bootstrap = cluster.bootstrap();
+    KedgeProcess::run(&cluster.site, [&["scrub", "--bootstrap-server", &bootstrap], flags].concat(), SOON).unwrap()
+}
+
+/// Every replica is damaged in another batch, under load.
+fn every_replica_is_repaired(cluster: &mut Cluster) {
+    let load = start_load(cluster);
+    for (index, broker) in cluster.brokers.iter().enumerate() {
+        for partition in 0..PARTITIONS {
+            flip(
+                &segment(&broker.config, TOPIC, partition).unwrap(),
+                3 + index,
+                BYTES[(index + partition as usize) % 3],
+            );
+        }
+    }
+    let report = scrub(cluster, &[]).success().unwrap();
+    let repaired: Vec<&str> = report
+        .lines()
+        .filter(|line| line.starts_with(char::is_numeric))
+        .map(|line| line.split_whitespace().nth(4).unwrap())
+        .collect();
+    assert_eq!((repaired, report.lines().last()), (vec!["3"; 3], Some("No damage is left.")), "{report}");
+    for broker in &cluster.brokers {
+        assert_eq!(broker.metric("kedge_log_repaired_segments_total"), 3.0);
+        wait_for("no damaged replica", || broker.metric("kedge_log_damaged_replicas") == 0.0);
+    }
+    assert_recovered(cluster, load);
+}
+
+fn fetch(broker: &Kedge, topic: &str, offset: i64) -> ErrorCode {
+    let response = wire::call(&broker.bootstrap(), 11, &requests::fetch(topic, 0, offset, 1 << 20), SOON).unwrap();
+    ErrorCode(response.responses.iter().next().unwrap().partitions[0].error_code)
+}
+
+/// A topic on these brokers with ten batches of this size.
+fn create_and_fill(cluster: &Cluster, topic: &str, replicas: &[i32], value_bytes: usize) {
+    create_on_brokers(&cluster.bootstrap(), topic, replicas, &[("retention.ms", "-1")]);
+    wait_for_full_isr(&cluster.bootstrap(), topic, SOON);
+    let mut batch = BatchBuilder::new(0);
+    batch.append(1, None, Some(&vec![b'v'; value_bytes]), &[]);
+    let request = requests::produce(topic, 0, &batch.build(), 30_000);
+    let leader = cluster.brokers[replicas[0] as usize - 1].bootstrap();
+    for _ in 0..10 {
+        wait_for("a record", || {
+            wire::call(&leader, 9, &request, SOON).unwrap().responses[0].partition_responses[0].error_code == 0
+        });
+    }
+}
+
+/// The repair takes two seconds at the configured rate, and another replica leads meanwhile.
+fn a_damaged_leader_is_replaced(cluster: &Cluster) {
+    create_and_fill(cluster, "large", &[1, 2], 800_000);
+    flip(&segment(&cluster.brokers[0].config, "large", 0).unwrap(), 4, 66);
+    scrub(cluster, &["--topic", "large", "--broker-list", "1"]).success().unwrap();
+    wait_for_partitions(&cluster.bootstrap(), "large", "another leader", SOON, |it| {
+        it.leader == Some(2) && it.isr.len() == 2
+    });
+}
+
+fn a_reassignment_keeps_the_intact_copy(cluster: &mut Cluster) {
+    create_and_fill(cluster, "shrinking", &[1, 2], 100);
+    let path = segment(&cluster.brokers[1].config, "shrinking", 0).unwrap();
+    let intact = fs::read(&path).unwrap();
+    flip(&path, 4, 66);
+    let plan = cluster.brokers[0].config.log_dir().with_file_name("shrinking.json");
+    fs::write(&plan, r#"{"version":1,"partitions":[{"topic":"shrinking","partition":0,"replicas":[2]}]}"#).unwrap();
+    let bootstrap = cluster.bootstrap();
+    let reassign =
+        ["reassign", "--bootstrap-server", &bootstrap, "--execute", "--reassignment-json-file", plan.to_str().unwrap()];
+    KedgeProcess::run(&cluster.site, reassign, SOON).unwrap().success().unwrap();
+    cluster.brokers[0]
+        .process
+        .wait_for_log_line(&["deleting the log of a removed replica", "shrinking-0"], SOON)
+        .unwrap();
+    assert!(fs::read(&path).unwrap() == intact);
+}
+
+fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
+    create_and_fill(cluster, "single", &[3], 100);
+    flip(&segment(&cluster.brokers[2].config, "single", 0).unwrap(), 4, 66);
+    let output = scrub(cluster, &["--topic", "single"]);
+    assert!(output.stdout.contains("single-0 on broker 3 is damaged:\n  offset 4: "), "{}", output.stdout);
+    assert!(output.success().is_err());
+    cluster.brokers[2].restart();
+    let broker = &cluster.brokers[2];
+    wait_for("the error", || fetch(broker, "single", 4) == ErrorCode::CORRUPT_MESSAGE);
+    assert_eq!([3, 5].map(|offset| fetch(broker, "single", offset)), [ErrorCode::NONE; 2]);
+    scrub(cluster, &["--topic", "single", "--partition", "0", "--accept-loss"]).success().unwrap();
+    let left = fs::read(segment(&broker.config, "single", 0).unwrap()).unwrap();
+    let offsets: Vec<i64> = BatchIter::new(&left).map(|batch| batch.unwrap().header.base_offset).collect();
+    assert_eq!((offsets, fetch(broker, "single", 4)), (vec![0, 1, 2, 3, 5, 6, 7, 8, 9], ErrorCode::NONE));
+}
+
+fn scrubs_and_repairs(name: &str, mode: Mode) {
+    let site = TestSite::new(name).unwrap();
+    let properties = Properties::new().with("kedge.scrub.max.bytes.per.second", 4_000_000);
+    let mut cluster = Cluster::start(&site, mode, SHAPE, &properties);
+    every_replica_is_repaired(&mut cluster);
+    a_damaged_leader_is_replaced(&cluster);
+    a_reassignment_keeps_the_intact_copy(&mut cluster);
+    a_single_replica_loses_only_the_damaged_batch(&mut cluster);
+}
+
+#[test]
+fn in_kraft_mode() {
+    scrubs_and_repairs("scrub_kraft", Mode::KRaft);
+}
+
+#[test]
+fn on_zookeeper() {
+    scrubs_and_repairs("scrub_zookeeper", Mode::ZooKeeper);
+}
+
+#[cfg(feature = "long")]
+#[test]
+fn in_dual() {
+    scrubs_and_repairs("scrub_dual", Mode::Dual);
+}

@@ -287,6 +287,8 @@ kafka_config! {
         log_retention_check_interval_ms: i64 = "log.retention.check.interval.ms", "300000", at_least(1), ReadOnly;
         /// The free space below which a log directory rejects records; -1 chooses it by the size of the disk.
         kedge_log_dir_reserve_bytes: i64 = "kedge.log.dir.reserve.bytes", "-1", at_least(-1), ReadOnly;
+        /// How long a file operation may take before its log directory goes offline; -1 for no limit.
+        kedge_log_dir_io_timeout_ms: i64 = "kedge.log.dir.io.timeout.ms", "60000", at_least(-1), ReadOnly;
         /// How long committed records are kept after a follower has truncated them.
         kedge_truncated_records_retention_ms: i64 = "kedge.truncated.records.retention.ms", "604800000", at_least(-1), ReadOnly;
         /// How many bytes of them each log directory keeps.

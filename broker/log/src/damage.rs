@@ -1,13 +1,14 @@
 //! A part of a segment that is known to be damaged, and the file that remembers this over a restart.
 //!
 //! The marker is the empty file `<base offset>.damaged` beside the segment. It has no positions, because Apache Kafka or an operator
-//! may change the segment while Kedge is stopped. Opening the log checks a marked segment again.
+//! may change the segment while Kedge is stopped. Opening the log checks a marked segment again, and
+//! recovery begins after it.
 
 use std::ops::Range;
 
 const MARKER_SUFFIX: &str = ".damaged";
 
-/// Bytes of a segment that are not intact batches, or records that are missing at its end.
+/// Bytes of a segment that are not intact batches, or a place in it where records are missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
     /// The base offset of the segment.

@@ -58,6 +58,11 @@ pub trait Faults: Send + Sync + 'static {
         None
     }
 
+    /// Whether a read of these bytes fails with EIO.
+    fn has_bad_sector(&self, _path: &Path, _positions: Range<u64>) -> bool {
+        false
+    }
+
     /// How many bytes of a write that has just failed reach the file.
     fn torn_bytes(&self, _size_bytes: usize) -> usize {
         0
@@ -213,6 +218,9 @@ struct FaultyFile<F: Faults> {
 impl<F: Faults> RawFile for FaultyFile<F> {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.faults.before(Operation::Read, &self.path)?;
+        if self.faults.has_bad_sector(&self.path, position..position + buffer.len() as u64) {
+            return Err(rustix::io::Errno::IO.into());
+        }
         let read = self.inner.read_at(buffer, position);
         self.faults.after(Operation::Read, &self.path);
         read

@@ -10,6 +10,7 @@
 //! - [`LogScrub`], [`Repair`]: find the damaged parts of a log, and replace them with batches that the caller fetches.
 //! - [`MetaProperties`], [`checkpoint`]: `meta.properties` and the checkpoint files.
 //! - [`FileSystem`], [`RawFile`]: the interfaces through which tests inject faults.
+//! - [`DiskWatch`]: notices a log directory whose file operations do not return.
 //! - [`FileCache`]: a bounded cache of file descriptors.
 //!
 //! # Threads
@@ -42,6 +43,7 @@ mod clock;
 mod config;
 mod damage;
 mod deletions;
+mod disk_watch;
 mod error;
 #[cfg(feature = "test-util")]
 pub mod faulty_files;
@@ -68,6 +70,7 @@ pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use config::LogConfig;
 pub use damage::Damage;
+pub use disk_watch::{DiskLimits, DiskState, DiskWatch};
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use kedge_protocol::ErrorCode;
-use kedge_protocol::batch::{BatchHeader, ControlType, NO_SEQUENCE};
+use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, NO_SEQUENCE, RecordIter};
 
 /// Batches remembered per producer: the most a client keeps in flight.
 const BATCHES_PER_PRODUCER_MAX: usize = 5;
@@ -458,6 +458,26 @@ fn check_sequence(entry: &ProducerEntry, header: &BatchHeader) -> Result<(), Pro
         last_sequence => last_sequence + 1,
     };
     if header.base_sequence == expected_sequence { Ok(()) } else { refuse(expected_sequence) }
+}
+
+/// The transaction marker in a control batch; None for the metadata log's control records and for a batch that compaction emptied.
+pub(crate) fn transaction_marker(header: &BatchHeader, batch: &[u8]) -> Option<EndTransaction> {
+    if !header.is_control() || !header.is_transactional() {
+        return None;
+    }
+    let view = BatchIter::new(batch).next()?.ok()?;
+    let record = RecordIter::new(*header, view.body()).next()?.ok()?;
+    let key = ControlKey::parse(record.key?)?;
+    if !matches!(key.control_type, ControlType::Abort | ControlType::Commit) {
+        return None;
+    }
+    // EndTxnMarker: int16 version, int32 coordinator epoch.
+    let coordinator_epoch = record.value?.get(2..6)?.try_into().ok()?;
+    Some(EndTransaction {
+        control_type: key.control_type,
+        coordinator_epoch: i32::from_be_bytes(coordinator_epoch),
+        timestamp_ms: record.timestamp_ms,
+    })
 }
 
 #[cfg(test)]

@@ -96,13 +96,21 @@ impl<'a> BatchScanner<'a> {
         }
     }
 
+    /// Where a read from `position` has to stop. A damaged part may have sectors that cannot be read.
+    fn readable_end(&self, position: u64) -> u64 {
+        let next =
+            self.damage.as_ref().and_then(|all| all.get(all.partition_point(|part| part.positions.start <= position)));
+        next.map_or(self.end, |part| part.positions.start.min(self.end))
+    }
+
     /// Bytes from `position`, up to `size`, fewer at the end.
     pub(crate) fn bytes(&mut self, position: u64, size: usize) -> Result<&[u8]> {
-        let size = size.min((self.end - position) as usize);
+        let readable_bytes = (self.readable_end(position) - position) as usize;
+        let size = size.min(readable_bytes);
         let is_inside =
             position >= self.window_start && position + size as u64 <= self.window_start + self.window.len() as u64;
         if !is_inside {
-            let wanted = size.max(self.window_bytes).min((self.end - position) as usize);
+            let wanted = size.max(self.window_bytes).min(readable_bytes);
             self.window.resize(wanted, 0);
             let read_into = if self.has_zeros_for_bad_sectors { read_or_zero } else { read_full };
             let read = read_into(self.file, &mut self.window, position);

@@ -70,6 +70,8 @@ pub struct ReplicaStatus {
     pub size_bytes: i64,
     /// What is left of a scrub that was asked for. None if there is none.
     pub pending_bytes: Option<i64>,
+    /// A scrub that was asked for has ended. A replica that is stopped and started again forgets those that have not.
+    pub was_scrubbed: bool,
     /// Corrected indexes and leader epochs, since the broker started.
     pub corrections: i64,
     /// Repaired segments, since the broker started.
@@ -141,6 +143,7 @@ impl Body for ReplicaStatus {
         out.bool(self.is_offline);
         out.i64(self.size_bytes);
         out.i64(self.pending_bytes.unwrap_or(-1));
+        out.bool(self.was_scrubbed);
         out.i64(self.corrections);
         out.i64(self.repairs);
         out.array(false, "Damage", &Vec::from_iter(&self.damage), |out, range| {
@@ -163,6 +166,7 @@ impl Body for ReplicaStatus {
             is_offline: input.bool(),
             size_bytes: input.i64(),
             pending_bytes: Some(input.i64()).filter(|bytes| *bytes >= 0),
+            was_scrubbed: input.bool(),
             corrections: input.i64(),
             repairs: input.i64(),
             damage: input.array(false, "Damage", range),

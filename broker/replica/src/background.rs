@@ -2,7 +2,7 @@
 
 use std::{
     path::PathBuf,
-    sync::{Arc, Weak},
+    sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
 };
 
@@ -11,11 +11,14 @@ use kedge_metadata_state::Authority;
 use kedge_net::blocking::{elsewhere, may_block};
 use tokio::{
     runtime::Handle,
+    task::JoinHandle,
     time::{MissedTickBehavior, interval_at},
 };
 use tracing::{error, info};
 
-use super::{Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs, scrub};
+use super::{
+    Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs, scrub, watchdog,
+};
 
 /// Pause between two tries to open logs for which there was no file descriptor.
 const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -71,15 +74,32 @@ impl ReplicaManager {
                 }
             }
         }));
-        tasks.push(tokio::spawn(log_dirs::run(Arc::downgrade(self), self.directory_moves.clone())));
         let lacks_descriptors = |manager: &ReplicaManager| !manager.context.without_descriptors().is_empty();
         tasks.push(self.every_if(HOST_AGAIN_INTERVAL, lacks_descriptors, ReplicaManager::host_again));
-        let config = &self.config;
-        tasks.push(self.every(config.replica_lag_time_max / 2, |manager| {
+        tasks.push(self.every(self.config.replica_lag_time_max / 2, |manager| {
             for partition in manager.not_idle() {
                 partition.shrink_isr_if_lagging();
             }
         }));
+        self.tasks.lock().extend(tasks);
+        *self.disk_tasks.lock() = self.start_disk_tasks();
+        watchdog::start(self);
+    }
+
+    /// Replaces the tasks that may be stuck in a log directory that has gone offline.
+    pub(super) fn restart_disk_tasks(self: &Arc<Self>) {
+        let mut tasks = self.disk_tasks.lock();
+        if !tasks.is_empty() {
+            tasks.iter().for_each(JoinHandle::abort);
+            self.directory_moves.start_over();
+            self.context.scrubber.start_over();
+            *tasks = self.start_disk_tasks();
+        }
+    }
+
+    fn start_disk_tasks(self: &Arc<Self>) -> Vec<JoinHandle<()>> {
+        let config = &self.config;
+        let mut tasks = vec![tokio::spawn(log_dirs::run(Arc::downgrade(self), self.directory_moves.clone()))];
         tasks.push(self.every(config.high_watermark_checkpoint_interval, |manager| {
             manager.checkpointed("high watermarks", manager.logs.checkpoint_high_watermarks());
         }));
@@ -109,7 +129,7 @@ impl ReplicaManager {
             tasks.push(tokio::spawn(cleaner::run(Arc::downgrade(self))));
         }
         tasks.extend(scrub::start(self));
-        self.tasks.lock().extend(tasks);
+        tasks
     }
 
     pub(super) fn apply_retention(&self) {
@@ -136,7 +156,7 @@ impl ReplicaManager {
         self: &Arc<Self>,
         period: Duration,
         work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
-    ) -> tokio::task::JoinHandle<()> {
+    ) -> JoinHandle<()> {
         self.every_if(period, |_| true, work)
     }
 
@@ -146,7 +166,7 @@ impl ReplicaManager {
         period: Duration,
         is_there: fn(&ReplicaManager) -> bool,
         work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
-    ) -> tokio::task::JoinHandle<()> {
+    ) -> JoinHandle<()> {
         let weak: Weak<ReplicaManager> = Arc::downgrade(self);
         let period = period.max(Duration::from_millis(1));
         tokio::spawn(async move {
@@ -190,7 +210,10 @@ impl ReplicaManager {
     /// come in any more. What fails is logged; the next start then recovers.
     pub async fn shutdown(&self) {
         self.fetchers.stop();
-        let tasks: Vec<_> = std::mem::take(&mut *self.tasks.lock());
+        self.stalls_ended().await;
+        self.is_closing.store(true, Ordering::Release);
+        let mut tasks: Vec<_> = std::mem::take(&mut *self.tasks.lock());
+        tasks.append(&mut self.disk_tasks.lock());
         for task in &tasks {
             task.abort();
         }

@@ -6,7 +6,16 @@ use kedge_config::{KafkaConfig, RACK_AWARE_SELECTOR};
 use kedge_log::{LogConfig, TruncatedRetention};
 use kedge_metadata_state::BrokerId;
 
-use super::{CleanerConfig, QuotaWindows, ScrubConfig};
+use super::{CleanerConfig, QuotaWindows};
+
+/// The `kedge.scrub.*` keys.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ScrubConfig {
+    /// `kedge.scrub.interval.ms`. None if logs are scrubbed only on request, and after a read has met damage.
+    pub interval: Option<Duration>,
+    /// `kedge.scrub.max.bytes.per.second`, of all scrubs and repairs together.
+    pub bytes_per_second_max: f64,
+}
 
 /// How long a sealed segment waits for its flush at most.
 const SEALED_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,6 +33,8 @@ pub struct ReplicaConfig {
     pub min_insync_replicas: usize,
     /// `kedge.log.comparison.timeout.ms`.
     pub comparison_timeout_ms: i64,
+    /// `kedge.log.dir.io.timeout.ms`.
+    pub disk_timeout: Option<Duration>,
     /// `kedge.truncated.records.retention.…`.
     pub truncated_retention: TruncatedRetention,
     /// `transaction.partition.verification.enable`.
@@ -89,6 +100,7 @@ impl ReplicaConfig {
             log_defaults: config.log.clone(),
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
             comparison_timeout_ms: config.kedge_log_comparison_timeout_ms,
+            disk_timeout: Some(ms(config.kedge_log_dir_io_timeout_ms)).filter(|timeout| !timeout.is_zero()),
             truncated_retention: TruncatedRetention {
                 retention_ms: config.kedge_truncated_records_retention_ms,
                 retention_bytes: config.kedge_truncated_records_retention_bytes,

@@ -17,7 +17,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
     config::ReplicaConfig, isr::PartitionQueue, last_replica::Contacts, metrics::ReplicaMetrics, pauses::Pauses,
-    pipelining::KedgeFollowers, scrub::Scrubber, throttle::Throttles,
+    pipelining::KedgeFollowers, scrubber::Scrubber, throttle::Throttles,
 };
 use crate::LinkCell;
 

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use kedge_metadata_state::TopicIdPartition;
+use kedge_net::blocking::may_hang;
 use kedge_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
@@ -89,7 +90,7 @@ impl ReplicaManager {
         let mut budget = Budget { remaining_bytes: params.max_bytes, min_one_batch: true };
         for target in targets {
             let partition = target.id.and_then(|id| match params.reader {
-                Reader::Debugger => self.find(id).or_else(|code| self.find_removed(id).ok_or(code)),
+                Reader::Debugger => self.find_for_repair(id, target.fetch.fetch_offset),
                 _ => self.find(id),
             });
             if is_session {
@@ -250,13 +251,10 @@ impl Budget {
         records_progress: bool,
     ) -> Result<PartitionRead, ErrorCode> {
         let partition = partition.as_ref().map_err(|code| *code)?;
-        let read = partition.read(
-            (params.reader, &params.source),
-            &target.fetch,
-            self.remaining_bytes,
-            self.min_one_batch,
-            records_progress,
-        )?;
+        let reader = (params.reader, &params.source);
+        let read = may_hang(|| {
+            partition.read(reader, &target.fetch, self.remaining_bytes, self.min_one_batch, records_progress)
+        })?;
         if read.size_bytes() > 0 {
             self.min_one_batch = false;
             self.remaining_bytes = self.remaining_bytes.saturating_sub(read.size_bytes());

@@ -12,6 +12,8 @@ mod alignment;
 
 use std::{
     collections::BTreeMap,
+    future::poll_fn,
+    pin::pin,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -23,7 +25,7 @@ use bytes::Bytes;
 use kedge_log::{EpochEndOffset, LogError};
 use kedge_metadata_state::{Authority, BrokerId, TopicIdPartition};
 use kedge_net::{
-    blocking::may_block,
+    blocking::{may_block, may_hang},
     client::{ClientError, NodeConnection},
     node_api::{self, NODE_API},
 };
@@ -132,6 +134,10 @@ pub(super) struct Fetcher {
     /// Counts additions and the stop.
     changes: watch::Sender<u64>,
     is_stopped: AtomicBool,
+    /// Rises when its task begins to run and when it stops to wait, so it is odd while the task runs.
+    turns: AtomicU64,
+    /// Its value when [`Fetcher::is_stuck`] was last called.
+    turns_seen: AtomicU64,
     /// Where the next request starts, so that a full response does not starve the partitions behind it.
     first: Mutex<Option<TopicIdPartition>>,
     /// The leader lists the versions that go by id, and knows no id: its controller's `inter.broker.protocol.version` is below 2.8.
@@ -170,6 +176,8 @@ impl Fetcher {
             followed: Mutex::default(),
             changes: watch::Sender::new(0),
             is_stopped: AtomicBool::new(false),
+            turns: AtomicU64::new(0),
+            turns_seen: AtomicU64::new(0),
             first: Mutex::default(),
             knows_no_ids: AtomicBool::new(false),
         }
@@ -194,6 +202,12 @@ impl Fetcher {
         self.followed().moved(id);
     }
 
+    /// Fetches a partition again that was left out during a stall. The fetcher may be waiting with nothing else to fetch.
+    pub(super) fn resume(&self, id: TopicIdPartition) {
+        self.moved(id);
+        self.changes.send_modify(|count| *count += 1);
+    }
+
     /// Returns whether nothing is left.
     pub(super) fn remove(&self, id: TopicIdPartition) -> bool {
         self.followed().remove(id)
@@ -204,7 +218,37 @@ impl Fetcher {
         self.changes.send_modify(|count| *count += 1);
     }
 
+    /// Its partitions, each with the epoch in which it is followed.
+    pub(super) fn partitions(&self) -> Vec<(Arc<Partition>, i32)> {
+        self.followed().all().collect()
+    }
+
+    /// Whether its task has been running since the last call.
+    pub(super) fn is_stuck(&self) -> bool {
+        let turns = self.turns.load(Ordering::Relaxed);
+        self.turns_seen.swap(turns, Ordering::Relaxed) == turns && turns % 2 == 1
+    }
+
+    pub(super) fn uses_stalled_disk(&self) -> bool {
+        self.partitions().iter().any(|(partition, _)| partition.is_stalled())
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
+    }
+
     pub(super) async fn run(self: Arc<Self>) {
+        let mut rounds = pin!(self.fetch_until_stopped());
+        poll_fn(|context| {
+            self.turns.fetch_add(1, Ordering::Relaxed);
+            let polled = rounds.as_mut().poll(context);
+            self.turns.fetch_add(1, Ordering::Relaxed);
+            polled
+        })
+        .await;
+    }
+
+    async fn fetch_until_stopped(&self) {
         let mut changes = self.changes.subscribe();
         let mut connection: Option<LeaderConnection> = None;
         // It outlives connections: the first request of the next one frees it on the leader.
@@ -214,7 +258,7 @@ impl Fetcher {
         let sweep_period = self.shared.config.replica_lag_time_max / LOOKS_PER_LAG;
         let mut swept_at = Instant::now();
         let mut pace = Pace::default();
-        while !self.is_stopped.load(Ordering::Acquire) {
+        while !self.is_stopped() {
             changes.borrow_and_update();
             let now = Instant::now();
             if connection.is_none() {
@@ -295,7 +339,7 @@ impl Fetcher {
         loop {
             // The sender is our own.
             let _ = changes.changed().await;
-            if by_additions || self.is_stopped.load(Ordering::Acquire) {
+            if by_additions || self.is_stopped() {
                 return tokio::time::sleep(INTERRUPT_GRACE).await;
             }
         }
@@ -352,7 +396,7 @@ impl Fetcher {
             ));
         }
         let (size_bytes, lost) = self.take(session, response);
-        for asked in lost {
+        for asked in lost.into_iter().filter(|_| !self.is_stopped()) {
             self.find_place(to_leader, &asked).await?;
             self.followed().moved(asked.partition.id());
         }
@@ -461,8 +505,9 @@ impl Fetcher {
             };
             for data in topic.partitions {
                 let found = session.sent(TopicIdPartition { topic_id, partition_id: data.partition_index });
-                let Some(asked) = found else { continue };
-                match self.take_partition(asked, data) {
+                // A fetcher that was stuck has been replaced, and its response is outdated.
+                let Some(asked) = found.filter(|_| !self.is_stopped()) else { continue };
+                match may_hang(|| self.take_partition(asked, data)) {
                     Taken::Data(appended_bytes) => {
                         size_bytes += appended_bytes;
                         last_with_data = Some(asked.partition.id());
@@ -495,7 +540,7 @@ impl Fetcher {
                 leader_epoch: data.diverging_epoch.epoch,
                 end_offset: data.diverging_epoch.end_offset,
             };
-            self.note(asked, asked.partition.truncate_to_divergence(asked.leader_epoch, end));
+            self.note(asked, asked.partition.truncate_to_divergence(asked.leader_epoch, end).map(drop));
             return Taken::Nothing;
         }
         let records = match data.records {

@@ -72,11 +72,42 @@ impl Fetchers {
         table.assigned.clear();
     }
 
+    /// Gives the partitions of each fetcher that is stuck on a stalled disk to a new one, which leaves that disk alone.
+    pub(crate) fn replace_stuck(&self) {
+        self.replace(|fetcher| fetcher.is_stuck() && fetcher.uses_stalled_disk());
+    }
+
+    /// The same for each one that may be stuck. A disk on which only syncs hang goes offline without a stall, and so at the first look.
+    pub(crate) fn replace_possibly_stuck(&self) {
+        self.replace(Fetcher::uses_stalled_disk);
+    }
+
+    fn replace(&self, is_replaced: impl Fn(&Fetcher) -> bool) {
+        let mut table = self.table.lock();
+        let replaced: Vec<FetcherKey> =
+            table.by_key.iter().filter(|(_, it)| is_replaced(it)).map(|(key, _)| *key).collect();
+        for key in replaced {
+            let fetcher = table.by_key.remove(&key).expect("it was just found");
+            fetcher.stop();
+            for (partition, leader_epoch) in fetcher.partitions() {
+                table.assign(&partition, key, leader_epoch);
+            }
+        }
+    }
+
     /// Makes the next fetch report where a partition's log starts and ends, if the partition is fetched.
     pub(crate) fn moved(&self, id: TopicIdPartition) {
         let table = self.table.lock();
         if let Some(key) = table.assigned.get(&id) {
             table.by_key[key].moved(id);
+        }
+    }
+
+    /// Fetches a partition again after a stall of its disk, if it is followed.
+    pub(crate) fn resume(&self, id: TopicIdPartition) {
+        let table = self.table.lock();
+        if let Some(key) = table.assigned.get(&id) {
+            table.by_key[key].resume(id);
         }
     }
 

@@ -73,6 +73,11 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
         self.entries.is_empty()
     }
 
+    /// Each partition, with the epoch in which it is followed.
+    pub(super) fn all(&self) -> impl Iterator<Item = (P, i32)> {
+        self.entries.values().map(|entry| (entry.partition.clone(), entry.leader_epoch))
+    }
+
     /// The epoch in which a partition is followed.
     pub(super) fn leader_epoch(&self, id: TopicIdPartition) -> Option<i32> {
         self.entries.get(&id).map(|entry| entry.leader_epoch)

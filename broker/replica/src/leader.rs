@@ -187,9 +187,13 @@ impl LeaderState {
         state
     }
 
-    /// The same leader in a new epoch: where its followers' logs end is still known.
+    /// The same leader in a new epoch: where its followers' logs end is still known, unless this broker has missed an epoch. They may
+    /// have truncated their logs for another leader in that one.
     pub(crate) fn reelected(&self, image: &PartitionImage, log_end_offset: i64, now_ms: MonotonicTime) -> LeaderState {
         let mut state = LeaderState::new(self.own_id, image, log_end_offset, now_ms);
+        if image.leader_epoch - 1 > self.leader_epoch {
+            return state;
+        }
         for (broker_id, follower) in &mut state.followers {
             if let Some(before) = self.followers.get(broker_id) {
                 (follower.log_end_offset, follower.broker_epoch) = (before.log_end_offset, before.broker_epoch);
@@ -266,6 +270,10 @@ impl LeaderState {
                 || self.committed_isr != image.isr
                 || self.pending.is_some();
             self.partition_epoch = image.partition_epoch;
+            // One that the controller has removed, as for a failed disk, is not about to join. Nothing waits for it until it fetches.
+            for removed in self.committed_isr.iter().filter(|member| !image.isr.contains(member)) {
+                self.followers.entry(*removed).and_modify(|it| it.last_caught_up_ms = MonotonicTime::LONG_AGO);
+            }
             self.committed_isr.clone_from(&image.isr);
             self.pending = None;
         }

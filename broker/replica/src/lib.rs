@@ -11,7 +11,8 @@
 //! - `roles`: makes replicas leaders or followers when the metadata changes.
 //! - `throttle`, `pace`: limit the replication rate, by configured throttles and automatically.
 //! - `cleaner`: the log compaction threads.
-//! - `scrub`: finds damage in the logs, and repairs it from other replicas.
+//! - `scrub`: finds damage in the logs, and repairs it from other replicas. `scrubber` is the state that its tasks share.
+//! - `watchdog`: keeps a log directory that hangs from stopping the others.
 //! - `last_replica`: syncs a partition to disk when only one in-sync replica is left.
 //! - `produce`, `fetch`: handle a request that covers many partitions, including its waiting.
 //! - `relay`: forwards produced records to a partition's leader on another broker.
@@ -64,11 +65,13 @@ mod produce;
 mod relay;
 mod roles;
 mod scrub;
+mod scrubber;
 mod sweep;
 mod throttle;
 mod tiered;
 mod transactions;
 mod waiters;
+mod watchdog;
 
 use std::{
     collections::BTreeMap,
@@ -83,11 +86,11 @@ use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
 use parking_lot::{Mutex, MutexGuard, RwLock};
-use tokio::sync::watch;
+use tokio::{sync::watch, task::JoinHandle};
 
 pub use cells::{ImageCell, LinkCell, Linked, Published, SourceStamp};
 pub use cleaner::CleanerConfig;
-pub use config::ReplicaConfig;
+pub use config::{ReplicaConfig, ScrubConfig};
 pub use dynamic_configs::{broker_config, unapplied_configs};
 pub use kedge_log::{Guard, ProducerEntry};
 pub use metrics::{
@@ -96,7 +99,6 @@ pub use metrics::{
 pub use pipelining::Pipelining;
 pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
-pub use scrub::ScrubConfig;
 pub use throttle::QuotaWindows;
 
 pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
@@ -160,7 +162,11 @@ pub struct ReplicaManager {
     roles: Mutex<()>,
     /// No log directory is left.
     storage_lost: watch::Sender<bool>,
-    tasks: Mutex<Vec<tokio::task::JoinHandle<()>>>,
+    /// The shutdown has begun to end the tasks and to close the logs.
+    is_closing: AtomicBool,
+    tasks: Mutex<Vec<JoinHandle<()>>>,
+    /// Those that work on every log directory in turn, and can get stuck in one. Empty before the start and after the stop.
+    disk_tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
 impl std::fmt::Debug for ReplicaManager {
@@ -217,7 +223,9 @@ impl ReplicaManager {
             has_hosted: AtomicBool::new(false),
             roles: Mutex::default(),
             storage_lost: watch::Sender::new(false),
+            is_closing: AtomicBool::new(false),
             tasks: Mutex::default(),
+            disk_tasks: Mutex::default(),
         }
     }
 
@@ -243,8 +251,10 @@ impl ReplicaManager {
 
     /// What the partitions look like now.
     pub fn gauges(&self) -> ReplicaGauges {
-        let hosted = self.hosted.read();
-        let mut gauges = ReplicaGauges { partitions: hosted.len(), ..Default::default() };
+        let mut gauges = ReplicaGauges { partitions: self.hosted.read().len(), ..Default::default() };
+        // A partition's lock is not waited for under that of the table.
+        let online = self.online();
+        gauges.offline_partitions = self.hosted.read().values().filter(|it| matches!(it, Hosted::Offline(_))).count();
         {
             let sessions = self.fetch_sessions();
             (gauges.fetch_sessions, gauges.fetch_session_partitions) = sessions.size();
@@ -252,19 +262,14 @@ impl ReplicaManager {
         }
         gauges.damaged_partitions = self.context.scrubber.damaged().len();
         gauges.removed_partitions = self.logs.removed_logs().len();
-        for hosted in hosted.values() {
-            match hosted {
-                Hosted::Offline(_) => gauges.offline_partitions += 1,
-                Hosted::Online(partition) => {
-                    let Some(isr) = partition.isr_gauges() else { continue };
-                    gauges.awaited_brokers.extend(partition.awaited_brokers());
-                    gauges.led_partitions += 1;
-                    gauges.under_replicated_partitions += usize::from(isr.is_under_replicated());
-                    gauges.under_min_isr_partitions += usize::from(isr.is_under_min_isr());
-                    gauges.at_min_isr_partitions += usize::from(isr.is_at_min_isr());
-                    gauges.reassigning_partitions += usize::from(isr.is_reassigning);
-                }
-            }
+        for partition in online {
+            let Some(isr) = partition.isr_gauges() else { continue };
+            gauges.awaited_brokers.extend(partition.awaited_brokers());
+            gauges.led_partitions += 1;
+            gauges.under_replicated_partitions += usize::from(isr.is_under_replicated());
+            gauges.under_min_isr_partitions += usize::from(isr.is_under_min_isr());
+            gauges.at_min_isr_partitions += usize::from(isr.is_at_min_isr());
+            gauges.reassigning_partitions += usize::from(isr.is_reassigning);
         }
         gauges
     }
@@ -313,7 +318,7 @@ impl ReplicaManager {
     /// Why a replica of this broker cannot be used. None if it is online, or not hosted here.
     pub fn offline_reason(&self, id: TopicIdPartition) -> Option<ErrorCode> {
         match self.hosted.read().get(&id)? {
-            Hosted::Online(_) => None,
+            Hosted::Online(partition) => partition.log().disk().is_hung().then_some(ErrorCode::KAFKA_STORAGE_ERROR),
             Hosted::Offline(code) => Some(*code),
         }
     }

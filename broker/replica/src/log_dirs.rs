@@ -40,6 +40,8 @@ pub(super) struct DirectoryMoves {
     promised: Mutex<BTreeSet<TopicIdPartition>>,
     /// Told when there may be something to copy.
     changed: Notify,
+    /// Held while a partition is locked to switch to its new log. If that hangs, the partition is stuck even if its own disk works.
+    pub(super) switching: Mutex<()>,
 }
 
 impl DirectoryMoves {
@@ -62,6 +64,11 @@ impl DirectoryMoves {
 
     pub(super) fn forget_topic(&self, topic_name: &str) {
         self.wanted().retain(|topic_partition, _| topic_partition.topic != topic_name);
+    }
+
+    /// The task that moves replicas was ended at any point.
+    pub(super) fn start_over(&self) {
+        self.promised().clear();
     }
 
     pub(super) fn look_again(&self) {
@@ -189,8 +196,14 @@ impl ReplicaManager {
                 }
                 is_promised = true;
             }
+            // The switch would wait for any stalled directory, with the partition locked.
+            self.stalls_ended().await;
             let (manager, source, target) = (self.clone(), partition.clone(), future.clone());
-            if in_turn(move || source.change_directory(&manager.logs, &target, STEP_BYTES)).await? {
+            let switch = move || {
+                let _switching = manager.directory_moves.switching.lock();
+                source.change_directory(&manager.logs, &target, STEP_BYTES)
+            };
+            if in_turn(switch).await? {
                 let directory = partition.log().directory();
                 info!(
                     partition = partition.name(), directory = %directory.display(),

@@ -8,21 +8,22 @@ mod candidate;
 mod catch_up;
 mod following;
 mod idleness;
+mod locking;
 mod measured;
 mod reading;
 mod role_changes;
 
 use std::sync::{
     Arc,
-    atomic::{AtomicI64, AtomicU64, Ordering},
+    atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
 };
 
 use bytes::Bytes;
 use kedge_log::{AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogConfig, LogError, PartitionLog};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
-use kedge_net::blocking::may_block;
+use kedge_net::blocking::{may_block, may_hang};
 use kedge_protocol::ErrorCode;
-use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock};
 use tracing::{info, warn};
 
 pub(crate) use following::FollowPosition;
@@ -161,6 +162,8 @@ pub struct Partition {
     /// Listed to be throttled.
     pub(super) is_throttled: IsThrottled,
     state: RwLock<State>,
+    /// Metadata of another authority has come while the disk was stalled.
+    has_missed_switch: AtomicBool,
     idleness: Idleness,
     /// The log start offset after the last retention pass.
     retained_from: AtomicI64,
@@ -198,6 +201,7 @@ impl Partition {
             log: RwLock::new(log),
             context,
             state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0, last_led: None }),
+            has_missed_switch: AtomicBool::new(false),
             idle_marks: Mutex::default(),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),
@@ -219,16 +223,6 @@ impl Partition {
     /// `<topic>-<partition>`, for log lines.
     pub(crate) fn name(&self) -> String {
         format!("{}-{}", self.topic_name, self.id.partition_id)
-    }
-
-    fn read_state(&self) -> RwLockReadGuard<'_, State> {
-        self.state.read()
-    }
-
-    fn write_state(&self) -> RwLockWriteGuard<'_, State> {
-        let state = self.state.write();
-        self.idleness.changed();
-        state
     }
 
     fn wake_all(&self) {
@@ -272,7 +266,7 @@ impl Partition {
 
     /// Applies changed topic configs. The lock keeps a move to another log directory from missing them.
     pub(crate) fn set_configs(&self, log_config: LogConfig, min_insync_replicas: usize) {
-        let mut state = self.write_state();
+        let Some(mut state) = self.try_write_state() else { return };
         self.log().set_config(log_config);
         state.min_insync_replicas = min_insync_replicas;
         if let Role::Leader(leader) = &state.role {
@@ -321,7 +315,7 @@ impl Partition {
             log.check(records, origin, zstd_allowed)
         };
         let checked = if log.recompresses(records) { may_block(check) } else { check() };
-        let state = self.read_state();
+        let state = self.try_read_state().ok_or(AppendFailure::Refused(ErrorCode::KAFKA_STORAGE_ERROR))?;
         let Role::Leader(leader) = &state.role else {
             return Err(AppendFailure::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER));
         };
@@ -381,7 +375,10 @@ impl Partition {
 
     /// Whether an append is on every in-sync replica: None while it is not, else what acks=all is answered.
     pub(crate) fn check_replicated(&self, append: &LeaderAppend) -> Option<ErrorCode> {
-        let state = self.read_state();
+        // A stall can end, and the records may still be committed then.
+        let Some(state) = self.try_read_state() else {
+            return self.log().disk().is_hung().then_some(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        };
         if state.term == append.term {
             return self.committed(&state).and_then(|committed| committed.answer(append));
         }
@@ -499,9 +496,9 @@ impl Partition {
         current_leader_epoch: i32,
         f: impl FnOnce(&PartitionLog, i32, i64) -> Result<R, ErrorCode>,
     ) -> Result<R, ErrorCode> {
-        let state = self.read_state();
+        let state = self.try_read_state().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         let leader = Self::leader_in(&state.role, current_leader_epoch)?;
-        f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset())
+        may_hang(|| f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset()))
     }
 
     /// As [`Self::with_leader`], but a follower runs it too. Its epoch then counts as begun at offset 0.
@@ -510,11 +507,11 @@ impl Partition {
         current_leader_epoch: i32,
         f: impl FnOnce(&PartitionLog, i32, i64) -> Result<R, ErrorCode>,
     ) -> Result<R, ErrorCode> {
-        let state = self.read_state();
+        let state = self.try_read_state().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         match (Self::leader_in(&state.role, current_leader_epoch), &state.role) {
-            (Ok(leader), _) => f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset()),
+            (Ok(leader), _) => may_hang(|| f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset())),
             (Err(ErrorCode::NOT_LEADER_OR_FOLLOWER), Role::Follower { leader_epoch, .. }) => {
-                f(&self.log(), *leader_epoch, 0)
+                may_hang(|| f(&self.log(), *leader_epoch, 0))
             }
             (Err(code), _) => Err(code),
         }

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use kedge_log::{Guard, LogError};
 use kedge_metadata_state::TopicIdPartition;
+use kedge_net::blocking::may_hang;
 use kedge_protocol::{ErrorCode, batch::RecordFault};
 use tokio::time::{Instant, timeout_at};
 
@@ -183,7 +184,8 @@ impl ReplicaManager {
     ) -> Result<(Arc<Partition>, LeaderAppend), ProduceFailure> {
         let metrics = &self.context.metrics;
         let partition = self.find(id).inspect_err(|code| metrics.all_topics.appended(Err(*code)))?;
-        let appended = partition.append_as_leader(records, guard, required_acks, origin.into(), zstd_allowed);
+        let appended =
+            may_hang(|| partition.append_as_leader(records, guard, required_acks, origin.into(), zstd_allowed));
         let counted = match &appended {
             Ok(append) => Ok((append.new_records_count(), append.info.size_bytes)),
             Err(failure) => Err(failure.error_code()),

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
+use kedge_log::{DiskWatch, LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
 use kedge_metadata_state::{
     Authority, Image, TopicId, TopicIdPartition, Touched,
     image::{ConfigResourceType, PartitionImage, TopicImage, topics::is_reserved_directory},
@@ -77,6 +77,21 @@ impl ReplicaManager {
         }
         self.context.without_descriptors().extend(waiting);
         self.apply_throttled_replicas(&image, ids);
+    }
+
+    /// Gives the replicas of a log directory the metadata that they have missed while it was stalled.
+    pub fn resume_replicas(&self, disk: &Arc<DiskWatch>) {
+        let _roles = self.lock_roles();
+        let image = self.context.image();
+        let mut settings = SettingsByTopic::new();
+        for partition in self.online().iter().filter(|partition| Arc::ptr_eq(partition.log().disk(), disk)) {
+            let id = partition.id();
+            let Some((topic, state)) = self.given(&image, id) else { continue };
+            let settings = settings.entry(id.topic_id).or_insert_with(|| self.topic_settings(&image, &topic.name));
+            partition.set_configs(settings.log_config.clone(), settings.min_insync_replicas);
+            partition.apply(state, partition.resume(), &*self.fetchers);
+            self.fetchers.resume(id);
+        }
     }
 
     /// Whether a replica that was without descriptors still is: it may have been opened, stopped or deleted since, or its disk failed.
@@ -406,10 +421,12 @@ impl ReplicaManager {
         let is_kept = self.keeps_removed_log(topic_partition);
         let deleted =
             if is_kept { self.logs.remove_and_keep(topic_partition) } else { self.logs.delete(topic_partition) };
+        if is_kept {
+            self.context.scrubber.log_removed.notify_one();
+        }
         match &deleted {
             Ok(()) if is_kept => {
                 info!(partition = %topic_partition, "replica removed; its log is kept until the leader has scrubbed its own");
-                self.context.scrubber.log_removed.notify_one();
             }
             Ok(()) => info!(partition = %topic_partition, "replica deleted"),
             Err(problem) => {

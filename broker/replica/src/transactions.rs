@@ -5,6 +5,7 @@ use std::sync::Arc;
 use kedge_log::{Guard, ProducerEntry};
 use kedge_metadata_state::{TopicIdPartition, image::is_true};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_net::blocking::may_hang;
 use kedge_protocol::ErrorCode;
 
 use crate::{
@@ -30,7 +31,12 @@ impl ReplicaManager {
 
     /// The producers that a replica knows, whether it leads or follows.
     pub fn producers(&self, id: TopicIdPartition) -> Result<Vec<(i64, ProducerEntry)>, ErrorCode> {
-        Ok(self.find(id)?.log().producers())
+        let partition = self.find(id)?;
+        if partition.is_stalled() {
+            Err(ErrorCode::KAFKA_STORAGE_ERROR)
+        } else {
+            Ok(may_hang(|| partition.log().producers()))
+        }
     }
 
     /// Waits until every in-sync replica has a led partition up to `end_offset`.

@@ -63,9 +63,13 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
             ask_all(&mut brokers, Action::Start).await?;
             wait(&mut brokers, out, |replica| replica.pending_bytes.is_some()).await?;
             // Now every replica knows its own damage, so a failed repair is not just one that came too early.
-            ask_all(&mut brokers, if args.accept_loss { Action::AcceptLoss } else { Action::Repair }).await?;
-            wait(&mut brokers, out, |replica| replica.pending_bytes.is_some() || report::is_being_repaired(replica))
-                .await?;
+            repair(&mut brokers, Action::Repair, out).await?;
+        }
+        if args.accept_loss {
+            let damage_of = |broker: &Broker| report::damaged_ranges(broker.id, &broker.outcome);
+            let before: Vec<String> = brokers.iter().flat_map(damage_of).collect();
+            repair(&mut brokers, Action::AcceptLoss, out).await?;
+            report::write_removed(&before, &brokers.iter().flat_map(damage_of).collect::<Vec<_>>(), out)?;
         }
         let outcomes: BTreeMap<i32, Outcome> = brokers.into_iter().map(|broker| (broker.id, broker.outcome)).collect();
         report::write(&outcomes, args, out)
@@ -89,6 +93,9 @@ impl ScrubArgs {
             return Err(ToolError(format!("Topic {topic} has no partition {partition}.")));
         }
         if !self.broker_list.is_empty() {
+            if self.topic.is_some() && !self.broker_list.iter().any(|id| with_replicas.contains(id)) {
+                return Err(ToolError::new("None of the brokers in --broker-list has a replica of these partitions."));
+            }
             return Ok(self.broker_list.iter().copied().collect());
         }
         // The metadata leaves out the topics that this user may not describe.
@@ -99,6 +106,11 @@ impl ScrubArgs {
 
 async fn ask_all(brokers: &mut [Broker], action: Action) -> Result<(), ToolError> {
     join_all(brokers.iter_mut().map(|broker| broker.ask(action))).await.into_iter().collect()
+}
+
+async fn repair(brokers: &mut [Broker], action: Action, out: &mut impl Write) -> Result<(), ToolError> {
+    ask_all(brokers, action).await?;
+    wait(brokers, out, |replica| replica.pending_bytes.is_some() || report::is_being_repaired(replica)).await
 }
 
 /// Polls the brokers until no replica is busy.

@@ -10,7 +10,7 @@ pub fn disk_or_skip(site: &TestSite, config: &KafkaConfig) -> Option<Disk> {
 }
 
 /// The same for any of its log directories.
-pub(crate) fn disk_at_or_skip(site: &TestSite, config: &KafkaConfig, log_dir: &Path) -> Option<Disk> {
+pub fn disk_at_or_skip(site: &TestSite, config: &KafkaConfig, log_dir: &Path) -> Option<Disk> {
     match Disk::create(site, log_dir) {
         Err(error @ PartsError::NotPermitted { .. }) => {
             skipped(&format!("a real power loss of {}", config.name()), &error.to_string());

@@ -1,6 +1,10 @@
 //! The load that runs during a fault, and the checks that the cluster has recovered from it.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
 
 use kedge_real_parts::{Host, KafkaConfig};
 
@@ -70,6 +74,13 @@ pub fn assert_equal_replicas(cluster: &Cluster, topic: &str, n_partitions: i32) 
     );
 }
 
+/// The content of all segments in a partition's directory. Replicas can roll them at different offsets.
+fn batches_in(directory: &Path) -> Vec<u8> {
+    let paths: BTreeSet<PathBuf> = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let segments = paths.iter().filter(|path| path.extension().is_some_and(|extension| extension == "log"));
+    segments.flat_map(|path| fs::read(path).unwrap()).collect()
+}
+
 /// The same for brokers of either program.
 pub fn assert_equal_segments(brokers: &[&KafkaConfig], topic: &str, n_partitions: i32) {
     for partition in 0..n_partitions {
@@ -77,7 +88,7 @@ pub fn assert_equal_segments(brokers: &[&KafkaConfig], topic: &str, n_partitions
             let mut distinct = BTreeMap::new();
             for config in brokers {
                 let path = segment(config, topic, partition).ok_or_else(|| format!("{} has none", config.name()))?;
-                distinct.insert(fs::read(path).unwrap(), config.name());
+                distinct.insert(batches_in(path.parent().unwrap()), config.name());
             }
             if distinct.len() == 1 { Ok(()) } else { Err(format!("{:?} differ", distinct.values())) }
         });

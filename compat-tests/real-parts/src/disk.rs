@@ -1,4 +1,4 @@
-//! A directory that can lose power: an ext4 image on a loop device.
+//! A directory that can lose power, be full or hang: an ext4 image on a loop device.
 //!
 //! A copy of a mounted image holds what reached the device and nothing from the page cache, so mounting the copy is a power
 //! loss. Torn sectors and a drive's own cache are not modelled.
@@ -7,9 +7,13 @@
 //! child's `/proc/PID/root`. The child dies with the test process, and the kernel then releases the mount and the loop device.
 
 use std::fs;
+use std::io::Read;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+
+use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 
 use crate::{ManagedProcess, PartsError, TestSite, eventually, tool};
 
@@ -23,6 +27,8 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const NO_LOOP_DEVICES: &str = "KEDGE_NO_LOOP_DEVICES";
 /// A file that is written just before each power loss and must not survive it.
 const CANARY: &str = "canary";
+/// The file that takes the space of a full disk.
+const FILLER: &str = "filler";
 
 /// The file system behind one directory. Dropping it unmounts it; its last image stays in the site's directory.
 #[derive(Debug)]
@@ -32,6 +38,17 @@ pub struct Disk {
     /// Holds the image and the mount point.
     directory: PathBuf,
     holder: ManagedProcess,
+}
+
+/// See [`Disk::freeze`].
+#[derive(Debug)]
+pub struct Freeze(Child);
+
+impl Drop for Freeze {
+    fn drop(&mut self) {
+        // Waiting closes its input first.
+        drop(self.0.wait());
+    }
 }
 
 impl Disk {
@@ -88,6 +105,37 @@ impl Disk {
             fs::remove_file(&canary).map_err(io(&canary))?;
         }
         Ok(())
+    }
+
+    /// Blocks every write to the file system, until the result is dropped or this process ends.
+    ///
+    /// # Errors
+    /// [`PartsError`] if `fsfreeze` fails.
+    pub fn freeze(&self) -> Result<Freeze, PartsError> {
+        // A frozen file system keeps its writers from being killed. So the script ignores signals, and thaws when its input closes.
+        let script = "trap '' HUP INT TERM; exec 3< \"$0\"; /sbin/fsfreeze -f /proc/$$/fd/3 && echo && read -r _; /sbin/fsfreeze -u /proc/$$/fd/3";
+        let mut command = Command::new("sh");
+        command.args(["-c", script]).arg(self.root()).stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+        let mut freeze = Freeze(command.spawn().map_err(io(&self.link))?);
+        let output = freeze.0.stdout.as_mut().expect("it is piped");
+        output.read_exact(&mut [0]).map_err(PartsError::io("the output of fsfreeze".to_owned()))?;
+        Ok(freeze)
+    }
+
+    /// Takes free space until only `share` of the file system is left. A share of 1 gives the space back.
+    ///
+    /// # Errors
+    /// [`PartsError`] if the space cannot be measured or allocated.
+    pub fn leave_free(&self, share: f64) -> Result<(), PartsError> {
+        let path = self.root().join(FILLER);
+        let filler = fs::File::create(&path).map_err(io(&path))?;
+        let space = fstatvfs(&filler).map_err(|errno| io(&path)(errno.into()))?;
+        let n_blocks = space.f_bavail.saturating_sub((space.f_blocks as f64 * share) as u64);
+        if n_blocks == 0 {
+            return Ok(());
+        }
+        fallocate(&filler, FallocateFlags::empty(), 0, n_blocks * space.f_frsize)
+            .map_err(|errno| io(&path)(errno.into()))
     }
 
     /// Copies the image. `None` if the kernel wrote to it meanwhile: such a copy shows no single moment.

@@ -53,7 +53,7 @@ mod tool;
 mod wait;
 mod zookeeper;
 
-pub use disk::Disk;
+pub use disk::{Disk, Freeze};
 pub use error::PartsError;
 pub use go::GoClient;
 pub use hosts::{Host, HostNetwork, LinkFault};

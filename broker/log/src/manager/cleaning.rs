@@ -75,6 +75,15 @@ impl Cleaning {
         is_free.then(|| Claim { cleaning: self, topic_partition: topic_partition.clone() })
     }
 
+    /// A stop does not wait for the cleanings of these partitions, whose disk hangs.
+    pub(super) fn abandon(&self, topic_partitions: &[TopicPartition]) {
+        let mut state = self.state();
+        for topic_partition in topic_partitions {
+            state.in_progress.remove(topic_partition);
+        }
+        self.changed.notify_all();
+    }
+
     /// A partition is repaired, or gone; one that comes under its name is another.
     pub(super) fn forget(&self, topic_partition: &TopicPartition) {
         let mut state = self.state();

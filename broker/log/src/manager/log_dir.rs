@@ -14,6 +14,7 @@ use crate::checkpoint::{
     CLEAN_SHUTDOWN, CLEANER_OFFSET_CHECKPOINT, CleanShutdown, HIGH_WATERMARK_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT, read_clean_shutdown, read_offset_checkpoint, write_offset_checkpoint,
 };
+use crate::disk_watch::DiskWatch;
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::lock::lock_log_dir;
@@ -30,6 +31,7 @@ pub(super) struct LogDir {
     /// The marker of the stop before this start; it is gone from disk once anything is loaded.
     pub(super) clean_shutdown: Option<CleanShutdown>,
     online: AtomicBool,
+    pub(super) watch: Arc<DiskWatch>,
     pub(super) reserve: Option<Arc<Reserve>>,
     pub(super) log_start_offsets: KnownCheckpoint,
     pub(super) recovery_points: KnownCheckpoint,
@@ -66,6 +68,7 @@ impl LogDir {
     pub(super) fn open(
         file_system: &dyn FileSystem,
         path: &Path,
+        watch: Arc<DiskWatch>,
         reserve_bytes: Option<u64>,
         new_id: &dyn Fn() -> Uuid,
     ) -> Result<LogDir> {
@@ -82,6 +85,7 @@ impl LogDir {
             clean_shutdown,
             high_watermarks: Mutex::default(),
             online: AtomicBool::new(true),
+            watch,
             reserve: Reserve::new(file_system, path.to_path_buf(), reserve_bytes)?.map(Arc::new),
             log_start_offsets: checkpoint(LOG_START_OFFSET_CHECKPOINT),
             recovery_points: checkpoint(RECOVERY_POINT_CHECKPOINT),
@@ -113,7 +117,7 @@ impl LogDir {
     }
 
     pub(super) fn is_online(&self) -> bool {
-        self.online.load(Ordering::Acquire)
+        self.online.load(Ordering::Acquire) && !self.watch.is_hung()
     }
 
     pub(super) fn set_offline(&self) {

@@ -32,6 +32,7 @@ use crate::checkpoint::{CLEAN_SHUTDOWN, write_clean_shutdown};
 use crate::clock::Clock;
 use crate::config::LogConfig;
 use crate::deletions::Deleted;
+use crate::disk_watch::{DiskWatch, WatchedFileSystem};
 use crate::error::{LogError, Result};
 use crate::files::{FileCache, FileSystem};
 use crate::meta_properties::MetaProperties;
@@ -141,16 +142,19 @@ impl LogManager {
         clock: Arc<dyn Clock>,
         new_id: Box<dyn Fn() -> Uuid + Send + Sync>,
     ) -> Result<(LogManager, OpenReport)> {
+        let watches: Vec<(PathBuf, Arc<DiskWatch>)> =
+            config.dirs.iter().map(|path| (path.clone(), Arc::default())).collect();
+        let file_system = Arc::new(WatchedFileSystem { below: file_system, watches: watches.clone() });
         let cache = FileCache::new(file_system, clock.clone(), config.open_files_max);
         let mut report = OpenReport::default();
         let mut dirs = Vec::new();
-        for path in &config.dirs {
-            match LogDir::open(cache.file_system(), path, config.reserve_bytes, &*new_id) {
+        for (path, watch) in watches {
+            match LogDir::open(cache.file_system(), &path, watch, config.reserve_bytes, &*new_id) {
                 Ok(dir) => dirs.push(Arc::new(dir)),
                 Err(error @ (LogError::Locked { .. } | LogError::InvalidConfig { .. })) => return Err(error),
                 Err(error) => {
                     tracing::error!("log directory {} is offline: {error}", path.display());
-                    report.offline_dirs.push((path.clone(), error.to_string()));
+                    report.offline_dirs.push((path, error.to_string()));
                 }
             }
         }
@@ -219,7 +223,7 @@ impl LogManager {
             match directory_kind(&name) {
                 Some(DirectoryKind::Partition(topic_partition)) => partitions.push_back((topic_partition, path, false)),
                 Some(DirectoryKind::Future(topic_partition)) => partitions.push_back((topic_partition, path, true)),
-                Some(DirectoryKind::Delete) => self.load_deleted(path)?,
+                Some(DirectoryKind::Delete) => self.load_deleted(dir, path)?,
                 Some(DirectoryKind::Stray) => {
                     tracing::warn!("ignoring {}: it is a stray log, not a replica of this broker", path.display());
                 }
@@ -309,6 +313,7 @@ impl LogManager {
             config: self.defaults(),
             producer_expiration_ms: self.producer_expiration_ms,
             reserve: log_dir.reserve.clone(),
+            disk: log_dir.watch.clone(),
             saves_damaged_records: true,
             recovery_point_lowered: Some(Arc::new(move |topic_partition, recovery_point| {
                 log_dir.lower_checkpoints(cache.file_system(), &[topic_partition], recovery_point)
@@ -346,7 +351,13 @@ impl LogManager {
 
     /// Measures the online log directories. One that cannot be measured is left out.
     pub fn spaces(&self) -> Vec<LogDirSpace> {
-        self.dirs.iter().filter(|dir| dir.is_online()).filter_map(|dir| dir.space(self.file_system())).collect()
+        let usable = self.dirs.iter().filter(|dir| dir.is_online() && !dir.watch.is_stalled());
+        usable.filter_map(|dir| dir.space(self.file_system())).collect()
+    }
+
+    /// The log directories that were opened, each with its watch.
+    pub fn disk_watches(&self) -> Vec<(PathBuf, Arc<DiskWatch>)> {
+        self.dirs.iter().map(|dir| (dir.path.clone(), dir.watch.clone())).collect()
     }
 
     /// Ids of the log directories that can be used, in the order of `log.dirs`.
@@ -502,6 +513,10 @@ impl LogManager {
     fn set_aside(&self, placed: &Placed, suffix: &str) -> Result<PathBuf> {
         let topic_partition = placed.log.topic_partition();
         let dir = &self.dirs[placed.dir].path;
+        // A thread that hangs may hold the log's locks.
+        if self.dirs[placed.dir].watch.is_hung() {
+            return Err(LogError::Offline { path: dir.clone() });
+        }
         let parent = if suffix == "stray" { self.place_of_strays(dir)? } else { dir.clone() };
         let path = parent.join(suffixed_directory(topic_partition, (self.new_id)(), suffix));
         placed.log.move_to(path.clone())?;
@@ -526,7 +541,7 @@ impl LogManager {
 
     /// Takes a log directory out of use after a disk error. Returns the partitions that were in it.
     pub fn take_dir_offline(&self, path: &Path) -> Vec<TopicPartition> {
-        let _changes = self.lock_changes();
+        let _changes = self.changes.lock();
         match self.dirs.iter().position(|dir| dir.path == path) {
             Some(dir) => self.dir_failed(dir),
             None => Vec::new(),
@@ -549,6 +564,10 @@ impl LogManager {
             logs.iter().filter(|(_, placed)| placed.dir == dir).map(|(key, _)| key.clone()).collect();
         for topic_partition in &gone {
             logs.remove(topic_partition);
+        }
+        drop(logs);
+        if self.dirs[dir].watch.is_hung() {
+            self.cleaning.abandon(&gone);
         }
         gone
     }
@@ -626,7 +645,9 @@ impl LogManager {
         self.cache.file_system()
     }
 
+    /// A change can touch every log directory. One that began on a stalled disk would keep that from being taken offline.
     fn lock_changes(&self) -> parking_lot::MutexGuard<'_, ()> {
+        self.dirs.iter().for_each(|dir| dir.watch.wait_while_stalled());
         self.changes.lock()
     }
 }

@@ -42,8 +42,8 @@ impl LogManager {
     }
 
     /// Takes a `-delete` directory that the start has found.
-    pub(super) fn load_deleted(&self, path: PathBuf) -> Result<()> {
-        match self.open_removed(&path) {
+    pub(super) fn load_deleted(&self, dir: usize, path: PathBuf) -> Result<()> {
+        match self.open_removed(dir, &path) {
             Ok(Some(log)) => drop(self.removed.lock().insert(path, Arc::new(log))),
             Ok(None) => self.delete_later(path),
             Err(problem) if problem.is_damage() => {
@@ -55,12 +55,14 @@ impl LogManager {
         Ok(())
     }
 
-    fn open_removed(&self, path: &Path) -> Result<Option<PartitionLog>> {
+    fn open_removed(&self, dir: usize, path: &Path) -> Result<Option<PartitionLog>> {
         let mut content = read_offset_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA))?;
         let Some((topic_partition, high_watermark)) = content.pop_first() else { return Ok(None) };
         // Only its last segment is recovered. Whoever reads from it checks every batch.
         let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
-        let (log, _) = PartitionLog::open_unconfigured(OpenLog { recovery_point: i64::MAX, high_watermark, ..open })?;
+        let disk = self.dirs[dir].watch.clone();
+        let (log, _) =
+            PartitionLog::open_unconfigured(OpenLog { recovery_point: i64::MAX, high_watermark, disk, ..open })?;
         log.release();
         Ok(Some(log))
     }

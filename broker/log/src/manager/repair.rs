@@ -76,11 +76,19 @@ impl Repair<'_> {
     pub fn commit(mut self, saves: bool) -> Result<Vec<PathBuf>> {
         let manager = self.manager;
         let topic_partition = self.placed.log.topic_partition();
-        if self.scope == RepairScope::SealedSegments {
+        let mut moves_to = None;
+        if self.scope == RepairScope::WholeLog {
             // The new segments may have values that a tombstone deletes. Compaction has to see them before it drops the tombstone.
             manager.dirs[self.placed.dir].reset_cleaned_offset(manager.file_system(), topic_partition)?;
+            // A move to another log directory has copied some of the old segments, and begins again.
+            moves_to = manager.future_directory_id_of(topic_partition);
+            manager.delete_future(topic_partition)?;
         }
-        let saved = self.rewrite.commit(saves).map_err(|error| self.rewrite.explain(error))?;
+        let saved = self.rewrite.commit(saves).map_err(|error| self.rewrite.explain(error));
+        if let Some(directory_id) = moves_to {
+            manager.create_future(topic_partition, directory_id)?;
+        }
+        let saved = saved?;
         manager.cleaning.forget(topic_partition);
         Ok(saved)
     }

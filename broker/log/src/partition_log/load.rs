@@ -15,6 +15,7 @@ use super::{Appender, LeaderEpochs, PartitionLog, transaction_marker};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
 use crate::config::{LogConfig, TopicConfig};
 use crate::damage;
+use crate::disk_watch::DiskWatch;
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::LeaderEpochCache;
@@ -55,6 +56,8 @@ pub struct OpenLog {
     pub recovery_point_lowered: Option<RecoveryPointLowered>,
     /// That of its log directory.
     pub reserve: Option<Arc<Reserve>>,
+    /// That of its log directory.
+    pub disk: Arc<DiskWatch>,
     /// Whether records that recovery cuts below the recovery point are saved beside `directory`.
     pub saves_damaged_records: bool,
 }
@@ -74,6 +77,7 @@ impl OpenLog {
             producer_expiration_ms: 86_400_000,
             recovery_point_lowered: None,
             reserve: None,
+            disk: Arc::default(),
             saves_damaged_records: false,
         }
     }
@@ -275,6 +279,10 @@ impl Loader {
         let has_log =
             |(base_offset, kinds): (&i64, &BTreeSet<FileKind>)| kinds.contains(&FileKind::Log).then_some(*base_offset);
         let base_offsets: BTreeSet<i64> = files.iter().filter_map(has_log).collect();
+        // The log was flushed before a segment was marked as damaged, and the checkpoint may not say so yet.
+        let last_marked = self.damaged.intersection(&base_offsets).max();
+        let synced_end = last_marked.and_then(|marked| base_offsets.range(marked..).nth(1));
+        self.open.recovery_point = self.open.recovery_point.max(synced_end.copied().unwrap_or(0));
         for (base_offset, kinds) in files {
             if kinds.contains(&FileKind::ProducerSnapshot) {
                 self.snapshots.insert(base_offset);
@@ -344,7 +352,7 @@ impl Loader {
         self.report.bytes_truncated += segment.recover(
             &self.open.config,
             |header, batch| aborted.extend(producers.apply(header, transaction_marker(header, batch))),
-            |position, first_offset| save_if_synced(&self.open, Tail { segment, position, first_offset }, &[]),
+            |position, first_offset| save_before_cut(&self.open, Tail { segment, position, first_offset }, &[]),
         )?;
         segment.add_aborted(aborted)?;
         // The next recovery may begin behind it.
@@ -429,7 +437,7 @@ impl Loader {
             let mut aborted = Vec::new();
             let later = self.segments.range(base_offset..).skip(1).map(|(_, segment)| segment.clone());
             let before_cut = |position, first_offset| {
-                save_if_synced(
+                save_before_cut(
                     &self.open,
                     Tail { segment: &segment, position, first_offset },
                     &later.collect::<Vec<_>>(),
@@ -585,6 +593,7 @@ impl Loader {
             producer_expiration_ms: self.open.producer_expiration_ms,
             recovery_point_lowered: self.open.recovery_point_lowered,
             reserve: self.open.reserve,
+            disk: self.open.disk,
             segments: RwLock::new(Arc::new(self.segments.into_values().collect())),
             log_start_offset: AtomicI64::new(log_start_offset),
             checkpointed_log_start_offset: self.open.log_start_offset,
@@ -600,6 +609,7 @@ impl Loader {
             directory_dirty: AtomicBool::new(true),
             roll_markers: Mutex::new(self.roll_markers),
             epochs: RwLock::new(LeaderEpochs { cache: self.epochs, dirty: self.epochs_dirty }),
+            epochs_file: Mutex::default(),
             appender: Mutex::new(Appender {
                 verifications: Default::default(),
                 rejected_batches: Default::default(),
@@ -629,13 +639,13 @@ impl Loader {
     }
 }
 
-/// Saves what recovery is about to cut, if that is damage and not a torn write. The intact records after it may be the only copy.
-fn save_if_synced(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Result<()> {
-    if !open.saves_damaged_records || tail.first_offset >= open.recovery_point {
+/// Saves what recovery is about to cut, if it was synced or committed. The intact records after the damage may be the only copy.
+fn save_before_cut(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Result<()> {
+    let offsets = tail.first_offset..open.recovery_point.max(open.high_watermark);
+    if !open.saves_damaged_records || offsets.is_empty() {
         return Ok(());
     }
     let path = tail.segment.log.path();
-    let offsets = tail.first_offset..open.recovery_point;
     let OpenLog { cache, directory, topic_partition, reserve, .. } = open;
     match (Destination { cache, directory, topic_partition, reserve: reserve.as_deref() }).save(Some(tail), later) {
         Ok(saved_in) => {
@@ -645,6 +655,11 @@ fn save_if_synced(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Res
                 path.display(),
                 offsets.start
             );
+            Ok(())
+        }
+        // This is what any power loss leaves, and it must not keep a replica from starting.
+        Err(error) if error.is_disk_full() && offsets.start >= open.recovery_point => {
+            tracing::error!(%error, "{} is truncated at offset {} without a copy", path.display(), offsets.start);
             Ok(())
         }
         // Only this replica stays offline.

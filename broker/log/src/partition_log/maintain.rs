@@ -39,6 +39,11 @@ impl PartitionLog {
     /// second attempt that succeeds would prove nothing.
     pub fn flush(&self) -> Result<()> {
         let _flush = self.flush_lock();
+        self.flush_locked()
+    }
+
+    /// [`PartitionLog::flush`] for a caller that holds the flush lock.
+    pub(super) fn flush_locked(&self) -> Result<()> {
         self.check_online()?;
         let log_end_offset = self.log_end_offset();
         let flushed = self.sync_segments(false).and_then(|()| self.write_leader_epochs()).and_then(|()| {
@@ -314,7 +319,7 @@ impl PartitionLog {
             self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
         }
         self.remove_roll_markers_of(&segments[kept - 1])?;
-        segments[kept - 1].truncate_to(end_offset)?;
+        self.truncate_segment(&segments[kept - 1], end_offset)?;
         let mut epochs = self.epochs.write();
         epochs.cache.truncate_from_end(end_offset);
         epochs.dirty = true;

@@ -21,7 +21,6 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, RecordIter};
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
@@ -34,11 +33,12 @@ pub use scrub::{Findings, LogScrub};
 
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, write_leader_epochs};
 use crate::config::{LogConfig, TopicConfig};
+use crate::disk_watch::DiskWatch;
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::{EpochEndOffset, LeaderEpochCache};
 use crate::names::TopicPartition;
-use crate::producer_state::{EndTransaction, ProducerEntry, ProducerState};
+use crate::producer_state::{ProducerEntry, ProducerState, transaction_marker};
 use crate::rejected_batches::RejectedBatches;
 use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
@@ -55,6 +55,7 @@ pub struct PartitionLog {
     topic_id: RwLock<Option<Uuid>>,
     producer_expiration_ms: i64,
     recovery_point_lowered: Option<RecoveryPointLowered>,
+    disk: Arc<DiskWatch>,
     reserve: Option<Arc<Reserve>>,
     /// Whose part of the reserve a follower's append may use.
     follower: Writer,
@@ -81,7 +82,10 @@ pub struct PartitionLog {
     directory_dirty: AtomicBool,
     /// The markers in the directory. Never held during a file operation.
     roll_markers: Mutex<BTreeSet<roll_markers::RollMarker>>,
+    /// Never held during a file operation.
     epochs: RwLock<LeaderEpochs>,
+    /// Held to write their file.
+    epochs_file: Mutex<()>,
     appender: Mutex<Appender>,
     /// Held by whoever syncs, renames or removes the files of sealed segments; always taken before the append lock.
     flush: Mutex<()>,
@@ -125,6 +129,11 @@ impl PartitionLog {
     /// Where the partition lives now.
     pub fn directory(&self) -> PathBuf {
         self.directory.get()
+    }
+
+    /// The watch of its log directory.
+    pub fn disk(&self) -> &Arc<DiskWatch> {
+        &self.disk
     }
 
     /// The topic id in `partition.metadata`.
@@ -372,38 +381,20 @@ impl PartitionLog {
     }
 
     fn write_leader_epochs(&self) -> Result<()> {
+        let _file = self.epochs_file.lock();
         let mut epochs = self.epochs.write();
-        if epochs.dirty {
-            let path = self.directory.join(LEADER_EPOCH_CHECKPOINT);
-            write_leader_epochs(self.cache.file_system(), &path, epochs.cache.entries())?;
-            epochs.dirty = false;
+        if !std::mem::take(&mut epochs.dirty) {
+            return Ok(());
         }
-        Ok(())
+        let entries = epochs.cache.entries().to_vec();
+        drop(epochs);
+        let path = self.directory.join(LEADER_EPOCH_CHECKPOINT);
+        write_leader_epochs(self.cache.file_system(), &path, &entries).inspect_err(|_| self.epochs.write().dirty = true)
     }
 
     fn publish_unstable_offset(&self, producers: &ProducerState) {
         self.first_unstable_offset.store(producers.first_unstable_offset().unwrap_or(i64::MAX), Ordering::Release);
     }
-}
-
-/// The transaction marker in a control batch; None for the metadata log's control records and for a batch that compaction emptied.
-pub(crate) fn transaction_marker(header: &BatchHeader, batch: &[u8]) -> Option<EndTransaction> {
-    if !header.is_control() || !header.is_transactional() {
-        return None;
-    }
-    let view = BatchIter::new(batch).next()?.ok()?;
-    let record = RecordIter::new(*header, view.body()).next()?.ok()?;
-    let key = ControlKey::parse(record.key?)?;
-    if !matches!(key.control_type, ControlType::Abort | ControlType::Commit) {
-        return None;
-    }
-    // EndTxnMarker: int16 version, int32 coordinator epoch.
-    let coordinator_epoch = record.value?.get(2..6)?.try_into().ok()?;
-    Some(EndTransaction {
-        control_type: key.control_type,
-        coordinator_epoch: i32::from_be_bytes(coordinator_epoch),
-        timestamp_ms: record.timestamp_ms,
-    })
 }
 
 #[cfg(test)]

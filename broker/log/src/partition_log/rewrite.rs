@@ -25,8 +25,8 @@ const BUFFER_BYTES: usize = 1 << 20;
 pub enum RepairScope {
     /// The sealed segment with this base offset. Its intact batches stay as they are.
     Segment(i64),
-    /// All sealed segments, from a replica that may have been compacted differently.
-    SealedSegments,
+    /// All segments, after a roll, from a replica that may have been compacted differently.
+    WholeLog,
 }
 
 /// Batches that may be written by a repair: their CRCs are correct, their offsets ascend, and they belong to this log's history.
@@ -97,7 +97,7 @@ impl PartitionLog {
             |header: &&BatchHeader| wanted.contains(&header.last_offset()) && self.has_had(header, committed_end);
         let count = headers.iter().take_while(is_wanted).count();
         let is_complete =
-            committed_end >= wanted.end && headers.get(count).is_some_and(|next| next.base_offset >= wanted.end);
+            headers.get(count).is_some_and(|next| (wanted.end..=committed_end).contains(&next.base_offset));
         (count > 0 || is_complete).then(|| VerifiedBatches::new(records, &headers[..count], wanted, is_complete))
     }
 
@@ -136,7 +136,8 @@ impl Rewrite {
         let flush = log.flush_lock();
         let mut appender = log.appender();
         log.check_online()?;
-        if log.active_segment().damage().is_some() {
+        // A follower's active segment can have the gaps of its leader's compaction, so a copy must not leave it out.
+        if scope == RepairScope::WholeLog || log.active_segment().damage().is_some() {
             log.roll_to(&mut appender, log.log_end_offset())?;
         }
         drop(appender);
@@ -146,14 +147,14 @@ impl Rewrite {
             RepairScope::Segment(base_offset) => {
                 sealed.iter().position(|segment| segment.base_offset == base_offset).map(|index| index..index + 1)
             }
-            RepairScope::SealedSegments => Some(0..sealed.len()).filter(|all| !all.is_empty()),
+            RepairScope::WholeLog => Some(0..sealed.len()).filter(|all| !all.is_empty()),
         };
         let chosen = chosen.ok_or_else(|| log.changed())?;
         let first = &segments[chosen.start];
         // The stored entries also know of batches that are lost or compacted away, but not of those that come back.
         let (producers, stored) = match scope {
             RepairScope::Segment(_) => (log.snapshot_at(first.base_offset)?, first.transaction_index.entries()?),
-            RepairScope::SealedSegments => {
+            RepairScope::WholeLog => {
                 log.check_space(Writer::Copy, log.size_bytes() as usize)?;
                 (None, Vec::new())
             }

@@ -36,8 +36,8 @@ pub struct Findings {
     pub damaged_segments: usize,
     /// The number of indexes and of batches' leader epochs that were wrong, and are corrected.
     pub corrections: u64,
-    /// Offsets between the last batch of a segment and the next segment. Compaction leaves such gaps, and so does a lost file.
-    pub gaps: Vec<Range<i64>>,
+    /// Offsets that are left out. A lost file leaves such a gap, also on a follower that copies it. So can compaction.
+    pub gaps: Vec<Damage>,
 }
 
 struct SegmentScrub {
@@ -178,14 +178,11 @@ impl PartitionLog {
         scrub.remaining.start = if checked.is_sealed { checked.end_offset } else { scrub.remaining.end };
         scrub.previous = Some(segment.clone());
         let mut damage = checked.batches.damage().to_vec();
-        let gap = checked.batches.next_offset()..checked.end_offset;
-        if checked.is_sealed && !gap.is_empty() && damage.last().is_none_or(|last| last.offsets.end < gap.end) {
-            // Only another replica can tell that records are missing here.
-            let known = segment.damage().and_then(|known| known.last().filter(|last| last.offsets == gap).cloned());
-            match known {
-                Some(missing) => damage.push(missing),
-                None => scrub.findings.gaps.push(gap),
-            }
+        // Only another replica can tell that records are missing in a gap.
+        let known = segment.damage();
+        for gap in checked.batches.gaps() {
+            let is_known = known.as_ref().is_some_and(|known| known.contains(gap));
+            if is_known { &mut damage } else { &mut scrub.findings.gaps }.push(gap.clone());
         }
         let is_intact = damage.is_empty();
         scrub.findings.damaged_segments += usize::from(!is_intact);
@@ -235,28 +232,30 @@ impl PartitionLog {
     }
 
     /// Marks one of the [gaps](Findings::gaps) as damage, because another replica has records in it.
-    pub fn note_missing(&self, gap: Range<i64>) -> Result<()> {
+    pub fn note_missing(&self, gap: &Damage) -> Result<()> {
         let _flush = self.flush_lock();
         self.check_online()?;
         let segments = self.segments();
-        let Some(pair) = segments.windows(2).find(|pair| pair[1].base_offset == gap.end) else { return Ok(()) };
-        let segment = &pair[0];
+        let Some(segment) = segments.iter().find(|it| it.base_offset == gap.segment_base_offset) else { return Ok(()) };
         let mut damage = segment.damage().map_or_else(Vec::new, |known| known.to_vec());
-        // A repair may have filled the gap since it was found.
-        if segment.next_offset()? != gap.start || damage.iter().any(|known| known.overlaps(&gap)) {
+        // A repair or a truncation may have changed the segment since the gap was found.
+        let next = segment.find(gap.offsets.start)?;
+        let is_unchanged = gap.offsets.end <= self.log_end_offset()
+            && next.map_or(segment.size_bytes(), |next| next.position) == gap.positions.start
+            && next.is_none_or(|next| next.header.base_offset == gap.offsets.end)
+            && !segments
+                .iter()
+                .any(|other| other.base_offset > segment.base_offset && other.base_offset < gap.offsets.end);
+        if !is_unchanged || damage.iter().any(|known| known.overlaps(&gap.offsets)) {
             return Ok(());
         }
-        damage.push(Damage {
-            segment_base_offset: segment.base_offset,
-            positions: segment.size_bytes()..segment.size_bytes(),
-            offsets: gap,
-            problem: "records are missing after the end of this file".to_owned(),
-        });
+        damage.push(gap.clone());
         self.set_damage(segment, damage)
     }
 
     /// Replaces what is known of a segment's damage. The caller holds the flush lock.
-    fn set_damage(&self, segment: &Arc<Segment>, damage: Vec<Damage>) -> Result<()> {
+    fn set_damage(&self, segment: &Arc<Segment>, mut damage: Vec<Damage>) -> Result<()> {
+        damage.sort_by_key(|part| part.positions.start);
         if damage.is_empty() {
             self.remove_damage_marker(segment)?;
             segment.set_damage(damage);
@@ -274,22 +273,35 @@ impl PartitionLog {
             );
         }
         segment.set_damage(damage);
-        let marker = self.directory.join(&marker_name(segment.base_offset));
-        self.cache.file_system().open(&marker, true).map_err(LogError::storage("create", &marker))?;
-        self.sync_directory()?;
-        // A repair replaces sealed segments only, and recovery would truncate the active one at the damage.
+        // Recovery would truncate the log at the damage. It begins after a marked segment, which is therefore sealed and synced.
         let mut appender = self.appender();
         if Arc::ptr_eq(segment, &self.active_segment()) {
             self.roll_to(&mut appender, self.log_end_offset())?;
         }
-        Ok(())
+        drop(appender);
+        self.flush_locked()?;
+        let marker = self.directory.join(&marker_name(segment.base_offset));
+        self.cache.file_system().open(&marker, true).map_err(LogError::storage("create", &marker))?;
+        self.sync_directory()
     }
 
     pub(super) fn remove_damage_marker(&self, segment: &Segment) -> Result<()> {
-        match segment.damage() {
-            Some(_) => self.remove_if_there(&self.directory.join(&marker_name(segment.base_offset))),
-            None => Ok(()),
+        if segment.damage().is_some() { self.remove_marker_file(segment) } else { Ok(()) }
+    }
+
+    fn remove_marker_file(&self, segment: &Segment) -> Result<()> {
+        self.remove_if_there(&self.directory.join(&marker_name(segment.base_offset)))
+    }
+
+    /// If that removes all of its damage, the marker goes too. Recovery would otherwise skip what is appended to the segment.
+    pub(super) fn truncate_segment(&self, segment: &Segment, end_offset: i64) -> Result<()> {
+        let was_damaged = segment.damage().is_some();
+        segment.truncate_to(end_offset)?;
+        if was_damaged && segment.damage().is_none() {
+            self.remove_marker_file(segment)?;
+            self.sync_directory()?;
         }
+        Ok(())
     }
 
     /// Finds the damage in a segment that has a marker, when the log is opened.
@@ -299,6 +311,10 @@ impl PartitionLog {
         let mut scrub = LogScrub::of_segment(base_offset);
         while segment.is_some() && !scrub.is_done() {
             self.scrub_step(&mut scrub)?;
+        }
+        // If the batches do not explain the marker, it was set for missing records.
+        if scrub.findings.damaged_segments == 0 {
+            scrub.findings.gaps.iter().try_for_each(|gap| self.note_missing(gap))?;
         }
         match segment.and_then(|segment| segment.damage()) {
             Some(_) => Ok(()),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use kedge_protocol::ErrorCode;
-use kedge_protocol::batch::{BatchBuilder, TimestampType, validate_crc};
+use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType, TimestampType, validate_crc};
 
 use super::*;
 use crate::clock::{Clock, ManualClock};

@@ -8,13 +8,15 @@ use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, HEADER_SIZE_BYTE
 use crate::damage::Damage;
 use crate::error::{LogError, Result};
 use crate::files::RawFile;
-use crate::partition_log::transaction_marker;
-use crate::producer_state::EndTransaction;
+use crate::producer_state::{EndTransaction, transaction_marker};
 use crate::scan::BatchScanner;
 
 const WINDOW_BYTES: usize = 256 << 10;
 /// A larger batch is read only if another one follows it. A damaged length could otherwise allocate a gigabyte.
 const TRUSTED_BATCH_BYTES: usize = 16 << 20;
+
+/// A segment with more gaps has been compacted.
+const GAPS_MAX: usize = 4;
 
 /// A batch that has passed the check.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +47,8 @@ pub(crate) struct BatchCheck {
     /// `position` is inside damaged bytes, and not at the start of a batch.
     is_searching: bool,
     damage: Vec<Damage>,
+    /// None once the segment has shown that it was compacted.
+    gaps: Option<Vec<Damage>>,
 }
 
 impl BatchCheck {
@@ -58,6 +62,7 @@ impl BatchCheck {
             open_damage: None,
             is_searching: false,
             damage: Vec::new(),
+            gaps: Some(Vec::new()),
         }
     }
 
@@ -65,9 +70,9 @@ impl BatchCheck {
         self.position >= self.size_bytes
     }
 
-    /// The offset after the last intact batch so far.
-    pub(crate) fn next_offset(&self) -> i64 {
-        self.next_offset
+    /// The offsets that are left out between intact batches or at an end, unless that looks like the work of compaction.
+    pub(crate) fn gaps(&self) -> &[Damage] {
+        self.gaps.as_deref().unwrap_or_default()
     }
 
     /// The damaged parts. The list is complete when the check is done.
@@ -99,6 +104,7 @@ impl BatchCheck {
         }
         if self.is_done() {
             self.confirm(visit);
+            self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
         }
         Ok(self.position - start)
@@ -170,9 +176,27 @@ impl BatchCheck {
 
     fn confirm(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
         let Some(batch) = self.unconfirmed.take() else { return };
-        self.close_damage(batch.position, batch.header.base_offset);
+        let header = &batch.header;
+        self.gaps.take_if(|_| header.records_count <= header.last_offset_delta);
+        // An old message has only the offset of its last record.
+        if !header.is_legacy() {
+            self.note_gap(batch.position, header.base_offset);
+        }
+        self.close_damage(batch.position, header.base_offset);
         self.next_offset = batch.header.next_offset();
         visit(&batch);
+    }
+
+    fn note_gap(&mut self, position: u64, end_offset: i64) {
+        let is_gap = self.open_damage.is_none() && self.next_offset < end_offset;
+        let Some(gaps) = self.gaps.as_mut().filter(|_| is_gap) else { return };
+        gaps.push(Damage {
+            segment_base_offset: self.offsets.start,
+            positions: position..position,
+            offsets: self.next_offset..end_offset,
+            problem: "records are missing".to_owned(),
+        });
+        self.gaps.take_if(|gaps| gaps.len() > GAPS_MAX);
     }
 
     fn begin_damage(&mut self, position: u64, problem: &BatchError) {

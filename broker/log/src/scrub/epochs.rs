@@ -1,13 +1,13 @@
 //! Finds batches whose leader epoch is damaged. The CRC does not cover that field, but the leader epoch checkpoint has it too. Pure.
 //!
-//! The checkpoint can be the wrong one. A batch therefore counts as damaged only if its neighbours agree with the checkpoint.
+//! The checkpoint can be the wrong one. A batch therefore counts as damaged only if its neighbours agree with the checkpoint,
+//! and the last batch of a segment never does.
 
 use super::IntactBatch;
 use crate::leader_epochs::LeaderEpochCache;
 
 pub(crate) struct EpochCheck {
     epochs: LeaderEpochCache,
-    has_agreed: bool,
     /// The number of batches since the last one that agreed.
     disagreeing: usize,
     /// The position and the right epoch of the last of them, if its own epoch is impossible there.
@@ -17,7 +17,7 @@ pub(crate) struct EpochCheck {
 
 impl EpochCheck {
     pub(crate) fn new(epochs: LeaderEpochCache) -> EpochCheck {
-        EpochCheck { epochs, has_agreed: false, disagreeing: 0, suspect: None, wrong: Vec::new() }
+        EpochCheck { epochs, disagreeing: 0, suspect: None, wrong: Vec::new() }
     }
 
     pub(crate) fn note(&mut self, batch: &IntactBatch) {
@@ -25,8 +25,10 @@ impl EpochCheck {
         let found = header.partition_leader_epoch;
         let expected = self.epochs.epoch_of(header.base_offset);
         if expected == Some(found) {
-            self.has_agreed = true;
-            return self.end_run();
+            if std::mem::take(&mut self.disagreeing) == 1 {
+                self.wrong.extend(self.suspect);
+            }
+            return;
         }
         self.disagreeing += 1;
         // Old message formats have the epoch -1.
@@ -37,15 +39,8 @@ impl EpochCheck {
         });
     }
 
-    fn end_run(&mut self) {
-        if std::mem::take(&mut self.disagreeing) == 1 && self.has_agreed {
-            self.wrong.extend(self.suspect);
-        }
-    }
-
     /// The position and the right epoch of each batch with a wrong one.
-    pub(crate) fn finish(mut self) -> Vec<(u64, i32)> {
-        self.end_run();
+    pub(crate) fn finish(self) -> Vec<(u64, i32)> {
         self.wrong
     }
 }

@@ -1,4 +1,4 @@
-//! Compares a segment's offset index and time index with its batches. Pure.
+//! Compares a segment's offset index and time index with its batches.
 //!
 //! Apache Kafka's versions place their entries differently, so this checks only what a look-up relies on.
 

@@ -47,10 +47,10 @@ const FIRST_RESPONSE_LIMIT_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
 const FIRST_ZSTD_VERSION: i16 = 10;
 const FIRST_RACK_VERSION: i16 = 11;
-pub(crate) const FIRST_TOPIC_ID_VERSION: i16 = 13;
+const FIRST_TOPIC_ID_VERSION: i16 = 13;
 const FIRST_LEADER_HINT_VERSION: i16 = 16;
 /// Kafka's debugging consumer.
-pub(crate) const DEBUGGING_REPLICA_ID: i32 = -2;
+const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 
 /// The handler.

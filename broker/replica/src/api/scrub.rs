@@ -93,6 +93,7 @@ fn act(
     Some(ReplicaStatus {
         size_bytes: size_bytes as i64,
         pending_bytes: progress.is_pending().then(|| size_bytes.saturating_sub(progress.scrubbed_bytes) as i64),
+        was_scrubbed: progress.answered > 0,
         corrections: progress.corrections as i64,
         repairs: progress.repairs as i64,
         damage: ranges.collect(),

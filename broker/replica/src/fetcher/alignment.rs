@@ -57,7 +57,7 @@ impl Fetcher {
             let epochs: Vec<Option<i32>> = due.iter().map(|asked| asked.partition.last_written_epoch()).collect();
             let answers = self.ends_of_epochs(to_leader, &due, &epochs).await?;
             let mut again = Vec::new();
-            for (asked, epoch) in due.into_iter().zip(epochs) {
+            for (asked, epoch) in due.into_iter().zip(epochs).filter(|_| !self.is_stopped()) {
                 let (partition, id) = (&asked.partition, asked.partition.id());
                 let answer = answers.get(partition.topic_name()).and_then(|of_topic| of_topic.get(&id.partition_id));
                 let end = match answer.copied() {
@@ -72,12 +72,13 @@ impl Fetcher {
                 let own = partition.log().end_offset_for(end.leader_epoch);
                 let cut = partition.truncate_to_divergence(asked.leader_epoch, end);
                 let is_other_epoch = own != EpochEndOffset::UNDEFINED && own.leader_epoch != end.leader_epoch;
-                if cut.is_ok() && is_other_epoch && partition.last_written_epoch() < epoch {
+                let is_cut = matches!(cut, Ok(true));
+                if is_cut && is_other_epoch && partition.last_written_epoch() < epoch {
                     again.push(asked);
-                } else if cut.is_ok() {
+                } else if is_cut {
                     self.followed().aligned(id, asked.leader_epoch);
                 }
-                self.note(asked, cut);
+                self.note(asked, cut.map(drop));
             }
             due = again;
         }

@@ -98,6 +98,23 @@ fn a_new_epoch_of_the_same_leader_keeps_what_is_known_of_its_followers() {
 }
 
 #[test]
+fn a_follower_that_the_controller_has_removed_is_not_waited_for() {
+    let mut leader = leader(&[1, 2, 3]);
+    fetch(&mut leader, 3, 110, 110, START_MS);
+    fetch(&mut leader, 2, 120, 120, START_MS);
+    leader.update(&image(&[1, 2], 11), false, START_MS);
+    assert_eq!(high_watermark(&leader, 120, START_MS), Some(120));
+}
+
+#[test]
+fn after_a_missed_epoch_nothing_is_known_of_the_followers() {
+    let mut leader = leader(&[1, 2, 3]);
+    fetch(&mut leader, 2, 110, 120, START_MS);
+    let leader = leader.reelected(&PartitionImage { leader_epoch: 7, ..image(&[1, 2], 11) }, 120, START_MS);
+    assert_eq!(high_watermark(&leader, 120, START_MS), None);
+}
+
+#[test]
 fn alone_in_the_isr_the_leader_does_not_wait_for_who_lags() {
     let mut leader = leader(&[1]);
     assert_eq!(high_watermark(&leader, 120, START_MS), Some(120));

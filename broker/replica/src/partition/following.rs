@@ -87,11 +87,16 @@ impl Partition {
         Ok(())
     }
 
-    /// Cuts what the leader does not have, as far as one answer tells; the next fetch finds out the rest (KIP-595).
-    pub(crate) fn truncate_to_divergence(&self, leader_epoch: i32, leader_end: EpochEndOffset) -> Result<(), LogError> {
+    /// Cuts what the leader does not have, as far as one answer tells; the next fetch finds out the rest (KIP-595). Returns false, and
+    /// does nothing, if this replica does not follow in that epoch or its disk is stalled.
+    pub(crate) fn truncate_to_divergence(
+        &self,
+        leader_epoch: i32,
+        leader_end: EpochEndOffset,
+    ) -> Result<bool, LogError> {
         let state = self.read_state();
         if !state.role.follows_in(leader_epoch) {
-            return Ok(());
+            return Ok(false);
         }
         let end_offset = match leader_end {
             EpochEndOffset { end_offset, .. } if end_offset < 0 => self.log().high_watermark(),
@@ -107,7 +112,7 @@ impl Partition {
                 }
             }
         };
-        self.truncate(end_offset)
+        self.truncate(end_offset).map(|()| true)
     }
 
     /// The epoch of the last record. A later one, in which this replica led and wrote nothing, would mean nothing to another.
@@ -138,6 +143,17 @@ impl Partition {
     }
 
     fn truncate(&self, end_offset: i64) -> Result<(), LogError> {
+        match self.truncate_exactly(end_offset) {
+            // The truncation waits for the repair, and the repair for the truncation. The leader has the records in between.
+            Err(LogError::KnownDamage { offsets, .. }) if self.context.scrubber.waits_for_commit(self.id) => {
+                self.log().set_may_be_incomplete(true);
+                self.truncate_exactly(offsets.start)
+            }
+            truncated => truncated,
+        }
+    }
+
+    fn truncate_exactly(&self, end_offset: i64) -> Result<(), LogError> {
         // A peer says where; nonsense must not become a panic below.
         let end_offset = end_offset.max(0);
         let (log_end_offset, high_watermark) = (self.log().log_end_offset(), self.log().high_watermark());
@@ -172,7 +188,7 @@ impl Partition {
         future: &PartitionLog,
         max_bytes: usize,
     ) -> Result<bool, LogError> {
-        let state = self.write_state();
+        let Some(state) = self.try_write_state() else { return Ok(false) };
         let present = self.log();
         future.follow(&present, max_bytes)?;
         if self.is_last_in(&state) {

@@ -117,7 +117,7 @@ impl Partition {
         min_one_batch: bool,
         records_progress: bool,
     ) -> Result<PartitionRead, ErrorCode> {
-        let state = self.read_state();
+        let state = self.try_read_state().ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
         let leader = match Self::leader_in(&state.role, fetch.current_leader_epoch) {
             Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)
                 if reader == Reader::Debugger
@@ -151,12 +151,7 @@ impl Partition {
             idle_mark: None,
         };
         if let (Some(leader), Source::Near { rack, listener_name }) = (leader, source) {
-            let image = self.context.image();
-            let is_near = |id| {
-                let broker = image.cluster.brokers.get(&id).filter(|it| !it.fenced && it.rack.as_ref() == Some(rack));
-                broker.is_some_and(|it| it.listener(listener_name).is_some())
-            };
-            read.preferred_replica = leader.preferred_read_replica(fetch.fetch_offset, is_near);
+            read.preferred_replica = self.replica_in_rack(leader, fetch.fetch_offset, rack, listener_name);
             if read.preferred_replica.is_some() {
                 return Ok(read);
             }
@@ -172,10 +167,8 @@ impl Partition {
             }
         }
         let limit = max_bytes.min(fetch.max_bytes);
-        let read_to = |bound_offset| {
-            let slice = self.log().read(fetch.fetch_offset, limit, bound_offset, min_one_batch);
-            slice.map(|slice| (slice, None))
-        };
+        let read_to =
+            |bound| self.log().read(fetch.fetch_offset, limit, bound, min_one_batch).map(|slice| (slice, None));
         let found = match reader {
             Reader::Consumer { read_committed: true } => {
                 let read = self.log().read_committed(fetch.fetch_offset, limit, last_stable_offset, min_one_batch);
@@ -190,7 +183,10 @@ impl Partition {
             error => self.failed(&error),
         })?;
         if let Some(check) = check_for(reader, leader) {
-            self.check_slice(&mut slice, check)?;
+            // Nothing scrubs the log of a removed replica, so its damage never becomes known.
+            let is_removed = matches!(state.role, Role::Idle);
+            let code = if is_removed { ErrorCode::CORRUPT_MESSAGE } else { ErrorCode::KAFKA_STORAGE_ERROR };
+            self.check_slice(&mut slice, check, code)?;
         }
         read.available_bytes = slice.size_bytes;
         if slice.first_batch_incomplete {
@@ -221,13 +217,33 @@ impl Partition {
         Ok(read)
     }
 
-    /// Shortens a slice to the batches before any damage in it. It is an error if none is left.
-    fn check_slice(&self, slice: &mut FetchSlice, check: SliceCheck) -> Result<(), ErrorCode> {
+    /// The replica to which a consumer in this rack is sent, if it is not the leader.
+    fn replica_in_rack(
+        &self,
+        leader: &LeaderState,
+        fetch_offset: i64,
+        rack: &str,
+        listener_name: &str,
+    ) -> Option<BrokerId> {
+        let image = self.context.image();
+        let is_near = |id| {
+            let broker = image.cluster.brokers.get(&id).filter(|it| !it.fenced && it.rack.as_deref() == Some(rack));
+            broker.is_some_and(|it| it.listener(listener_name).is_some())
+        };
+        leader.preferred_read_replica(fetch_offset, is_near)
+    }
+
+    /// Shortens a slice to the batches before any damage in it. If none is left because of damage, the error is `code`.
+    fn check_slice(&self, slice: &mut FetchSlice, check: SliceCheck, code: ErrorCode) -> Result<(), ErrorCode> {
         let checked =
             if slice.size_bytes > LARGE_SLICE_BYTES { may_block(|| slice.check(check)) } else { slice.check(check) };
         let Err(error) = checked else { return Ok(()) };
-        self.failed(&error);
-        if slice.is_empty() { Err(ErrorCode::KAFKA_STORAGE_ERROR) } else { Ok(()) }
+        let other_code = self.failed(&error);
+        match error {
+            _ if !slice.is_empty() => Ok(()),
+            LogError::Corrupt { .. } => Err(code),
+            _ => Err(other_code),
+        }
     }
 
     /// None unless the reader is an in-sync follower.

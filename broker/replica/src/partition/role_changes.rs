@@ -1,6 +1,6 @@
 //! How a replica becomes a leader, a candidate or a follower, and how it stops.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use kedge_metadata_state::image::PartitionImage;
 use parking_lot::RwLockWriteGuard;
@@ -18,7 +18,10 @@ impl Partition {
         order: EpochOrder,
         fetchers: &dyn FetcherMoves,
     ) -> RoleChange {
-        let mut state = self.write_state();
+        let Some(mut state) = self.try_write_state() else {
+            self.has_missed_switch.fetch_or(order == EpochOrder::Absolute, Ordering::AcqRel);
+            return RoleChange::Unchanged;
+        };
         if let Some(leader_epoch) = state.role.leader_epoch()
             && image.leader_epoch < leader_epoch
         {
@@ -155,12 +158,19 @@ impl Partition {
 
     /// Gives the role up: the replica is removed, or its log failed.
     pub(crate) fn stop(&self, fetchers: &dyn FetcherMoves) {
-        let mut state = self.write_state();
+        // On a hung disk, the replica has no role for good.
+        let disk = self.log().disk().clone();
+        let mut state = None;
+        while state.is_none() && !disk.is_hung() {
+            disk.wait_while_stalled();
+            state = self.try_write_state();
+        }
         fetchers.unfollow(self.id);
         // Config changes no longer reach this log, so it must not go on with outdated ones.
         self.log().forget_config();
-        self.end_term(&mut state, Role::Idle);
-        drop(state);
+        if let Some(mut state) = state {
+            self.end_term(&mut state, Role::Idle);
+        }
         self.wake_all();
     }
 }

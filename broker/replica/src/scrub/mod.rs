@@ -1,6 +1,5 @@
 //! Finds damage in this broker's logs, and repairs it from other replicas (`docs/decisions/0031-scrub-and-repair.md`).
 //!
-//! - `state`: what the tasks below share, and what requests change.
 //! - `passes`: scrubs logs in the background, on request, and where a read has met damage.
 //! - `repair`: replaces damaged parts with the batches that `peers` fetches.
 //! - `leadership`: has an intact replica elected in the place of a damaged leader.
@@ -11,24 +10,13 @@ mod passes;
 mod peers;
 mod removed;
 mod repair;
-mod state;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use kedge_log::{LogError, TopicPartition};
 use tokio::task::JoinHandle;
 
-pub(crate) use self::state::Scrubber;
 use crate::ReplicaManager;
-
-/// The `kedge.scrub.*` keys.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct ScrubConfig {
-    /// `kedge.scrub.interval.ms`. None if logs are scrubbed only on request, and after a read has met damage.
-    pub interval: Option<Duration>,
-    /// `kedge.scrub.max.bytes.per.second`, of all scrubs and repairs together.
-    pub bytes_per_second_max: f64,
-}
 
 /// Starts the tasks. They run until they are aborted, or the manager is gone.
 pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {

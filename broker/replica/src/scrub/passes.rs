@@ -5,12 +5,12 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::{Findings, LogError, LogScrub, PartitionLog};
+use kedge_log::{Damage, Findings, LogScrub, PartitionLog};
 use kedge_net::blocking::may_block;
 use tokio::time::sleep;
 
-use super::{peers::Peers, state::STEP_BYTES_MIN};
-use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext};
+use super::peers::Peers;
+use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext, scrubber::STEP_BYTES_MIN};
 
 /// How often the background scrub looks for logs that are due. The first look is as long after the start.
 const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(60);
@@ -91,11 +91,11 @@ impl ReplicaManager {
         let Some(findings) = self.scrub(partition, &log, LogScrub::of_log(&log), bytes_per_second, count).await else {
             return false;
         };
-        if log.config().is_ok_and(|config| !config.cleanup_compact)
-            && let Err(error) = self.find_missing_records(partition, &log, &findings).await
-        {
-            partition.failed(&error);
-            return false;
+        let gaps = if log.config().is_ok_and(|config| !config.cleanup_compact) { findings.gaps } else { Vec::new() };
+        for gap in gaps.iter().filter(|gap| gap.offsets.end > log.log_start_offset()) {
+            if !self.check_gap(partition, &log, gap).await {
+                return false;
+            }
         }
         self.logs.note_scrubbed(&log);
         true
@@ -135,23 +135,25 @@ impl ReplicaManager {
     }
 
     /// A gap in a log that is not compacted is damage if the other replicas can fill it. If not, compaction may once have made it.
-    async fn find_missing_records(
-        &self,
-        partition: &Partition,
-        log: &Arc<PartitionLog>,
-        findings: &Findings,
-    ) -> Result<(), LogError> {
+    /// Returns false if the scrub must not count as complete.
+    async fn check_gap(&self, partition: &Partition, log: &Arc<PartitionLog>, gap: &Damage) -> bool {
         let peers = Peers::of(self, partition, log);
-        for gap in findings.gaps.iter().filter(|gap| gap.end > log.log_start_offset()) {
-            let wanted = gap.start.max(log.log_start_offset())..gap.end;
-            for order in peers.orders() {
-                if peers.measure(wanted.clone(), &order).await.is_ok_and(|supply| supply.is_contiguous) {
-                    may_block(|| log.note_missing(gap.clone()))?;
-                    self.context.scrubber.note_damage(partition.id(), log);
-                    break;
-                }
+        let wanted = gap.offsets.start.max(log.log_start_offset())..gap.offsets.end;
+        for order in peers.orders() {
+            if peers.measure(wanted.clone(), &order).await.is_ok_and(|supply| supply.is_contiguous) {
+                let noted = may_block(|| log.note_missing(gap));
+                self.context.scrubber.note_damage(partition.id(), log);
+                return noted.map_err(|error| partition.failed(&error)).is_ok();
             }
         }
-        Ok(())
+        // A former replica deletes its log after this scrub, so it has to have answered.
+        for broker_id in self.context.scrubber.former_replicas(partition.id()) {
+            match peers.measure(wanted.clone(), &[broker_id]).await {
+                Ok(supply) if !supply.is_contiguous => {}
+                Err(no_copy) if no_copy.is_certain() => {}
+                _ => return false,
+            }
+        }
+        true
     }
 }

@@ -11,7 +11,7 @@ use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::{
     blocking::may_block,
     client::ClientError,
-    scrub_api::{ScrubRequest, ScrubResponse},
+    scrub_api::{ScrubRequest, ScrubResponse, Selection},
 };
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
@@ -23,18 +23,15 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use crate::{
-    Partition, ReplicaManager,
-    api::{
-        fetch::{DEBUGGING_REPLICA_ID, FIRST_TOPIC_ID_VERSION},
-        scrub,
-    },
-};
+use crate::{Partition, ReplicaManager};
 
 /// Older versions get converted records.
 const FETCH_VERSION_MIN: i16 = 4;
+/// From here on, a topic is named by its ID.
+const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 /// From here on, the replica ID is in another field.
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
+const DEBUGGING_REPLICA_ID: i32 = -2;
 const FETCH_BYTES: i32 = 1 << 20;
 
 /// Why a replica has not sent the batch at an offset.
@@ -155,7 +152,7 @@ impl<'a> Peers<'a> {
         // Under an old ZooKeeper controller, the brokers have no common topic IDs.
         let may_lack_ids = self.manager.context.image().dialect.authority == Authority::ZooKeeper;
         if data.error_code == ErrorCode::UNKNOWN_TOPIC_ID.0 && may_lack_ids {
-            data = self.call(broker_id, wanted.start, FIRST_TOPIC_ID_VERSION - 1).await?;
+            data = self.call(broker_id, wanted.start, FETCH_VERSION_TOPIC_IDS - 1).await?;
         }
         match ErrorCode(data.error_code) {
             ErrorCode::NONE => {}
@@ -169,8 +166,18 @@ impl<'a> Peers<'a> {
         };
         self.manager.context.scrubber.pay_for(records.len(), f64::INFINITY).await;
         let high_watermark = data.high_watermark;
+        if records.is_empty() && high_watermark <= wanted.start && !self.is_kedge(broker_id).await {
+            return Err(Miss::Unavailable("it serves only committed records".to_owned()));
+        }
         let batches = may_block(|| self.log.verify(&records, wanted, high_watermark));
         Ok(Fetched { batches: batches.ok_or(Miss::Lacks("has no intact copy of it"))?, broker_id, high_watermark })
+    }
+
+    async fn is_kedge(&self, broker_id: BrokerId) -> bool {
+        let selection =
+            Selection { topic: self.log.topic_partition().topic.clone(), partition: Some(self.id.partition_id) };
+        let request = ScrubRequest { selections: vec![selection], ..Default::default() };
+        matches!(self.manager.ask_about_scrub(broker_id, &request).await, Ok(Some(_)))
     }
 
     async fn call(&self, broker_id: BrokerId, fetch_offset: i64, highest_version: i16) -> Result<PartitionData, Miss> {
@@ -203,7 +210,7 @@ impl<'a> Peers<'a> {
             ..Default::default()
         };
         let mut topic = FetchTopic { partitions: vec![partition], ..Default::default() };
-        if api_version >= FIRST_TOPIC_ID_VERSION {
+        if api_version >= FETCH_VERSION_TOPIC_IDS {
             topic.topic_id = self.id.topic_id;
         } else {
             topic.topic.clone_from(&self.log.topic_partition().topic);
@@ -227,7 +234,7 @@ impl ReplicaManager {
     ) -> Result<Option<ScrubResponse>, ClientError> {
         let image = self.context.image();
         let timeout = self.config.replica_socket_timeout;
-        match self.context.scrubber.brokers.call(&image, broker_id, scrub::VERSIONS, request, timeout).await {
+        match self.context.scrubber.brokers.call(&image, broker_id, 0..=0, request, timeout).await {
             Ok(response) if response.error_code == ErrorCode::NONE.0 => Ok(Some(response)),
             Ok(response) => Err(ClientError::Protocol(format!("Scrub returned {}", ErrorCode(response.error_code)))),
             Err(ClientError::NotServed { .. }) => Ok(None),

@@ -13,6 +13,7 @@ use futures_util::future::join_all;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, image::PartitionImage};
 use kedge_net::scrub_api::{Action, ReplicaStatus, SELECTIONS_MAX, ScrubRequest, Selection};
+use kedge_protocol::ErrorCode;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -67,8 +68,16 @@ impl ReplicaManager {
         log.log_end_offset() > log.log_start_offset() && partition_of(&self.context.image(), &log).is_some()
     }
 
-    /// A replica without a role for the most complete removed log of a partition, from which a repair can read.
-    pub(crate) fn find_removed(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
+    /// The replica from which a repair reads an offset. A broker that has got a partition back may still have its earlier log too.
+    pub(crate) fn find_for_repair(&self, id: TopicIdPartition, offset: i64) -> Result<Arc<Partition>, ErrorCode> {
+        match self.find(id) {
+            Ok(partition) if offset < partition.log().log_end_offset() => Ok(partition),
+            found => self.find_removed(id).map_or(found, Ok),
+        }
+    }
+
+    /// A replica without a role, for the most complete removed log of a partition.
+    fn find_removed(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
         let image = self.context.image();
         let name = TopicPartition::new(image.topics.by_id.get(&id.topic_id)?.name.as_str(), id.partition_id);
         let logs = self.logs.removed_logs().into_iter();
@@ -157,8 +166,11 @@ impl ReplicaManager {
                 .filter(|_| scrubbing.is_none_or(|known| known == process_id))
             {
                 None => Next::StartAgain,
-                Some(status) if status.pending_bytes.is_none() && status.damage.is_empty() => Next::Delete,
-                Some(_) => Next::Wait(Scrubbing { broker_id, process_id }),
+                Some(status) if status.pending_bytes.is_some() || !status.damage.is_empty() => {
+                    Next::Wait(Scrubbing { broker_id, process_id })
+                }
+                Some(status) if status.was_scrubbed => Next::Delete,
+                Some(_) => Next::StartAgain,
             }
         };
         logs.iter().map(|log| (*log, next(log))).collect()

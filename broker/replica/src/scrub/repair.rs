@@ -12,17 +12,16 @@ use kedge_log::{Damage, LogError, PartitionLog, Repair, RepairScope, VerifiedBat
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::may_block;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{error, info, warn};
 
-use super::{
-    peers::{Miss, NoCopy, Peers, Supply},
-    state::RepairState,
-};
-use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext};
+use super::peers::{Miss, NoCopy, Peers, Supply};
+use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext, scrubber::RepairState};
 
 const RETRY_FIRST: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(30);
+/// How long a copy of a log waits for the records before its roll to be committed.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_BYTES: usize = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -31,8 +30,10 @@ enum RepairError {
     NoCopy(#[from] NoCopy),
     #[error("the other replicas have only a part of the offsets {} to {}", .0.start, .0.end - 1)]
     Incomplete(Range<i64>),
-    #[error("broker {0} has not yet committed the records of this log's sealed segments")]
-    NotCommitted(BrokerId),
+    #[error("the log has to be copied, but its last records are not committed")]
+    NotCommitted,
+    #[error("the log has to be copied, but broker {0} is behind")]
+    PeerBehind(BrokerId),
     #[error("another replica's log has changed during the repair")]
     PeerChanged,
     #[error("the log cleaner is working on this log")]
@@ -87,7 +88,7 @@ async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &Repair
     let damage = log.damage();
     let mut first_error = None;
     for parts in damage.chunk_by(|one, other| one.segment_base_offset == other.segment_base_offset) {
-        // A copy of all sealed segments repairs them all.
+        // A copy of the whole log repairs them all.
         if log.damage().contains(&parts[0])
             && let Err(error) = repairer.repair_segment(parts).await
         {
@@ -112,10 +113,20 @@ async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &Repair
         next.failure = failure;
         next.failures += 1;
         next.is_beyond_repair = problem.is_final();
+        next.waits_for_commit = matches!(problem, RepairError::NotCommitted);
         // The operator is told of the failure, so nothing may be removed later.
         next.accepted.clear();
     }
     (!left.is_empty()).then_some(next)
+}
+
+/// Pauses before the next look at a high watermark, or fails after the deadline.
+async fn wait_for_commit(deadline: Instant, error: RepairError) -> Result<(), RepairError> {
+    if Instant::now() >= deadline {
+        return Err(error);
+    }
+    sleep(RETRY_FIRST).await;
+    Ok(())
 }
 
 /// How a damaged part is replaced.
@@ -162,6 +173,7 @@ impl<'a> Repairer<'a> {
         } else {
             info!(partition, ?offsets, ?saved_in, "repaired a damaged segment from other replicas");
         }
+        self.manager.directory_moves.look_again();
         ReplicaMetrics::add(&self.manager.context.metrics.repaired_segments, 1);
         self.manager.context.scrubber.update(self.partition.id(), |progress| progress.repairs += 1);
         Ok(())
@@ -182,8 +194,8 @@ impl<'a> Repairer<'a> {
         let mut source = None;
         for order in self.peers.orders() {
             let supply = self.peers.measure(wanted.clone(), &order).await?;
-            let has_same_size =
-                wanted == part.offsets && supply.size_bytes == part.positions.end - part.positions.start;
+            let size_bytes = part.positions.end - part.positions.start;
+            let has_same_size = wanted == part.offsets && size_bytes > 0 && supply.size_bytes == size_bytes;
             if wanted.is_empty() || has_same_size || (supply.is_contiguous && !is_compacted) {
                 return Ok(Plan::Same { order, supply });
             }
@@ -228,16 +240,20 @@ impl<'a> Repairer<'a> {
         Ok(repair)
     }
 
-    /// Writes all sealed segments again from one replica. Only where that one is damaged, the batches come from elsewhere.
+    /// Writes the whole log again from one replica. Only where that one is damaged, the batches come from elsewhere.
     async fn copy_log(&self, source: BrokerId) -> Result<Repair<'a>, RepairError> {
-        let mut repair = self.begin(RepairScope::SealedSegments)?;
+        let mut repair = self.begin(RepairScope::WholeLog)?;
         let mut rest = repair.offsets();
-        if self.log.high_watermark() < rest.end {
-            return Err(RepairError::NotCommitted(self.manager.config.broker_id));
+        let deadline = Instant::now() + COMMIT_TIMEOUT;
+        while self.log.high_watermark() < rest.end {
+            wait_for_commit(deadline, RepairError::NotCommitted).await?;
         }
         while !rest.is_empty() {
             let batches = match self.peers.fetch(&rest, source).await {
-                Ok(fetched) if fetched.high_watermark < rest.end => return Err(RepairError::NotCommitted(source)),
+                Ok(fetched) if fetched.high_watermark < rest.end => {
+                    wait_for_commit(deadline, RepairError::PeerBehind(source)).await?;
+                    continue;
+                }
                 Ok(fetched) => fetched.batches,
                 Err(Miss::Lacks(_)) => match self.read_own(&rest, 1) {
                     Err(RepairError::Read(LogError::KnownDamage { offsets, .. })) => {
@@ -289,25 +305,14 @@ impl<'a> Repairer<'a> {
                     supply.add(&fetched);
                     fetched.batches.next_offset
                 }
-                Err(no_copy) if skips_lost && no_copy.is_certain() => self.end_of_loss(&wanted, order).await?,
+                Err(no_copy) if skips_lost && no_copy.is_certain() => {
+                    // A replica can be damaged in several places, so no offset is passed without asking.
+                    if order.is_empty() { wanted.end } else { wanted.start + 1 }
+                }
                 Err(no_copy) => return Err(no_copy.into()),
             };
         }
         Ok(supply)
-    }
-
-    /// An offset after `wanted.start` from which a replica has the records again, or the end of the range.
-    async fn end_of_loss(&self, wanted: &Range<i64>, order: &[BrokerId]) -> Result<i64, NoCopy> {
-        let mut lost = wanted.clone();
-        while lost.end - lost.start > 1 {
-            let middle = lost.start.midpoint(lost.end);
-            match self.peers.fetch_from_any(&(middle..wanted.end), order).await {
-                Ok(_) => lost.end = middle,
-                Err(no_copy) if no_copy.is_certain() => lost.start = middle,
-                Err(no_copy) => return Err(no_copy),
-            }
-        }
-        Ok(lost.end)
     }
 
     fn begin(&self, scope: RepairScope) -> Result<Repair<'a>, RepairError> {

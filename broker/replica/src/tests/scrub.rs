@@ -190,20 +190,24 @@ async fn a_coordinator_that_meets_damage_can_load_after_the_repair() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_segment_that_has_lost_whole_batches_is_filled_from_the_other_replica() {
-    let pair = filled(pair().await).await;
-    let leader = log(&pair, 0);
-    let intact = content(&leader);
-    leader.truncate_to(10).unwrap();
-    leader.append_as_follower(&log(&pair, 1).read(10, 1, i64::MAX, true).unwrap().read_bytes().unwrap()).unwrap();
-    let rest = log(&pair, 1).read(15, 1 << 20, i64::MAX, true).unwrap().read_bytes().unwrap();
-    // As after a start without a segment's file: the next segment begins after a gap.
-    leader.set_config(LogConfig { segment_bytes: rest.len() as u32, ..LogConfig::default() });
-    leader.append_as_follower(&rest).unwrap();
-    leader.set_high_watermark(RECORDS);
-    assert_eq!(leader.segment_base_offsets(), [0, 15]);
-    assert_eq!(run_scrub(&pair, &[0], Action::Repair).await, [None]);
-    assert!(content(&leader) == intact);
+async fn missing_records_are_fetched_even_from_a_replica_that_is_being_removed() {
+    // After a start without a segment's file, the gap is between two segments. A follower that copies it has it inside one.
+    for bases in [&[0, 15][..], &[0]] {
+        let pair = filled(pair().await).await;
+        let leader = log(&pair, 0);
+        let intact = content(&leader);
+        pair.learn_both(&led_by(-1, 2, &[1, 2], 2));
+        leader.truncate_to(10).unwrap();
+        let rest = log(&pair, 1).read(15, 1 << 20, i64::MAX, true).unwrap().read_bytes().unwrap();
+        if bases.len() > 1 {
+            leader.set_config(LogConfig { segment_bytes: rest.len() as u32, ..LogConfig::default() });
+        }
+        leader.append_as_follower(&rest).unwrap();
+        assert_eq!(leader.segment_base_offsets(), bases);
+        pair.learn_both(&with_replicas(&[1], state(id(0), 1, 3, &[1], 3)));
+        until(|| pair.brokers[1].manager.gauges().removed_partitions == 0).await;
+        assert!(content(&leader) == intact);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -237,7 +237,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
 }
 
 fn serve(config: KafkaConfig, log_file: Option<Arc<LogFile>>) -> Result<Ending, ToolError> {
-    let threads = Threads::start()?;
+    let threads = Threads::start(config.log_dirs.len())?;
     let ended = threads.serving.block_on(async {
         // Installed before anything is started, so that a signal in between is not lost.
         let stop = StopSignals::install(log_file)?;

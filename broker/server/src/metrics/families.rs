@@ -204,6 +204,8 @@ families! {
             "Number of offline log directories.", "kafka.log:type=LogManager,name=OfflineLogDirectoryCount";
         DIRECTORY_OFFLINE = Gauge "kafka_log_logmanager_logdirectoryoffline" ["logDirectory"]
             "1 if the log directory is offline.", "kafka.log:type=LogManager,name=LogDirectoryOffline";
+        DIRECTORY_STALLED = Gauge "kedge_log_directory_stalled" ["logDirectory"]
+            "1 if the log directory does not respond, and is not offline yet.", "";
         DIRECTORY_USABLE = Gauge "kedge_log_directory_usable_bytes" ["logDirectory"]
             "Free space on the log directory's file system.", "";
         DIRECTORY_RESERVE = Gauge "kedge_log_directory_reserve_bytes" ["logDirectory"]

@@ -66,6 +66,13 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     for directory in directories {
         page.count(&DIRECTORY_OFFLINE, &[&directory.path.display().to_string()], u64::from(!directory.online));
     }
+    for (path, watch) in replicas.logs().disk_watches() {
+        page.count(
+            &DIRECTORY_STALLED,
+            &[&path.display().to_string()],
+            u64::from(watch.is_stalled() && !watch.is_hung()),
+        );
+    }
     for space in replicas.logs().spaces() {
         let path = space.path.display().to_string();
         page.count(&DIRECTORY_USABLE, &[&path], space.usable_bytes);

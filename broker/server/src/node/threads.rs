@@ -14,6 +14,9 @@ use tracing::info;
 const GRACE: Duration = Duration::from_secs(10);
 /// A controller decides in one task; the other threads replicate and send what it has decided.
 const CONTROLLER_THREADS_MAX: usize = 4;
+/// With several log directories. Each connection can lose a thread to a disk that hangs, until the broker has noticed that. The runtime
+/// stops when none is left. They are started only when they are needed.
+const BLOCKING_THREADS_MAX: usize = 8_192;
 
 /// How a node stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,9 +40,15 @@ pub struct Threads {
 
 impl Threads {
     /// Starts both runtimes.
-    pub fn start() -> io::Result<Threads> {
-        let serving = Builder::new_multi_thread().enable_all().build()?;
-        Ok(Threads { serving, controller: controller_runtime("controller")? })
+    pub fn start(log_dirs_count: usize) -> io::Result<Threads> {
+        let mut serving = Builder::new_multi_thread();
+        if log_dirs_count > 1 {
+            serving.max_blocking_threads(BLOCKING_THREADS_MAX);
+            // No other thread can take the task in that slot, so it would hang together with a write to one of the disks.
+            #[cfg(tokio_unstable)]
+            serving.disable_lifo_slot();
+        }
+        Ok(Threads { serving: serving.enable_all().build()?, controller: controller_runtime("controller")? })
     }
 
     /// A handle to the controller's runtime.
@@ -124,7 +133,7 @@ mod tests {
     fn nothing_of_the_node_runs_once_its_end_is_told() {
         let lines = LinesForTest::default();
         let _captured = lines.capture();
-        let (threads, work) = (Threads::start().unwrap(), Arc::new(()));
+        let (threads, work) = (Threads::start(1).unwrap(), Arc::new(()));
         for runtime in [&threads.serving, &threads.controller].repeat(4) {
             let work = work.clone();
             runtime.spawn(async move {
@@ -141,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_controller_that_holds_all_its_threads_holds_up_no_client() {
-        let threads = Threads::start().unwrap();
+        let threads = Threads::start(1).unwrap();
         let held = threads.serving.metrics().num_workers() * 2;
         let (releases, holds): (Vec<_>, Vec<_>) = (0..held).map(|_| mpsc::channel::<()>()).unzip();
         let start = async {

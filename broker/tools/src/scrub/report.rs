@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write};
 
-use kedge_net::scrub_api::ReplicaStatus;
+use kedge_net::scrub_api::{DamagedRange, ReplicaStatus};
 
 use super::ScrubArgs;
 use crate::ToolError;
@@ -107,15 +107,37 @@ fn write_problems(broker_id: i32, replica: &ReplicaStatus, out: &mut impl Write)
     }
     writeln!(out, "{name} is damaged:")?;
     for range in &replica.damage {
-        match range.end_offset - range.start_offset {
-            ..=0 => writeln!(out, "  before offset {}: {}", range.start_offset, range.problem)?,
-            1 => writeln!(out, "  offset {}: {}", range.start_offset, range.problem)?,
-            _ => writeln!(out, "  offsets {} to {}: {}", range.start_offset, range.end_offset - 1, range.problem)?,
-        }
+        writeln!(out, "  {}: {}", offsets(range), range.problem)?;
     }
     match &replica.repair_failure {
         Some(failure) => writeln!(out, "  The repair has failed: {failure}."),
         None => writeln!(out, "  The repair is under way."),
+    }
+}
+
+/// Each damaged range of a broker's replicas, in words.
+pub(super) fn damaged_ranges(broker_id: i32, outcome: &Outcome) -> Vec<String> {
+    let ranges = outcome.replicas().iter().flat_map(|replica| replica.damage.iter().map(move |range| (replica, range)));
+    ranges
+        .map(|(it, range)| format!("{}-{} on broker {broker_id}, {}", it.topic, it.partition, offsets(range)))
+        .collect()
+}
+
+/// What `--accept-loss` has done, from the [`damaged_ranges`] before it and after it.
+pub(super) fn write_removed(before: &[String], after: &[String], out: &mut impl Write) -> std::io::Result<()> {
+    let mut removed = before.iter().filter(|range| !after.contains(range)).peekable();
+    if removed.peek().is_none() {
+        return writeln!(out, "No records were removed.");
+    }
+    writeln!(out, "These damaged records are gone, except for those that another replica had:")?;
+    removed.try_for_each(|range| writeln!(out, "  {range}"))
+}
+
+fn offsets(range: &DamagedRange) -> String {
+    match range.end_offset - range.start_offset {
+        ..=0 => format!("before offset {}", range.start_offset),
+        1 => format!("offset {}", range.start_offset),
+        _ => format!("offsets {} to {}", range.start_offset, range.end_offset - 1),
     }
 }
 
@@ -129,8 +151,6 @@ fn size(size_bytes: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kedge_net::scrub_api::DamagedRange;
-
     use super::*;
 
     fn text(outcomes: impl IntoIterator<Item = Outcome>) -> String {

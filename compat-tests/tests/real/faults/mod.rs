@@ -4,6 +4,7 @@ mod chaos;
 mod controller_failover;
 mod damaged_logs;
 mod full_disk;
+mod hung_disk;
 mod kill_matrix;
 mod link_failures;
 #[cfg(feature = "long")]

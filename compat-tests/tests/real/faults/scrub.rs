@@ -121,7 +121,8 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
     let broker = &cluster.brokers[2];
     wait_for("the error", || fetch(broker, "single", 4) == ErrorCode::CORRUPT_MESSAGE);
     assert_eq!([3, 5].map(|offset| fetch(broker, "single", offset)), [ErrorCode::NONE; 2]);
-    scrub(cluster, &["--topic", "single", "--partition", "0", "--accept-loss"]).success().unwrap();
+    let report = scrub(cluster, &["--topic", "single", "--partition", "0", "--accept-loss"]).success().unwrap();
+    assert!(report.contains("another replica had:\n  single-0 on broker 3, offset 4\n"), "{report}");
     let left = fs::read(segment(&broker.config, "single", 0).unwrap()).unwrap();
     let offsets: Vec<i64> = BatchIter::new(&left).map(|batch| batch.unwrap().header.base_offset).collect();
     assert_eq!((offsets, fetch(broker, "single", 4)), (vec![0, 1, 2, 3, 5, 6, 7, 8, 9], ErrorCode::NONE));
@@ -129,7 +130,9 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
 
 fn scrubs_and_repairs(name: &str, mode: Mode) {
     let site = TestSite::new(name).unwrap();
-    let properties = Properties::new().with("kedge.scrub.max.bytes.per.second", 4_000_000);
+    // The controller would otherwise give a leadership back before the test has seen it move.
+    let properties = Properties::new().with("auto.leader.rebalance.enable", false);
+    let properties = properties.with("kedge.scrub.max.bytes.per.second", 4_000_000);
     let mut cluster = Cluster::start(&site, mode, SHAPE, &properties);
     every_replica_is_repaired(&mut cluster);
     a_damaged_leader_is_replaced(&cluster);

@@ -11,8 +11,9 @@ use crate::config::LogConfig;
 use crate::files::{FileCache, OsFileSystem};
 use crate::index::IndexEntry;
 use crate::names::TopicPartition;
-use crate::partition_log::{AppendOptions, OpenLog, transaction_marker};
+use crate::partition_log::{AppendOptions, OpenLog};
 use crate::producer_state::AppendOrigin;
+use crate::producer_state::transaction_marker;
 
 /// `.` is a plain record, `7` one of producer 7 in a transaction, `7a` and `7c` its end, `|` a new segment. Every other word is an offset.
 /// Aborted: 0, by 3 in the second segment, and 5, by 7. Committed: 2 and 4, by 6. Open: 8.

@@ -159,11 +159,12 @@ fn a_flipped_bit_in_any_byte_is_found_and_costs_one_batch_until_its_repair() {
                 change(path, |bytes| bytes[batch.position + bit / 8] ^= 1 << (bit % 8));
                 let findings = scrub(&replica.log);
                 if (12..16).contains(&(bit / 8)) {
-                    // The epoch of a neighbour is no damage that could be found, and it misleads no reader.
+                    // It is corrected unless it is that of a neighbour, or no batch follows that confirms the checkpoint.
                     let flipped =
                         BatchIter::new(&fs::read(path).unwrap()[batch.position..]).next().unwrap().unwrap().header;
+                    let is_last = batch.position + batch.bytes.len() == intact.len();
                     assert!(
-                        flipped.partition_leader_epoch.abs_diff(batch.header.partition_leader_epoch) <= 1,
+                        is_last || flipped.partition_leader_epoch.abs_diff(batch.header.partition_leader_epoch) <= 1,
                         "{what}"
                     );
                     assert_eq!(findings.damaged_segments, 0, "{what}");
@@ -212,43 +213,54 @@ fn a_lost_segment_is_a_gap_that_another_replica_can_fill() {
     let replica = start(&bench);
     let bases = source.log.segment_base_offsets();
     let gaps = scrub(&replica.log).gaps;
-    assert_eq!(gaps, std::slice::from_ref(&(bases[1]..bases[2])));
-    replica.log.note_missing(gaps[0].clone()).unwrap();
-    assert_eq!(scrub(&replica.log).damaged_segments, 1, "another scrub does not forget it");
-    assert_eq!(unreadable(&replica.log, &source.log), Vec::from_iter(gaps[0].clone()));
+    assert_eq!((gaps.len(), &gaps[0].offsets), (1, &(bases[1]..bases[2])));
+    replica.log.note_missing(&gaps[0]).unwrap();
+    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    drop(replica);
+    let replica = start(&bench);
+    assert_eq!(scrub(&replica.log).damaged_segments, 1, "neither a restart nor another scrub forgets it");
+    assert_eq!(unreadable(&replica.log, &source.log), Vec::from_iter(gaps[0].offsets.clone()));
     repair(&replica, &source.log).unwrap();
     assert!(content(&bench) == content(&other));
     assert_eq!(answers(&replica.log), answers(&source.log));
 }
 
-/// Fails every read of one file.
-struct BadSectors(parking_lot::Mutex<Option<PathBuf>>);
+/// Fails every read that touches the second block of one file.
+struct BadSector(parking_lot::Mutex<Option<PathBuf>>);
 
-impl Faults for BadSectors {
+impl Faults for BadSector {
     fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
-        let mut bad = self.0.lock();
         // The new file of that name is on other sectors.
-        bad.take_if(|bad| operation == Operation::Rename && bad == path);
-        match operation == Operation::Read && bad.as_deref() == Some(path) {
-            true => Err(rustix::io::Errno::IO.into()),
-            false => Ok(()),
-        }
+        self.0.lock().take_if(|bad| operation == Operation::Rename && bad == path);
+        Ok(())
+    }
+
+    fn has_bad_sector(&self, path: &Path, positions: Range<u64>) -> bool {
+        self.0.lock().as_deref() == Some(path) && positions.start < 8_192 && positions.end > 4_096
     }
 }
 
 #[test]
-fn sectors_that_cannot_be_read_are_damage_and_not_a_failed_disk() {
-    let (bench, other) = (written(), written());
+fn a_sector_that_cannot_be_read_is_damage_and_not_a_failed_disk() {
+    let [bench, other] = [Bench::fast(), Bench::fast()].map(|bench| {
+        let (manager, _) = bench.open(&["d1"]);
+        let config = LogConfig { segment_bytes: 16_000, ..manager.defaults() };
+        write(&manager.create_partition(&orders(0), Some(TOPIC_ID), None, config).unwrap(), 1, 300);
+        assert!(manager.shutdown_clean(-1).is_empty());
+        bench
+    });
     let source = start(&other);
-    let faults = Arc::new(BadSectors(Some(files(&bench, "log")[1].clone()).into()));
+    let faults = Arc::new(BadSector(Some(files(&bench, "log")[0].clone()).into()));
     let file_system = Arc::new(FaultyFileSystem { faults, page_cache: Arc::default() });
     let (manager, _) = bench.try_open_on(file_system, bench.config(&["d1"])).unwrap();
     configure_all(&manager, &manager.defaults());
     let replica = Replica { log: manager.get(&orders(0)).unwrap(), manager };
     assert_eq!(scrub(&replica.log).damaged_segments, 1);
-    assert!(!unreadable(&replica.log, &source.log).is_empty());
+    let damage = replica.log.damage().remove(0);
+    assert!(damage.positions.start > 3_900 && damage.positions.end < 8_400, "{damage:?}");
+    assert_eq!(unreadable(&replica.log, &source.log), Vec::from_iter(damage.offsets));
     repair(&replica, &source.log).unwrap();
-    assert_eq!(answers(&replica.log), answers(&source.log));
+    assert!(content(&bench) == content(&other));
 }
 
 #[test]
@@ -345,6 +357,20 @@ fn known_damage_stays_known_over_a_restart_unless_the_file_was_restored() {
 }
 
 #[test]
+fn recovery_does_not_cut_at_known_damage_that_no_checkpoint_covers() {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1"]);
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    write(&log, 1, 40);
+    let offsets = damage_one_batch(&bench);
+    scrub(&log);
+    let log_end_offset = log.log_end_offset();
+    drop((log, manager));
+    let replica = start(&bench);
+    assert_eq!((replica.log.log_end_offset(), &replica.log.damage()[0].offsets), (log_end_offset, &offsets));
+}
+
+#[test]
 fn a_crash_at_any_point_of_a_repair_leaves_the_old_segments_or_the_new_ones() {
     let other = written();
     let source = start(&other);
@@ -381,7 +407,7 @@ fn a_crash_at_any_point_of_a_repair_leaves_the_old_segments_or_the_new_ones() {
 }
 
 fn copy_all(replica: &Replica, source: &PartitionLog) -> kedge_log::Result<()> {
-    let mut repair = replica.manager.begin_repair(&replica.log, RepairScope::SealedSegments)?.unwrap();
+    let mut repair = replica.manager.begin_repair(&replica.log, RepairScope::WholeLog)?.unwrap();
     let mut rest = repair.offsets();
     while !rest.is_empty() {
         let batches = replica.log.verify(&read(source, rest.start)?, &rest, i64::MAX).unwrap();
@@ -407,7 +433,7 @@ fn a_compacted_log_takes_the_segments_of_one_that_is_not_compacted_yet() {
     copy_all(&replica, &source.log).unwrap();
     assert!(content(&bench) == content(&other));
     assert_eq!(answers(&replica.log), answers(&source.log), "the aborted batches that are back are hidden");
-    assert_eq!(clean().map(|it| (it.first_dirty_offset, it.cleaned_to)), Some((0, first.cleaned_to)));
+    assert_eq!((first.first_dirty_offset, clean().unwrap().first_dirty_offset), (0, 0));
 }
 
 #[test]
@@ -430,6 +456,7 @@ fn a_truncation_removes_a_damaged_part_as_a_whole() {
     assert!(matches!(replica.log.truncate_to(offsets.end + 1), Err(LogError::KnownDamage { .. })));
     assert!(replica.log.truncate_to(offsets.end - 1).unwrap());
     assert_eq!((replica.log.log_end_offset(), replica.log.may_be_incomplete()), (offsets.start, true));
+    assert!(files(&bench, "damaged").is_empty());
     write(&replica.log, 2, 10);
     assert_eq!((scrub(&replica.log), replica.log.damage()), (Findings::default(), Vec::new()));
 }
@@ -472,6 +499,18 @@ fn recovery_saves_the_synced_records_that_it_cuts() {
     assert!(start(&bench).log.may_be_incomplete());
     let saved = files_with_extension(&bench.path("d1"), "log");
     assert_eq!(Vec::from_iter(saved.iter().map(|path| fs::read(path).unwrap())), [records]);
+}
+
+#[test]
+fn recovery_saves_the_committed_records_that_it_cuts() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    fs::remove_file(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
+    fs::write(bench.path("d1/replication-offset-checkpoint"), "0\n1\norders 0 40\n").unwrap();
+    let segments = files(&bench, "log");
+    change(&segments[0], |bytes| bytes[65] ^= 1);
+    assert_eq!(start(&bench).log.log_end_offset(), 0);
+    assert!(files_with_extension(&bench.path("d1"), "log").len() >= segments.len() - 1);
 }
 
 #[test]

@@ -19,16 +19,16 @@ const SUSPECT_PAUSE: Duration = Duration::from_secs(10);
 /// A former replica counts for this long after its last request.
 const FORMER_REPLICA_TIMEOUT: Duration = Duration::from_secs(60);
 /// Opening a segment and reading its indexes costs about as much as reading this.
-pub(super) const STEP_BYTES_MIN: usize = 64 << 10;
+pub(crate) const STEP_BYTES_MIN: usize = 64 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Scrubber {
     pub(crate) process_id: i64,
-    pub(super) brokers: ConnectionPool,
-    pub(super) requested: PartitionQueue,
-    pub(super) suspected: PartitionQueue,
-    pub(super) repair_due: Notify,
-    pub(super) damage_found: Notify,
+    pub(crate) brokers: ConnectionPool,
+    pub(crate) requested: PartitionQueue,
+    pub(crate) suspected: PartitionQueue,
+    pub(crate) repair_due: Notify,
+    pub(crate) damage_found: Notify,
     pub(crate) log_removed: Notify,
     rate: ByteRate,
     bytes_per_second_max: f64,
@@ -51,9 +51,9 @@ struct Replica {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Progress {
     /// The number of scrubs that were asked for.
-    pub(super) requests: u64,
+    pub(crate) requests: u64,
     /// That number when the last complete scrub began.
-    pub(super) answered: u64,
+    pub(crate) answered: u64,
     /// Of the requested scrub that is under way.
     pub(crate) scrubbed_bytes: u64,
     pub(crate) corrections: u64,
@@ -67,16 +67,18 @@ impl Progress {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct RepairState {
+pub(crate) struct RepairState {
     /// Rises with each request and each new damage. The result of an attempt that began before does not count.
     generation: u64,
-    pub(super) due: Instant,
-    pub(super) failures: u32,
-    pub(super) failure: Option<String>,
+    pub(crate) due: Instant,
+    pub(crate) failures: u32,
+    pub(crate) failure: Option<String>,
     /// Every other replica has said that it lacks the records too.
-    pub(super) is_beyond_repair: bool,
+    pub(crate) is_beyond_repair: bool,
+    /// The repair needs the end of the log to be committed.
+    pub(crate) waits_for_commit: bool,
     /// The damage that an operator allows to be removed.
-    pub(super) accepted: Vec<Damage>,
+    pub(crate) accepted: Vec<Damage>,
 }
 
 impl Scrubber {
@@ -97,7 +99,7 @@ impl Scrubber {
     }
 
     /// Waits for as long as these bytes take at the configured rate, or at a lower one of the caller's.
-    pub(super) async fn pay_for(&self, size_bytes: usize, own_bytes_per_second: f64) {
+    pub(crate) async fn pay_for(&self, size_bytes: usize, own_bytes_per_second: f64) {
         let size_bytes = size_bytes.max(STEP_BYTES_MIN);
         let own_pause = Duration::from_secs_f64(size_bytes as f64 / own_bytes_per_second);
         tokio::time::sleep(self.rate.pause_after(size_bytes, self.bytes_per_second_max).max(own_pause)).await;
@@ -114,7 +116,7 @@ impl Scrubber {
         self.replicas.lock().get(&id).map(|replica| replica.progress).unwrap_or_default()
     }
 
-    pub(super) fn update(&self, id: TopicIdPartition, change: impl FnOnce(&mut Progress)) {
+    pub(crate) fn update(&self, id: TopicIdPartition, change: impl FnOnce(&mut Progress)) {
         change(&mut self.replicas.lock().entry(id).or_default().progress);
     }
 
@@ -129,12 +131,12 @@ impl Scrubber {
         });
     }
 
-    pub(super) fn next_suspect(&self, id: TopicIdPartition) -> Option<i64> {
+    pub(crate) fn next_suspect(&self, id: TopicIdPartition) -> Option<i64> {
         let replicas = self.replicas.lock();
         replicas.get(&id)?.suspects.iter().find(|(_, ended)| ended.is_none()).map(|(offset, _)| *offset)
     }
 
-    pub(super) fn suspect_scrubbed(&self, id: TopicIdPartition, offset: i64) {
+    pub(crate) fn suspect_scrubbed(&self, id: TopicIdPartition, offset: i64) {
         self.replicas.lock().entry(id).or_default().suspects.insert(offset, Some(Instant::now()));
     }
 
@@ -145,10 +147,21 @@ impl Scrubber {
         former_replicas.insert(broker_id, Instant::now());
     }
 
-    pub(super) fn former_replicas(&self, id: TopicIdPartition) -> BTreeSet<BrokerId> {
+    pub(crate) fn former_replicas(&self, id: TopicIdPartition) -> BTreeSet<BrokerId> {
         let replicas = self.replicas.lock();
         let all = replicas.get(&id).into_iter().flat_map(|replica| &replica.former_replicas);
         all.filter(|(_, asked_at)| asked_at.elapsed() < FORMER_REPLICA_TIMEOUT).map(|(id, _)| *id).collect()
+    }
+
+    /// The tasks were ended at any point, so what they had taken from the queues is queued again.
+    pub(crate) fn start_over(&self) {
+        for (id, replica) in self.replicas.lock().iter_mut() {
+            replica.progress.scrubbed_bytes = 0;
+            self.suspected.push(*id);
+            if replica.progress.is_pending() {
+                self.requested.push(*id);
+            }
+        }
     }
 
     /// The broker does not have this replica any more.
@@ -173,8 +186,18 @@ impl Scrubber {
         }
         let generation = repairs.get(&id).map_or(0, |state| state.generation + 1);
         let due = Instant::now();
-        repairs
-            .insert(id, RepairState { generation, due, failures: 0, failure: None, is_beyond_repair: false, accepted });
+        repairs.insert(
+            id,
+            RepairState {
+                generation,
+                due,
+                failures: 0,
+                failure: None,
+                is_beyond_repair: false,
+                waits_for_commit: false,
+                accepted,
+            },
+        );
         self.repair_due.notify_one();
         self.damage_found.notify_one();
     }
@@ -187,17 +210,21 @@ impl Scrubber {
         self.repairs.lock().get(&id).is_some_and(|state| state.is_beyond_repair)
     }
 
+    pub(crate) fn waits_for_commit(&self, id: TopicIdPartition) -> bool {
+        self.repairs.lock().get(&id).is_some_and(|state| state.waits_for_commit)
+    }
+
     pub(crate) fn repair_failure(&self, id: TopicIdPartition) -> Option<String> {
         self.repairs.lock().get(&id)?.failure.clone()
     }
 
     /// The repair that is due first.
-    pub(super) fn next_repair(&self) -> Option<(TopicIdPartition, RepairState)> {
+    pub(crate) fn next_repair(&self) -> Option<(TopicIdPartition, RepairState)> {
         self.repairs.lock().iter().min_by_key(|(_, state)| state.due).map(|(id, state)| (*id, state.clone()))
     }
 
     /// Ends an attempt that began with the state `before`. Without a state `after`, no damage is left.
-    pub(super) fn end_attempt(&self, id: TopicIdPartition, before: &RepairState, after: Option<RepairState>) {
+    pub(crate) fn end_attempt(&self, id: TopicIdPartition, before: &RepairState, after: Option<RepairState>) {
         let mut repairs = self.repairs.lock();
         if repairs.get(&id).is_some_and(|state| state.generation == before.generation) {
             repairs.remove(&id);

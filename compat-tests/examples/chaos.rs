@@ -23,7 +23,7 @@ struct Arguments {
     /// Adds rounds, so that they take about this long. A replay needs the same value
     #[arg(long, value_name = "M", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=1440))]
     minutes: u32,
-    /// In most rounds, one broker loses its logs, their ends, or its power, under any other faults
+    /// In most rounds, one broker loses or damages records, or its disk is full or hangs, under any other faults
     #[arg(long)]
     data_loss: bool,
     /// Also does this damage, so that the run has to fail

@@ -7,7 +7,10 @@ use std::{
 };
 
 use kedge_controller::Random;
-use kedge_log::faulty_files::{Faults, Operation, PageCache};
+use kedge_log::{
+    DiskSpace,
+    faulty_files::{Faults, Operation, PageCache},
+};
 use kedge_protocol::batch::BatchIter;
 use parking_lot::Mutex;
 use rustix::io::Errno;
@@ -42,17 +45,23 @@ pub(crate) struct FailingDisk {
 struct State {
     random: Random,
     fault: Option<FileFault>,
+    /// Without one, the broker keeps no reserve.
+    space: Option<DiskSpace>,
     /// Returned since [`FailingDisk::take_errors`].
     errors: Vec<FileError>,
 }
 
 impl FailingDisk {
     pub(crate) fn new(witness: Arc<Witness>, random: Random, bug: Option<SeamBug>) -> FailingDisk {
-        FailingDisk { witness, bug, state: Mutex::new(State { random, fault: None, errors: Vec::new() }) }
+        FailingDisk { witness, bug, state: Mutex::new(State { random, fault: None, space: None, errors: Vec::new() }) }
     }
 
     pub(crate) fn set_fault(&self, fault: Option<FileFault>) {
         self.state.lock().fault = fault;
+    }
+
+    pub(crate) fn set_space(&self, space: DiskSpace) {
+        self.state.lock().space = Some(space);
     }
 
     /// Lets a check read the logs.
@@ -105,6 +114,10 @@ impl Faults for FailingDisk {
             fs::write(segment, [0])?;
         }
         attempt
+    }
+
+    fn space(&self, _path: &Path) -> Option<DiskSpace> {
+        self.state.lock().space
     }
 
     fn torn_bytes(&self, size_bytes: usize) -> usize {

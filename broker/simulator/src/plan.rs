@@ -26,6 +26,12 @@ pub(crate) enum Event {
     FlipBits(BrokerId),
     /// One old batch of each of its partitions is damaged, whether it runs or not.
     Damage(BrokerId),
+    /// Only this many sixteenths of its disk's reserve are free.
+    FillDisk(BrokerId, u64),
+    FreeDisk(BrokerId),
+    /// Its disk stops responding, and its process has noticed that.
+    StallDisk(BrokerId),
+    ResumeDisk(BrokerId),
     Start(BrokerId),
     /// It is told to stop in order, and started again when it has. Only in ZooKeeper mode.
     Restart(BrokerId),
@@ -108,6 +114,26 @@ pub(crate) fn add_data_loss(plan: &mut Plan, random: &mut Random) {
 pub(crate) fn add_damage(plan: &mut Plan, random: &mut Random) {
     for broker_id in [BROKERS; 3].concat() {
         plan.push((2_000 + random.below(CHAOS_MS - 2_000), Event::Damage(broker_id)));
+    }
+    plan.sort_by_key(|(at, _)| *at);
+}
+
+/// Adds disks that are full or hang to a plan. A full one often comes to all brokers at once.
+pub(crate) fn add_disk_faults(plan: &mut Plan, random: &mut Random) {
+    for _ in 0..4 {
+        let begins = 1_000 + random.below(CHAOS_MS - 1_000);
+        let ends = begins + random.one_of(&[50, 300, 1_200, 2_500]);
+        let broker = random.one_of(&BROKERS);
+        if random.one_in(2) {
+            plan.extend([(begins, Event::StallDisk(broker)), (ends, Event::ResumeDisk(broker))]);
+            continue;
+        }
+        let are_all_full = random.one_in(3);
+        for full in BROKERS.into_iter().filter(|other| are_all_full || *other == broker) {
+            // These stop producers, then followers too, and then the coordinators too.
+            let left = random.one_of(&[12, 6, 3]);
+            plan.extend([(begins, Event::FillDisk(full, left)), (ends, Event::FreeDisk(full))]);
+        }
     }
     plan.sort_by_key(|(at, _)| *at);
 }

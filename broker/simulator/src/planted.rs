@@ -1,4 +1,4 @@
-//! Bugs that Kedge once had, brought back at the simulator's own seams, so that the product contains none of them.
+//! Bugs, most of which Kedge once had, planted at the simulator's own seams, so that the product contains none of them.
 
 /// A bug, by what the broker then does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,4 +13,6 @@ pub(crate) enum SeamBug {
     KnownNameIsNotLookedUp,
     /// After a start, retention and compaction run for a second before the topics' configs arrive.
     CleanupStartsBeforeConfigs,
+    /// When a disk responds again, its replicas do not get the metadata that they have missed.
+    StallLosesMetadata,
 }

@@ -2,6 +2,7 @@
 
 mod cleanup;
 mod damage;
+mod disks;
 mod durability;
 mod how;
 mod old_offsets;
@@ -224,6 +225,9 @@ impl World {
     }
 
     fn live(mut self) -> Checked {
+        if self.how.has_disk_faults {
+            BROKERS.into_iter().for_each(|broker_id| self.free_disk(broker_id));
+        }
         BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
         for topic in TOPICS.iter().chain(self.transactional_topics()) {
             self.client("admin", |client, witness| load::create(client, witness, topic, None));
@@ -438,6 +442,10 @@ impl World {
                 damaged.expect("the files can be changed");
             }
             Event::Damage(broker_id) => self.damage_batches(broker_id),
+            Event::FillDisk(broker_id, sixteenths_left) => self.fill_disk(broker_id, sixteenths_left),
+            Event::FreeDisk(broker_id) => self.free_disk(broker_id),
+            Event::StallDisk(broker_id) => self.stall_disk(broker_id),
+            Event::ResumeDisk(broker_id) => self.resume_disk(broker_id),
             Event::Start(broker_id) if self.brokers.contains_key(&broker_id) => {}
             Event::Start(broker_id) => self.start(broker_id),
             Event::Hang(broker_id) | Event::Resume(broker_id) => {

@@ -3,7 +3,8 @@
 //! Each task begins on a healthy cluster. Most are rounds, which run one command under up to three overlapping faults, and end them all.
 //! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. A power loss is
 //! combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy. A schedule
-//! [with data loss](Schedule::with_data_loss) drops that restriction while Kedge runs all brokers and the active controller.
+//! [with data loss](Schedule::with_data_loss) drops that restriction while Kedge runs all brokers and the active controller. It also
+//! damages records, and fills and freezes disks.
 
 mod draw;
 mod procedure;
@@ -63,6 +64,14 @@ pub enum Action {
     EraseLogs(Node),
     /// SIGKILL, and the last segment of each of the broker's partitions loses its second half.
     ShortenLogs(Node),
+    /// Flips a bit in one old batch of each of the broker's partitions that matter. A scrub after the round has to leave no damage.
+    FlipBits(Node),
+    /// Leaves only this many sixteenths of their reserve free on the broker's disks.
+    FillDisks(Node, u64),
+    /// Blocks every write to the broker's last log directory.
+    FreezeDisk(Node),
+    /// Ends [`Self::FillDisks`] and [`Self::FreezeDisk`].
+    RestoreDisks(Node),
     /// Starts a node that was killed.
     Start(Node),
     /// A step of a rolling restart: SIGTERM, a new process, and a wait until it is ready.
@@ -181,10 +190,16 @@ impl Schedule {
         Schedule::draw(scenario, seed, duration, false)
     }
 
-    /// As [`Self::new`], but in most rounds one broker loses records, under any other faults. `None` if no round can have that.
+    /// As [`Self::new`], but in most rounds one broker loses records or has a faulty disk, under any other faults. `None` if no round
+    /// can have that.
     pub fn with_data_loss(scenario: Scenario, seed: u64, duration: Duration) -> Option<Schedule> {
         let schedule = Schedule::draw(scenario, seed, duration, true);
         (schedule != Schedule::new(scenario, seed, duration)).then_some(schedule)
+    }
+
+    /// Whether a round has [`Action::FlipBits`].
+    pub fn flips_bits(&self) -> bool {
+        self.tasks.iter().any(|task| matches!(&task.work, Work::Round(steps) if steps.iter().any(Step::flips_bits)))
     }
 
     fn draw(scenario: Scenario, seed: u64, duration: Duration, loses_data: bool) -> Schedule {
@@ -192,6 +207,13 @@ impl Schedule {
         let n_needed = tasks(0).iter().filter(|task| matches!(task.work, Work::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
         Schedule { scenario, seed, tasks: tasks(n_wanted.saturating_sub(n_needed)) }
+    }
+}
+
+impl Step {
+    /// Whether its action is [`Action::FlipBits`].
+    pub fn flips_bits(&self) -> bool {
+        matches!(self.action, Action::FlipBits(_))
     }
 }
 
@@ -229,10 +251,14 @@ impl Action {
             Action::CutPower(_) => Some("power losses"),
             Action::EraseLogs(_) => Some("losses of all logs of a broker"),
             Action::ShortenLogs(_) => Some("losses of the ends of a broker's logs"),
+            Action::FlipBits(_) => Some("times that a broker's records were damaged"),
+            Action::FillDisks(..) => Some("full disks"),
+            Action::FreezeDisk(_) => Some("disks that hang"),
             Action::Restart(_) => Some("restarts with a controlled shutdown"),
             Action::SetClock(..) => Some("steps of a wall clock"),
             Action::Run(command, _) => Some(command.words()),
-            Action::Heal | Action::Resume(_) | Action::Start(_) | Action::StartBrokers | Action::WaitForLog(_) => None,
+            Action::Heal | Action::Resume(_) | Action::RestoreDisks(_) | Action::Start(_) => None,
+            Action::StartBrokers | Action::WaitForLog(_) => None,
         }
     }
 }
@@ -271,6 +297,10 @@ impl fmt::Display for Action {
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
             Action::EraseLogs(node) => write!(f, "kill {node} and erase its logs"),
             Action::ShortenLogs(node) => write!(f, "kill {node} and shorten its logs"),
+            Action::FlipBits(node) => write!(f, "flip bits in the logs of {node}"),
+            Action::FillDisks(node, left) => write!(f, "fill the disks of {node}, up to {left}/16 of the reserve"),
+            Action::FreezeDisk(node) => write!(f, "freeze a disk of {node}"),
+            Action::RestoreDisks(node) => write!(f, "restore the disks of {node}"),
             Action::Start(node) => write!(f, "start {node}"),
             Action::Restart(node) => write!(f, "restart {node}"),
             Action::SetClock(node, ahead) => write!(f, "set the clock of {node} to +{} s", ahead.as_secs()),

@@ -36,6 +36,26 @@ fn failed_file_operations_cost_no_record() {
 }
 
 #[test]
+fn disks_that_are_full_or_hang_cost_no_record() {
+    let how = How { has_disk_faults: true, ..How::default() };
+    let kinds = [
+        How { has_pipelining: true, ..how },
+        How { has_transactions: true, ..how },
+        How { has_data_loss: true, ..how },
+        How { has_data_loss: true, is_on_zookeeper: true, ..how },
+    ];
+    for how in kinds {
+        all_end_well(how, 0..seed_count(4, SEEDS / 2), &["FillDisk(", "has a stalled disk"]);
+    }
+}
+
+#[test]
+fn metadata_that_is_lost_in_a_stall_is_found() {
+    let how = How { has_disk_faults: true, ..How::default() };
+    is_found(how, SeamBug::StallLosesMetadata, "does not come to rest", 0);
+}
+
+#[test]
 fn a_seed_replays_its_partitions_and_file_faults() {
     replays(7, How { has_partitions: true, ..with_file_faults() });
 }

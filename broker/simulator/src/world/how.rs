@@ -29,6 +29,8 @@ pub(crate) struct How {
     pub(crate) has_data_loss: bool,
     /// On top of the other faults, every broker has old batches damaged, each one other batches.
     pub(crate) has_damage: bool,
+    /// On top of the other faults, disks are full or hang. Replicas must not move.
+    pub(crate) has_disk_faults: bool,
     /// The network has partial and one-way partitions, and refuses connections.
     pub(crate) has_partitions: bool,
     /// File operations fail.
@@ -43,7 +45,7 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 10] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 11] {
         [
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
@@ -51,6 +53,7 @@ impl How {
             ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
             ("KEDGE_SIMULATOR_DATA_LOSS", &mut self.has_data_loss),
             ("KEDGE_SIMULATOR_DAMAGE", &mut self.has_damage),
+            ("KEDGE_SIMULATOR_DISK_FAULTS", &mut self.has_disk_faults),
             ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
             ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
             ("KEDGE_SIMULATOR_ZOOKEEPER", &mut self.is_on_zookeeper),
@@ -76,6 +79,9 @@ impl How {
         }
         if self.has_damage {
             plan::add_damage(&mut plan, random);
+        }
+        if self.has_disk_faults {
+            plan::add_disk_faults(&mut plan, random);
         }
         plan
     }

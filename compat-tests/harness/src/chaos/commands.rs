@@ -85,9 +85,18 @@ impl Commands {
         format!("--bootstrap-controller {} {}", self.controllers(), self.login())
     }
 
-    fn features(&self, arguments: &str) -> String {
+    fn to_brokers(&self) -> String {
         let login = self.client_files.as_ref().map(|[file, _]| format!("--command-config {}", file.display()));
-        format!("features --bootstrap-server {} {} {arguments}", self.bootstrap, login.unwrap_or_default())
+        format!("--bootstrap-server {} {}", self.bootstrap, login.unwrap_or_default())
+    }
+
+    fn features(&self, arguments: &str) -> String {
+        format!("features {} {arguments}", self.to_brokers())
+    }
+
+    /// Fails unless every replica is checked, and no damage is left.
+    pub(super) fn scrub(&self) -> Checked<()> {
+        self.must_succeed(&format!("scrub {}", self.to_brokers()))
     }
 
     fn metadata_quorum(&self, arguments: &str) -> String {

@@ -5,11 +5,12 @@
 //!
 //! | Modules | Their part |
 //! |---|---|
-//! | `setup`, `security`, `nodes`, `server`, `clock` | The cluster and its faults |
+//! | `setup`, `security`, `nodes`, `server`, `clock`, `bit_flips` | The cluster and its faults |
 //! | `commands`, `operator`, `restarts`, `elections` | What the operator does |
 //! | `clients` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
+mod bit_flips;
 mod clients;
 mod clock;
 mod commands;
@@ -75,7 +76,7 @@ pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result
     }
     log(site, &schedule.to_string());
     // Only the clients' host reaches the nodes. Threads that this one starts are on that host too.
-    let summary = network.host(CLIENTS).run(|| match Nodes::start(site, &network, schedule.scenario) {
+    let summary = network.host(CLIENTS).run(|| match Nodes::start(site, &network, schedule) {
         Ok(nodes) => Run::new(nodes, schedule, plant).carry_out(schedule, plant),
         Err(anomalies) => Summary { anomalies, ..Summary::default() },
     });
@@ -179,6 +180,10 @@ impl<'a> Run<'a> {
         }
         self.wait_for_recovery()?;
         self.stop_operator();
+        if steps.iter().any(Step::flips_bits) && self.state != State::Stopped {
+            self.nodes.commands.scrub()?;
+            self.summary.count_checked("scrubs that left no damage", 1);
+        }
         if let Some(command) = command {
             self.follow_conversion(command);
         }

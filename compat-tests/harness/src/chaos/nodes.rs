@@ -102,6 +102,12 @@ impl Nodes<'_> {
             }
             Action::EraseLogs(node) => self.server_of(node).erase_logs(),
             Action::ShortenLogs(node) => self.server_of(node).shorten_logs(),
+            Action::FlipBits(node) => return Ok(action.kind().filter(|_| self.server_of(node).flip_bits())),
+            Action::FillDisks(node, left) => {
+                return Ok(action.kind().filter(|_| self.server_of(node).fill_disks(left)));
+            }
+            Action::FreezeDisk(node) => return Ok(action.kind().filter(|_| self.server_of(node).freeze_disk())),
+            Action::RestoreDisks(node) => self.server_of(node).restore_disks(),
             Action::Start(node) => match zookeeper_index(self.roles[&node]) {
                 Some(index) => self.zookeeper.respawn_server(index).unwrap(),
                 None => self.server_of(node).start(),

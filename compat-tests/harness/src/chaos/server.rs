@@ -11,13 +11,15 @@ use kedge_compat_tests::chaos::{
     checks::Anomaly,
     scenario::{LaterStep, Scenario},
 };
-use kedge_real_parts::{ClassPath, Disk, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
+use kedge_real_parts::{ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use super::{Checked, clock::Clock};
+use super::{Checked, bit_flips, clock::Clock};
 use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
 const STILL_REGISTERED: &str = "NodeExistsException";
+/// Kedge's default reserve on a disk as small as these.
+const RESERVE_SHARE: f64 = 0.1;
 
 /// What a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +69,7 @@ pub(super) struct Server {
     process: Option<ManagedProcess>,
     /// Empty for a controller, and where loop devices are not permitted.
     disks: Vec<Disk>,
+    freeze: Option<Freeze>,
     clock: Option<Clock>,
 }
 
@@ -82,6 +85,7 @@ impl Server {
             site: site.clone(),
             process: None,
             disks: log_dirs.filter_map(|path| disk_at_or_skip(site, config, path)).collect(),
+            freeze: None,
             clock: has_own_clock.then(|| Clock::create(config.log_dir().with_file_name("clock"))),
             setup,
         }
@@ -190,6 +194,8 @@ impl Server {
     }
 
     pub(super) fn kill(&mut self) {
+        // A process cannot end while it writes to a frozen disk.
+        self.freeze = None;
         if let Some(mut process) = self.process.take() {
             process.kill_hard();
             Clock::clean_up_after(process.pid());
@@ -217,6 +223,28 @@ impl Server {
                 segment.set_len(segment.metadata().unwrap().len() / 2).unwrap();
             }
         }
+    }
+
+    /// Returns whether a batch was old enough.
+    pub(super) fn flip_bits(&self) -> bool {
+        self.partition_directories().iter().filter(|directory| bit_flips::damage(directory)).count() > 0
+    }
+
+    /// Returns whether it has such disks.
+    pub(super) fn fill_disks(&self, sixteenths_left: u64) -> bool {
+        self.disks.iter().for_each(|disk| disk.leave_free(RESERVE_SHARE * sixteenths_left as f64 / 16.0).unwrap());
+        !self.disks.is_empty()
+    }
+
+    /// Returns whether it has such a disk.
+    pub(super) fn freeze_disk(&mut self) -> bool {
+        self.freeze = self.disks.last().map(|disk| disk.freeze().unwrap());
+        self.freeze.is_some()
+    }
+
+    pub(super) fn restore_disks(&mut self) {
+        self.freeze = None;
+        self.disks.iter().for_each(|disk| disk.leave_free(1.0).unwrap());
     }
 
     /// Without that of the metadata log.

@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use kedge_compat_tests::chaos::scenario::{self, Faults, LaterStep, Scenario};
+use kedge_compat_tests::chaos::{
+    scenario::{self, Faults, LaterStep, Scenario},
+    schedule::Schedule,
+};
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{
@@ -50,16 +53,22 @@ fn settings(scenario: &Scenario) -> Properties {
 
 impl<'a> Nodes<'a> {
     /// Starts ZooKeeper, the brokers in ZooKeeper mode, and the separate controllers if the route has any. It has to run on the clients' host.
-    pub(super) fn start(site: &TestSite, network: &'a Network, scenario: Scenario) -> Checked<Nodes<'a>> {
+    pub(super) fn start(site: &TestSite, network: &'a Network, schedule: &Schedule) -> Checked<Nodes<'a>> {
+        let scenario = schedule.scenario;
         let secrets = Secrets::create(site, scenario.security, &network.addresses());
         let zookeeper = start_zookeeper(site, network, &scenario, secrets.as_ref());
         let connect = zookeeper.connect_string(if scenario.chroot { CHROOT } else { "" });
         let route = if scenario.has_separate_controllers() { Route::Separate } else { Route::Combined };
         let (n_controllers, n_brokers) = (scenario.n_voters(), scenario.brokers);
         let shape = Shape { n_zookeeper_servers: scenario.zookeeper_servers, n_controllers, n_brokers };
+        let mut properties = settings(&scenario).with("zookeeper.connect", &connect);
+        if schedule.flips_bits() {
+            // Some damage is then found and repaired while the round's other faults last.
+            properties = properties.with("kedge.scrub.interval.ms", 5_000);
+        }
         let configs = ClusterBuilder::new(site, route, shape)
             .zookeeper(zookeeper)
-            .properties(&settings(&scenario).with("zookeeper.connect", &connect))
+            .properties(&properties)
             .log_dirs(scenario.log_dirs)
             .each_broker(|config| network.place(broker(site, config, &scenario, secrets.as_ref())))
             .each_controller(|config| network.place(secure_controller(config, secrets.as_ref())))

@@ -18,6 +18,8 @@ const RESTART_INTERVAL_MS: u64 = 2_000;
 const CLOCK_STEPS: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(3_600)];
 /// A node notices a new offset of its clock within a second.
 const CLOCK_INTERVAL_MS: u64 = 1_500;
+/// In sixteenths of the reserve. The first stops producers, the second followers too, and the third the coordinators too.
+const SPACE_LEFT: [u64; 3] = [12, 6, 3];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -29,6 +31,8 @@ enum Kind {
     PowerLoss,
     RollingRestart,
     DataLoss,
+    /// A disk is full, or hangs.
+    Disk,
 }
 
 const KINDS: [Kind; 7] =
@@ -48,7 +52,7 @@ pub(super) struct Targets {
     pub(super) n_zookeeper_servers: usize,
     /// They lack Kedge's safeguards against a power loss that coincides with another fault.
     pub(super) has_apache_brokers: bool,
-    /// One broker may lose records, whatever else fails.
+    /// One broker may lose records, whatever else fails, and disks may be full or hang.
     pub(super) may_lose_data: bool,
 }
 
@@ -149,8 +153,8 @@ impl Draw {
     }
 
     fn next_kind(&mut self, targets: Targets) -> Kind {
-        if targets.may_lose_data && !self.random.one_in(4) {
-            return Kind::DataLoss;
+        if targets.may_lose_data && !self.random.one_in(5) {
+            return if self.random.one_in(4) { Kind::Disk } else { Kind::DataLoss };
         }
         loop {
             match self.unused_kinds.iter().position(|kind| targets.permit(*kind)) {
@@ -188,7 +192,7 @@ impl Round<'_> {
             Kind::RollingRestart => self.add_rolling_restart(victim),
             Kind::PowerLoss => self.add_power_loss(time),
             Kind::DataLoss if self.random.one_in(2) => self.add_data_loss_of_last_replica(),
-            Kind::DataLoss => {
+            Kind::DataLoss | Kind::Disk => {
                 let broker = self.victim(&self.targets.brokers());
                 self.add_overlapping_faults(kind, time, Some(broker));
             }
@@ -299,11 +303,27 @@ impl Round<'_> {
                 }
             }
         }
+        unharmed.retain(|node| matches!(node, Node::Broker(_)));
+        if self.targets.may_lose_data && !unharmed.is_empty() && self.random.one_in(3) {
+            let broker = self.victim(&unharmed);
+            let time = self.later_fault_time();
+            self.add_process_fault(Kind::Disk, broker, time);
+        }
     }
 
     fn add_process_fault(&mut self, kind: Kind, node: Node, time: Range<u64>) {
         let (begin, end) = match kind {
             Kind::Pause => (Action::Pause(node), Action::Resume(node)),
+            Kind::Disk if self.random.one_in(2) => (Action::FreezeDisk(node), Action::RestoreDisks(node)),
+            Kind::Disk => (Action::FillDisks(node, self.random.one_of(&SPACE_LEFT)), Action::RestoreDisks(node)),
+            Kind::DataLoss if self.random.one_in(3) => {
+                self.add(time.start, Action::FlipBits(node));
+                // Either recovery or a scrub is the first to meet the damage.
+                if self.random.one_in(2) {
+                    return;
+                }
+                (Action::Kill(node), Action::Start(node))
+            }
             Kind::DataLoss => {
                 let losses: [fn(Node) -> Action; 3] = [Action::CutPower, Action::EraseLogs, Action::ShortenLogs];
                 (self.random.one_of(&losses)(node), Action::Start(node))

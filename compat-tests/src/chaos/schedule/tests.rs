@@ -104,7 +104,13 @@ fn every_fault_ends_within_its_round() {
                     awaited.insert(Some(node), Action::SetClock(*node, Duration::ZERO)).is_none()
                 }
                 Action::Heal => awaited.remove(&None).is_some(),
-                Action::Resume(node) | Action::Start(node) => awaited.remove(&Some(node)).as_ref() == Some(action),
+                Action::FillDisks(node, _) | Action::FreezeDisk(node) => {
+                    awaited.insert(Some(node), Action::RestoreDisks(*node)).is_none()
+                }
+                Action::Resume(node) | Action::RestoreDisks(node) | Action::Start(node) => {
+                    awaited.remove(&Some(node)).as_ref() == Some(action)
+                }
+                Action::FlipBits(node) => !awaited.contains_key(&Some(node)),
                 Action::Restart(_) => awaited.is_empty(),
                 Action::StartBrokers | Action::Run(..) | Action::WaitForLog(_) => true,
             };
@@ -131,11 +137,20 @@ fn a_power_loss_leaves_one_replica_healthy() {
 
 #[test]
 fn at_most_one_broker_loses_data_in_a_round() {
-    let is_loss =
-        |step: &&Step| matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_));
+    let is_loss = |step: &&Step| {
+        step.flips_bits() || matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_))
+    };
     let counts: BTreeSet<_> =
         rounds_with_data_loss().iter().map(|steps| steps.iter().filter(is_loss).count()).collect();
     assert_eq!(counts, [0, 1].into());
+}
+
+#[test]
+fn runs_with_data_loss_have_every_fault_of_a_disk() {
+    let kinds = |rounds: Vec<Vec<Step>>| -> BTreeSet<_> {
+        rounds.iter().flatten().filter_map(|step| step.action.kind()).collect()
+    };
+    assert_eq!(kinds(rounds_with_data_loss()).difference(&kinds(all_rounds())).count(), 5);
 }
 
 #[test]

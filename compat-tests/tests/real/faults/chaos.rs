@@ -13,8 +13,12 @@ pub(crate) fn run_or_skip(site: &TestSite, schedule: &Schedule, plant: Option<Pl
 }
 
 pub(crate) fn assert_passes(number: u64) {
-    let site = TestSite::new(&format!("chaos-{number}")).unwrap();
-    if let Some(summary) = run_or_skip(&site, &set::run(number).unwrap(), None) {
+    assert_schedule_passes(&format!("chaos-{number}"), &set::run(number).unwrap());
+}
+
+pub(crate) fn assert_schedule_passes(name: &str, schedule: &Schedule) {
+    let site = TestSite::new(name).unwrap();
+    if let Some(summary) = run_or_skip(&site, schedule, None) {
         assert!(summary.anomalies.is_empty(), "{summary}");
     }
 }

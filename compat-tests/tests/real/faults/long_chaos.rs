@@ -7,7 +7,7 @@ use kedge_compat_tests::{
 use kedge_harness::chaos::Plant;
 use kedge_real_parts::TestSite;
 
-use super::chaos::run_or_skip;
+use super::chaos::{assert_schedule_passes, run_or_skip};
 
 /// One test for each run, so that they can run in parallel. Each module is a part of `scripts/test.sh --long`.
 macro_rules! runs {
@@ -41,12 +41,9 @@ mod data_loss {
     use super::*;
 
     fn assert_passes(number: u64) {
-        let site = TestSite::new(&format!("chaos-data-loss-{number}")).unwrap();
         let scenario = set::run(number).unwrap().scenario;
         let schedule = Schedule::with_data_loss(scenario, number, Duration::from_secs(180)).unwrap();
-        if let Some(summary) = run_or_skip(&site, &schedule, None) {
-            assert!(summary.anomalies.is_empty(), "{summary}");
-        }
+        assert_schedule_passes(&format!("chaos-data-loss-{number}"), &schedule);
     }
 
     mod kedge {

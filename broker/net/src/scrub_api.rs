@@ -68,7 +68,7 @@ pub struct ReplicaStatus {
     pub is_offline: bool,
     /// The size of its log.
     pub size_bytes: i64,
-    /// What is left of a scrub that was asked for. None if there is none.
+    /// What is left of a scrub that was asked for, or 0 while a repair replaces segments. None if neither is under way.
     pub pending_bytes: Option<i64>,
     /// A scrub that was asked for has ended. A replica that is stopped and started again forgets those that have not.
     pub was_scrubbed: bool,

@@ -58,6 +58,8 @@ pub(crate) struct Progress {
     pub(crate) scrubbed_bytes: u64,
     pub(crate) corrections: u64,
     pub(crate) repairs: u64,
+    /// A repair is putting its segments in place. The log shows no damage a moment before its files have their names.
+    pub(crate) is_replacing: bool,
 }
 
 impl Progress {
@@ -157,6 +159,7 @@ impl Scrubber {
     pub(crate) fn start_over(&self) {
         for (id, replica) in self.replicas.lock().iter_mut() {
             replica.progress.scrubbed_bytes = 0;
+            replica.progress.is_replacing = false;
             self.suspected.push(*id);
             if replica.progress.is_pending() {
                 self.requested.push(*id);

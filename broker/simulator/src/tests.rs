@@ -90,7 +90,7 @@ fn damage_in_different_places_on_every_broker_is_repaired() {
 
 #[test]
 fn a_repair_that_gives_up_is_found() {
-    is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "damage is not repaired", 0);
+    is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "damage is not repaired", 33);
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn groups_that_are_read_in_part_are_found() {
 fn mistakes_in_transactions_are_found() {
     for (bug, symptom, first_seed) in [
         (PlantedBug::NobodyVerifies, "teller-", 1),
-        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 21),
+        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 32),
         (PlantedBug::FailedWriteStaysPending, "does not come to rest", 1),
         (PlantedBug::UnseenIsDeleted, "teller-", 5),
         (PlantedBug::MarkerIsNotWaitedFor, "teller-", 42),

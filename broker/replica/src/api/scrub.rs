@@ -82,18 +82,21 @@ fn act(
         Action::Repair => scrubber.repair_now(id, &log, Vec::new()),
         Action::AcceptLoss => scrubber.repair_now(id, &log, log.damage()),
     }
-    // In this order, a scrub that counts as done has marked what it found.
+    // In this order, a scrub that counts as done has marked what it found, and a repair that has removed the damage is complete.
+    let scrub = scrubber.progress(id);
+    let damage = log.damage();
     let progress = scrubber.progress(id);
-    let ranges = log.damage().into_iter().take(RANGES_MAX).map(|damage| DamagedRange {
+    let ranges = damage.into_iter().take(RANGES_MAX).map(|damage| DamagedRange {
         start_offset: damage.offsets.start,
         end_offset: damage.offsets.end,
         problem: damage.problem,
     });
     let size_bytes = log.size_bytes();
+    let unscrubbed_bytes = scrub.is_pending().then(|| size_bytes.saturating_sub(scrub.scrubbed_bytes) as i64);
     Some(ReplicaStatus {
         size_bytes: size_bytes as i64,
-        pending_bytes: progress.is_pending().then(|| size_bytes.saturating_sub(progress.scrubbed_bytes) as i64),
-        was_scrubbed: progress.answered > 0,
+        pending_bytes: unscrubbed_bytes.or(progress.is_replacing.then_some(0)),
+        was_scrubbed: scrub.answered > 0,
         corrections: progress.corrections as i64,
         repairs: progress.repairs as i64,
         damage: ranges.collect(),

@@ -174,8 +174,6 @@ impl<'a> Repairer<'a> {
             info!(partition, ?offsets, ?saved_in, "repaired a damaged segment from other replicas");
         }
         self.manager.directory_moves.look_again();
-        ReplicaMetrics::add(&self.manager.context.metrics.repaired_segments, 1);
-        self.manager.context.scrubber.update(self.partition.id(), |progress| progress.repairs += 1);
         Ok(())
     }
 
@@ -321,6 +319,16 @@ impl<'a> Repairer<'a> {
 
     /// `removes_records`: the old segments may have something that the new ones lack, so they are saved.
     fn commit(&self, repair: Repair<'_>, removes_records: bool) -> Result<Vec<std::path::PathBuf>, LogError> {
-        may_block(|| repair.commit(removes_records && !self.manager.config.truncated_retention.keeps_nothing()))
+        let (context, id) = (&self.manager.context, self.partition.id());
+        context.scrubber.update(id, |progress| progress.is_replacing = true);
+        let saves = removes_records && !self.manager.config.truncated_retention.keeps_nothing();
+        let saved_in = may_block(|| repair.commit(saves));
+        let count = u64::from(saved_in.is_ok());
+        ReplicaMetrics::add(&context.metrics.repaired_segments, count);
+        context.scrubber.update(id, |progress| {
+            progress.repairs += count;
+            progress.is_replacing = false;
+        });
+        saved_in
     }
 }

@@ -73,7 +73,9 @@ async fn run_scrub(pair: &Pair, indexes: &[usize], then: Action) -> Vec<Option<S
     ask_all(Action::Start);
     until(|| ask_all(Action::Describe).iter().all(|status| status.pending_bytes.is_none())).await;
     ask_all(then);
-    until(|| ask_all(Action::Describe).iter().all(|it| it.damage.is_empty() || it.repair_failure.is_some())).await;
+    let has_ended =
+        |it: &ReplicaStatus| it.pending_bytes.is_none() && (it.damage.is_empty() || it.repair_failure.is_some());
+    until(|| ask_all(Action::Describe).iter().all(has_ended)).await;
     ask_all(Action::Describe).into_iter().map(|status| status.repair_failure).collect()
 }
 

@@ -101,7 +101,7 @@ fn no_record_is_removed_against_the_configs_of_its_topic() {
 
 #[test]
 fn a_segment_that_a_failed_roll_leaves_behind_is_found() {
-    is_found(with_file_faults(), SeamBug::FailedRollLeavesSegment, "recovers it up to", 10);
+    is_found(with_file_faults(), SeamBug::FailedRollLeavesSegment, "recovers it up to", 20);
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn configs_that_are_missed_during_a_start_are_found() {
 
 #[test]
 fn configs_that_are_not_read_for_a_recreated_topic_are_found() {
-    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 47);
+    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 67);
 }
 
 #[test]

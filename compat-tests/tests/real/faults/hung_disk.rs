@@ -88,6 +88,7 @@ fn a_hung_disk_stops_only_its_own_partitions_and_then_goes_offline() {
     }
     // The writes that were stuck have returned now.
     load.wait_for_more(100, SOON);
+    nodes[0].stop();
     nodes[0].restart();
     all_in_sync(&bootstrap);
     assert_eq!(load.stop_and_judge(SOON).faults, []);

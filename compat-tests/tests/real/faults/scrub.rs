@@ -117,6 +117,7 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
     let output = scrub(cluster, &["--topic", "single"]);
     assert!(output.stdout.contains("single-0 on broker 3 is damaged:\n  offset 4: "), "{}", output.stdout);
     assert!(output.success().is_err());
+    cluster.brokers[2].kill();
     cluster.brokers[2].restart();
     let broker = &cluster.brokers[2];
     wait_for("the error", || fetch(broker, "single", 4) == ErrorCode::CORRUPT_MESSAGE);

@@ -40,10 +40,18 @@ impl Segment {
                         tracing::warn!("{} at byte {position}: {problem}", path.display());
                         break;
                     }
+                    let end = position + header.size_bytes() as u64;
+                    if header.base_offset > next_offset && self.begins_below(end, size_on_disk, header.next_offset())? {
+                        tracing::warn!(
+                            "{} at byte {position}: the offset is above that of the next batch",
+                            path.display()
+                        );
+                        break;
+                    }
                     builder.add(self, &header, position, config)?;
                     visit(&header, bytes);
                     next_offset = header.next_offset();
-                    valid_bytes = position + header.size_bytes() as u64;
+                    valid_bytes = end;
                 }
                 Err(LogError::Corrupt { position, source, .. }) => {
                     tracing::warn!("{} at byte {position}: {source}", path.display());
@@ -62,6 +70,18 @@ impl Segment {
         self.synced_bytes.store(u64::MAX, Ordering::Release);
         self.indexes_synced.store(false, Ordering::Release);
         Ok(size_on_disk - valid_bytes)
+    }
+
+    /// Whether the batch at `position` has a base offset in this segment, but below `offset`. The CRC does not cover an offset, so only
+    /// this tells one that damage has raised from a gap that compaction has left.
+    fn begins_below(&self, position: u64, size_on_disk: u64, offset: i64) -> Result<bool> {
+        let mut bytes = [0; size_of::<i64>()];
+        if position + bytes.len() as u64 > size_on_disk {
+            return Ok(false);
+        }
+        self.log.read_at(&mut bytes, position)?;
+        // Zeros are a torn write, and no offset.
+        Ok((self.base_offset.max(1)..offset).contains(&i64::from_be_bytes(bytes)))
     }
 
     pub(super) fn check(

@@ -514,6 +514,18 @@ fn recovery_saves_the_committed_records_that_it_cuts() {
 }
 
 #[test]
+fn recovery_does_not_keep_a_batch_with_a_raised_offset() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    fs::remove_file(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
+    let path = &files(&bench, "log")[0];
+    let bytes = fs::read(path).unwrap();
+    let batch = BatchIter::new(&bytes).nth(1).unwrap().unwrap();
+    change(path, |bytes| bytes[batch.position + 7] |= 0x40);
+    assert_eq!(start(&bench).log.log_end_offset(), batch.header.base_offset);
+}
+
+#[test]
 fn a_removed_log_stays_readable_over_a_restart_until_it_is_deleted() {
     let bench = written();
     let replica = start(&bench);

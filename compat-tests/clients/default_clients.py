@@ -35,9 +35,7 @@ def main(settings: dict[str, str], history: int, topic: str, name: str) -> None:
     producer = confluent_kafka.Producer(settings)
     # Without this, a consumer that stops reading logs nothing that shows whether it or a broker is at fault.
     debug = {"debug": "broker,metadata,cgrp"}
-    # librdkafka 2.16 can deadlock when it returns to the bootstrap servers; see docs/limits.md.
-    recovery = {"metadata.recovery.strategy": "none"}
-    consumer = confluent_kafka.Consumer(settings | debug | recovery | {"group.id": name, "auto.offset.reset": "earliest"})
+    consumer = confluent_kafka.Consumer(settings | debug | {"group.id": name, "auto.offset.reset": "earliest"})
     consumer.subscribe([topic])
     is_producing = True
     for sequence in itertools.count():

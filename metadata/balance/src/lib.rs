@@ -34,4 +34,4 @@ mod shares;
 
 pub use balancer::{Balancer, Orders, Step};
 pub use load::{BrokerLoad, DirectoryLoad, Load, Room, Traffic};
-pub use plan::{Goal, Limits, Move, Plan, Refusal, Why, plan};
+pub use plan::{Goal, Limits, Move, Plan, Refusal, Why, imbalance, plan};

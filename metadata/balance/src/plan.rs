@@ -138,11 +138,7 @@ pub struct Plan {
 pub fn plan(image: &Image, load: &Load, limits: &Limits) -> Plan {
     let cluster = Cluster::new(image, load, limits);
     let waits = if limits.spread { reasons_to_wait(&cluster) } else { Vec::new() };
-    let bands = (limits.spread && waits.is_empty()).then(|| {
-        let judged =
-            cluster.brokers.iter().zip(&cluster.fair).map(|(broker, fair)| broker.is_staying().then_some(*fair));
-        Bands::new(&judged.collect::<Vec<_>>(), MEASURES_OF_REPLICAS, limits.margin)
-    });
+    let bands = (limits.spread && waits.is_empty()).then(|| replica_bands(&cluster, limits.margin));
     let least_bytes = least_bytes(&cluster, bands.as_ref(), limits.spread);
     let mut best = attempt(&cluster, bands.as_ref(), limits, limits.seed, false);
     let mut steps = best.steps;
@@ -165,6 +161,24 @@ pub fn plan(image: &Image, load: &Load, limits: &Limits) -> Plan {
     plan.refusals.extend(waits);
     plan.refusals.sort_by_key(|refusal| (refusal.goal, refusal.broker, refusal.partition));
     plan
+}
+
+/// How far the brokers are from even shares of replicas, bytes and writes, in multiples of an average broker's share. It is zero if
+/// all are within the margin.
+///
+/// A plan that copies only for [`Goal::Even`] either brings this to zero, or lowers it by at least a tenth of the bytes that it copies,
+/// in the same unit. Rebalancing therefore ends while the load stays the same. It does not end after a fixed number of plans: where
+/// no single move helps, each plan searches at random for moves that help together, and may find some that the last one missed.
+pub fn imbalance(image: &Image, load: &Load, limits: &Limits) -> f64 {
+    let cluster = Cluster::new(image, load, limits);
+    let bands = replica_bands(&cluster, limits.margin);
+    let has = Draft::new(&cluster, limits.seed, false).has;
+    if bands.is_due(&has) { bands.outside_all(&has) } else { 0.0 }
+}
+
+fn replica_bands(cluster: &Cluster<'_>, margin: f64) -> Bands<MEASURES> {
+    let judged = cluster.brokers.iter().zip(&cluster.fair).map(|(broker, fair)| broker.is_staying().then_some(*fair));
+    Bands::new(&judged.collect::<Vec<_>>(), MEASURES_OF_REPLICAS, margin)
 }
 
 /// Shares are not evened out while a broker is away, or has not said what it holds.

@@ -2,11 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_balance::{Goal, Limits, Plan, Refusal, Why, plan};
+use kedge_balance::{Goal, Limits, Plan, Refusal, Why, imbalance, plan};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use proptest::prelude::*;
 
 use crate::common::{GB, Site};
+
+/// The plans that a cluster may need, apart from those that only the random search finds.
+const ROUNDS_MAX: usize = 12;
+/// The planner rounds to this when it compares two drafts.
+const COST_PRECISION: f64 = 1e-6;
 
 fn limits() -> Limits {
     Limits { effort: 20_000, ..Limits::default() }
@@ -121,26 +126,78 @@ fn check_rules(site: &Site, limits: &Limits, plan: &Plan) {
     assert_eq!(plan.bytes, plan.moves.iter().map(|step| step.bytes).sum::<u64>());
 }
 
+/// Checks the gain that [`imbalance`] promises. A replica has at least 1 GB here, so the gain has a fixed minimum, and the imbalance
+/// divided by that minimum bounds the number of such plans.
+fn check_gain(site: &Site, limits: &Limits, before: f64, copied_bytes: u64) {
+    let brokers = site.image.cluster.brokers.values();
+    let staying = brokers.filter(|it| it.is_active() && !limits.leaving.contains(&it.broker_id)).count();
+    let mean_bytes = site.used().values().sum::<u64>() as f64 / staying as f64;
+    let gain_min = 0.1 * copied_bytes as f64 / mean_bytes - COST_PRECISION;
+    let after = imbalance(&site.image, &site.load(), limits);
+    assert!(
+        after < before && (after == 0.0 || before - after >= gain_min),
+        "copying {copied_bytes} bytes changed the imbalance from {before} to {after}"
+    );
+}
+
+/// Checks and carries out plans for a random cluster until one is empty, and returns how many had moves.
+fn rebalance(seed: u64) -> usize {
+    let (mut site, limits) = random_site(seed);
+    let without_search = Limits { effort: 0, ..limits.clone() };
+    let first = plan(&site.image, &site.load(), &limits);
+    let mut bytes = 0;
+    let mut rounds = 0;
+    let mut ordinary_rounds = 0;
+    loop {
+        let load = site.load();
+        let next = plan(&site.image, &load, &limits);
+        assert!(rounds > 0 || next == first, "the same input gives the same plan");
+        check_rules(&site, &limits, &next);
+        if next.moves.is_empty() {
+            break;
+        }
+        let only_evens_out = next.bytes > 0 && next.moves.iter().all(|step| step.goal >= Goal::Even);
+        // How often the random search finds a way out of a dead end is a matter of chance, so only `check_gain` limits that.
+        let leaves_dead_end = only_evens_out && plan(&site.image, &load, &without_search).bytes == 0;
+        rounds += 1;
+        ordinary_rounds += usize::from(!leaves_dead_end);
+        assert!(ordinary_rounds <= ROUNDS_MAX, "seed {seed}: still {} moves in round {rounds}", next.moves.len());
+        let before = imbalance(&site.image, &load, &limits);
+        bytes += next.bytes;
+        next.moves.iter().for_each(|step| site.carry_out(step));
+        if only_evens_out {
+            check_gain(&site, &limits, before, next.bytes);
+        }
+    }
+    assert!(
+        bytes >= first.least_bytes || !first.refusals.is_empty(),
+        "{bytes} is below the bound of {}",
+        first.least_bytes
+    );
+    rounds
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn every_plan_keeps_the_rules_and_comes_to_an_end(seed: u64) {
-        let (mut site, limits) = random_site(seed);
-        let mut bytes = 0;
-        let first = plan(&site.image, &site.load(), &limits);
-        for round in 0.. {
-            let next = plan(&site.image, &site.load(), &limits);
-            prop_assert_eq!(round == 0, round == 0 && next == first, "the same twice");
-            check_rules(&site, &limits, &next);
-            if next.moves.is_empty() {
-                break;
-            }
-            prop_assert!(round < 12, "still {} moves after {} rounds", next.moves.len(), round);
-            bytes += next.bytes;
-            next.moves.iter().for_each(|step| site.carry_out(step));
-        }
-        prop_assert!(bytes >= first.least_bytes || !first.refusals.is_empty(), "{bytes} is below the bound of {}", first.least_bytes);
+        rebalance(seed);
+    }
+}
+
+/// With 70 partitions on 22 brokers, no single move helps after two plans. The search then improves the placement eleven more times.
+#[test]
+fn a_cluster_with_many_dead_ends_gets_more_even_with_every_plan() {
+    rebalance(13_034_824_037_559_326_927);
+}
+
+/// The seeds are fixed, so that the plans of the random search can count too.
+#[test]
+fn ordinary_clusters_need_few_plans() {
+    for seed in 0..300 {
+        let rounds = rebalance(seed);
+        assert!(rounds <= ROUNDS_MAX, "seed {seed}: {rounds} plans");
     }
 }
 

@@ -1,10 +1,14 @@
 //! The conditions of a run: the machine and who else uses it, the build, and the date.
 
-use std::{path::Path, process::Command, time::SystemTime};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    process::Command,
+    time::SystemTime,
+};
 
 use chrono::{DateTime, Utc};
 use kedge_compat_tests::benchmark::{Usage, foreign_share};
-use kedge_real_parts::KedgeProcess;
 use sha2::{Digest, Sha256};
 
 /// Processor time until now.
@@ -45,10 +49,20 @@ pub(crate) fn commit() -> Option<String> {
     git(&["rev-parse", "--short=8", "HEAD"])
 }
 
-/// Of the Kedge binary, in hexadecimal.
-pub(crate) fn binary_sha256() -> String {
-    let binary = std::fs::read(KedgeProcess::binary().unwrap()).unwrap();
-    Sha256::digest(binary).iter().map(|byte| format!("{byte:02x}")).collect()
+/// A Kedge binary.
+#[derive(Clone)]
+pub(crate) struct Binary {
+    /// Absolute, because nodes start in other directories.
+    pub(crate) path: PathBuf,
+    /// In hexadecimal.
+    pub(crate) sha256: String,
+}
+
+impl Binary {
+    pub(crate) fn read(path: PathBuf) -> io::Result<Binary> {
+        let sha256 = Sha256::digest(std::fs::read(&path)?).iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(Binary { path: std::path::absolute(path)?, sha256 })
+    }
 }
 
 /// In UTC.

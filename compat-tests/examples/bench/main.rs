@@ -18,15 +18,21 @@ use std::{
     time::Instant,
 };
 
-use clap::Parser;
+use clap::{
+    Parser,
+    builder::{PathBufValueParser, TypedValueParser},
+};
 use kedge_compat_tests::benchmark::{
     CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg,
 };
-use kedge_real_parts::TestSite;
+use kedge_real_parts::{KedgeProcess, TestSite};
 
-use self::cases::{ALL, Case, Measure, Subject, Turn};
+use self::{
+    cases::{ALL, Case, Measure, Subject, Turn},
+    machine::Binary,
+};
 
-/// Measures Kedge and Apache Kafka in turn, and prints a table (Markdown)
+/// Measures Kedge and Apache Kafka, or two Kedge binaries, in turn, and prints a table (Markdown)
 #[derive(Parser)]
 #[command(name = "cargo xtask bench")]
 struct Arguments {
@@ -36,6 +42,13 @@ struct Arguments {
     /// Measures only Kedge
     #[arg(long)]
     alone: bool,
+    /// Compares Kedge with this other Kedge binary instead of Apache Kafka
+    #[arg(long, value_name = "BINARY", conflicts_with = "alone")]
+    #[arg(value_parser = PathBufValueParser::new().try_map(Binary::read))]
+    baseline: Option<Binary>,
+    /// Makes each Kedge broker scrub all the time, at up to this many MiB per second; not in migrations and the handover
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u16).range(1..))]
+    scrub: Option<u16>,
     /// Rounds of each case that count; by default what the case says
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
@@ -48,11 +61,11 @@ struct Arguments {
     /// Saves every value to this file after each case
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Continues the run that --json has saved, with the cases that it lacks; the binary and the machine must be the same
+    /// Continues the run that --json has saved, with the cases that it lacks; the binaries and the machine must be the same
     #[arg(long, requires = "json")]
     resume: bool,
     /// Replaces the results in this page, and writes their chart beside it; this needs all cases, and a committed source tree
-    #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "alone"])]
+    #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "alone", "baseline", "scrub"])]
     write: Option<PathBuf>,
 }
 
@@ -99,7 +112,9 @@ fn initial_outcome(arguments: &Arguments) -> Result<Outcome, String> {
     let conditions = Conditions {
         machine: machine::describe(),
         commit: machine::commit(),
-        binary_sha256: machine::binary_sha256(),
+        binary_sha256: Binary::read(KedgeProcess::binary().unwrap()).unwrap().sha256,
+        baseline_sha256: arguments.baseline.as_ref().map(|baseline| baseline.sha256.clone()),
+        scrub_mib_per_second: arguments.scrub,
         size_percent: arguments.size,
         foreign_percent: arguments.foreign,
     };
@@ -138,7 +153,11 @@ impl Run<'_> {
     /// As many rounds as are wanted. One with other load is repeated, but not more often than that.
     fn rounds(&mut self, case: &Case) -> Result<Vec<Round>, String> {
         let wanted = self.arguments.rounds.map_or(case.rounds, usize::from);
-        let systems = if self.arguments.alone { System::ONLY_KEDGE } else { case.systems };
+        let systems = match self.arguments.baseline {
+            Some(_) => System::KEDGE_AND_BASELINE,
+            None if self.arguments.alone => System::ONLY_KEDGE,
+            None => case.systems,
+        };
         let mut turns: Vec<(System, Turn)> =
             systems.iter().map(|system| (*system, self.begin(case, *system))).collect();
         let mut rounds = Vec::new();
@@ -160,7 +179,15 @@ impl Run<'_> {
     fn begin(&self, case: &Case, system: System) -> Turn {
         let name = format!("bench-{}", case.name);
         let size = self.arguments.size.into();
-        let subject = move || Subject { site: TestSite::new(&name).unwrap(), system, size };
+        let scrub_mib_per_second = self.arguments.scrub;
+        let baseline = self.arguments.baseline.clone().filter(|_| system == System::Baseline);
+        let subject = move || {
+            let site = TestSite::new(&name).unwrap();
+            if let Some(baseline) = &baseline {
+                site.set_variable("KEDGE_BIN", &baseline.path.to_string_lossy());
+            }
+            Subject { site, system, size, scrub_mib_per_second }
+        };
         match case.measure {
             Measure::Anew(measure) => Box::new(move || measure(&subject())),
             Measure::Warm(begin) => begin(subject()),

@@ -21,6 +21,8 @@ use crate::cases::Subject;
 /// How long idle nodes are left alone before they are watched, and how long they are watched.
 const SETTLING: Duration = Duration::from_secs(2);
 const IDLING: Duration = Duration::from_secs(20);
+/// By default, the scrub begins only a minute after the start, and reads each log once a week.
+const SCRUB_INTERVAL_MS: u64 = 1_000;
 
 impl Subject {
     /// Starts a node for each configuration, Apache's as its own scripts would, and waits until the cluster has them all.
@@ -49,11 +51,20 @@ impl Subject {
 
     fn spawn(&self, config: KafkaConfig) -> Node {
         let program = match self.system {
-            System::Kedge => return Node::spawn(&self.site, Program::Kedge, config, TEST_CLUSTER_ID),
+            System::Kedge | System::Baseline => {
+                return Node::spawn(&self.site, Program::Kedge, self.with_scrub(config), TEST_CLUSTER_ID);
+            }
             System::Apache3 => Program::Apache(ClassPath::Kafka3_9_2),
             System::Apache4 => Program::Apache(ClassPath::Kafka4_4_0),
         };
         Node::spawn(&self.site, program, config.as_shipped(), TEST_CLUSTER_ID)
+    }
+
+    fn with_scrub(&self, config: KafkaConfig) -> KafkaConfig {
+        let Some(mib_per_second) = self.scrub_mib_per_second else { return config };
+        config
+            .with("kedge.scrub.interval.ms", SCRUB_INTERVAL_MS)
+            .with("kedge.scrub.max.bytes.per.second", u64::from(mib_per_second) << 20)
     }
 }
 
@@ -77,10 +88,15 @@ pub(crate) fn wait_for_controller(address: &str, n_brokers: usize) -> String {
     })
 }
 
+/// Sends a signal to a running node, without waiting for its effect.
+pub(crate) fn signal(node: &mut Node, signal: Signal) {
+    kill_process(Pid::from_raw(node.process().pid() as i32).expect("a process has an id"), signal).unwrap();
+}
+
 /// Sends SIGTERM, and waits until the node has ended. Unlike [`Node::stop`], it looks often enough to measure that, and waits longer.
 pub(crate) fn terminate(node: &mut Node) {
+    signal(node, Signal::TERM);
     let process = node.process();
-    kill_process(Pid::from_raw(process.pid() as i32).expect("a process has an id"), Signal::TERM).unwrap();
     poll("the end of a node", || process.exit_status().ok_or_else(|| "it runs".to_owned()));
 }
 

@@ -27,6 +27,11 @@ pub(crate) fn produce_sized(
     run(tool.args([&format!("batch.size={batch_size}"), "acks=1", "linger.ms=5"]), more);
 }
 
+/// As [`produce`], with acks=all and the client's default batches of 16 KiB.
+pub(crate) fn produce_replicated(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
+    run(JavaTool::producer_performance(site, bootstrap, topic, records, RECORD_SIZE), &["acks=all", "linger.ms=5"]);
+}
+
 /// `kafka-consumer-perf-test`: that many records from the beginning.
 pub(crate) fn consume(site: &TestSite, bootstrap: &str, topic: &str, records: usize, more: &[&str]) {
     let tool = JavaTool::new(site, "org.apache.kafka.tools.ConsumerPerformance");

@@ -44,6 +44,11 @@ pub(crate) struct Trio {
 
 impl Trio {
     pub(crate) fn start(subject: &Subject, store: Store) -> Trio {
+        Trio::start_with(subject, store, |config| config)
+    }
+
+    /// Applies `configure` to each broker's configuration first.
+    pub(crate) fn start_with(subject: &Subject, store: Store, configure: fn(KafkaConfig) -> KafkaConfig) -> Trio {
         let site = &subject.site;
         let (configs, zookeeper) = match store {
             Store::ZooKeeper => {
@@ -54,7 +59,12 @@ impl Trio {
             }
             Store::Quorum => (combined_configs(site, &Properties::new()), None),
         };
-        Trio { nodes: subject.start(with_fast_failover(configs)), zookeeper }
+        let configs = with_fast_failover(configs).into_iter().map(configure).collect();
+        Trio { nodes: subject.start(configs), zookeeper }
+    }
+
+    pub(crate) fn nodes(&mut self) -> &mut [Node] {
+        &mut self.nodes
     }
 
     /// The ids of the other two.

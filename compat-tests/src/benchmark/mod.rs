@@ -18,6 +18,8 @@ pub use page::{CHART_FILE, grouped, into_page, to_markdown};
 pub enum System {
     /// Kedge.
     Kedge,
+    /// Another Kedge binary, such as that of an earlier commit.
+    Baseline,
     /// The last Apache Kafka that supports ZooKeeper.
     Apache3,
     /// The newest Apache Kafka.
@@ -25,17 +27,20 @@ pub enum System {
 }
 
 impl System {
-    /// In the order of a round.
+    /// Kedge and every Apache Kafka, in the order of a round.
     pub const ALL: &[System] = &[System::Kedge, System::Apache3, System::Apache4];
     /// For what Apache Kafka 4 has dropped.
     pub const WITHOUT_APACHE_4: &[System] = &[System::Kedge, System::Apache3];
     /// For what Apache Kafka cannot do at all, or not on a small machine.
     pub const ONLY_KEDGE: &[System] = &[System::Kedge];
+    /// For every case of a run that has a baseline.
+    pub const KEDGE_AND_BASELINE: &[System] = &[System::Kedge, System::Baseline];
 
     /// As tables and the chart name it.
     pub fn name(self) -> &'static str {
         match self {
             System::Kedge => "Kedge",
+            System::Baseline => "Baseline",
             System::Apache3 => "Apache Kafka 3.9.2",
             System::Apache4 => "Apache Kafka 4.4.0",
         }
@@ -151,7 +156,7 @@ pub fn lines(case: &str, rounds: &[Round]) -> Vec<Line> {
             figure: figure.name.clone(),
             headline: figure.headline.clone(),
             better: figure.better,
-            rounds: System::ALL.iter().filter_map(values).collect(),
+            rounds: rounds[0].keys().filter_map(values).collect(),
         }
     };
     figures.iter().enumerate().map(line).collect()
@@ -166,6 +171,10 @@ pub struct Conditions {
     pub commit: Option<String>,
     /// The SHA-256 digest of the Kedge binary.
     pub binary_sha256: String,
+    /// That of the baseline, if the run has one.
+    pub baseline_sha256: Option<String>,
+    /// The rate at which Kedge scrubs throughout the run, in MiB per second. None with the default settings.
+    pub scrub_mib_per_second: Option<u16>,
     /// How much of the work of each case is done, in percent.
     pub size_percent: u16,
     /// The share of the machine that other processes may have in a round that counts, in percent.
@@ -212,6 +221,8 @@ mod tests {
             machine: "2 × AMD EPYC, 24 GiB, Linux 6.18".to_owned(),
             commit: Some("0123abcd".to_owned()),
             binary_sha256: "00".to_owned(),
+            baseline_sha256: None,
+            scrub_mib_per_second: None,
             size_percent: 100,
             foreign_percent: 5.0,
         };

@@ -10,12 +10,17 @@ const END: &str = "<!-- /measured -->";
 const NOT_MEASURED: &str = "–";
 const VALUE_COLUMNS: &str = "Kedge | Apache Kafka 3.9.2 | Apache Kafka 4.4.0 | Factor to 3.9.2 | Factor to 4.4.0";
 
-/// The conditions of the run, the main figures with their chart, and all figures.
+/// The conditions of the run, the main figures with their chart, and all figures. A run with a baseline has a single table.
 pub fn to_markdown(outcome: &Outcome) -> String {
     let mut text = introduction(outcome);
+    if outcome.conditions.baseline_sha256.is_some() {
+        text += "\n| Case | Figure | Rounds | Kedge | Baseline | Factor to the baseline |\n|---|---|---|---|---|---|\n";
+        text.extend(outcome.lines.iter().map(|line| row(line, System::KEDGE_AND_BASELINE)));
+        return text;
+    }
     let main_row = |line: &Line| {
         let ratio = |system| line.ratio(system).map(|ratio| format!("{} ×", short(ratio.median)));
-        Some(format!("| {} | {} |\n", line.headline.as_ref()?, values(line, ratio)))
+        Some(format!("| {} | {} |\n", line.headline.as_ref()?, values(line, System::ALL, ratio)))
     };
     let main_rows: String = outcome.lines.iter().filter_map(main_row).collect();
     if !main_rows.is_empty() {
@@ -27,16 +32,24 @@ pub fn to_markdown(outcome: &Outcome) -> String {
     text += &format!(
         "\n## All figures\n\n| Case | Figure | Rounds | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|---|---|\n"
     );
-    text.extend(outcome.lines.iter().map(row));
+    text.extend(outcome.lines.iter().map(|line| row(line, System::ALL)));
     text
 }
 
 fn introduction(outcome: &Outcome) -> String {
-    let Conditions { machine, commit, size_percent, foreign_percent, .. } = &outcome.conditions;
-    let build = commit.as_ref().map_or("an uncommitted build".to_owned(), |commit| format!("commit `{commit}`"));
+    let Conditions { machine, commit, binary_sha256, baseline_sha256, size_percent, foreign_percent, .. } =
+        &outcome.conditions;
+    let build = match (baseline_sha256, commit) {
+        // Neither binary has to come from this source tree.
+        (Some(baseline), _) => format!("the binary `{binary_sha256:.12}` and the baseline `{baseline:.12}` (SHA-256)"),
+        (None, Some(commit)) => format!("commit `{commit}`"),
+        (None, None) => "an uncommitted build".to_owned(),
+    };
+    let scrub =
+        outcome.conditions.scrub_mib_per_second.map_or(String::new(), |rate| format!(", with `--scrub {rate}`"));
     let size = if *size_percent == 100 { String::new() } else { format!(", at {size_percent} % of each case's size") };
     format!(
-        "Measured in one run on {}, with {build}, on {machine}{size}.\n\
+        "Measured in one run on {}, with {build}, on {machine}{size}{scrub}.\n\
          Rounds that were repeated because other processes used more than {foreign_percent} % of the machine: {}.\n",
         outcome.date, outcome.discarded_rounds
     )
@@ -57,20 +70,20 @@ pub fn grouped(number: usize) -> String {
     }
 }
 
-fn row(line: &Line) -> String {
+fn row(line: &Line, systems: &[System]) -> String {
     let rounds = line.rounds.get(&System::Kedge).map_or(0, Vec::len);
     let with_range = |Spread { median, lowest, highest }| match rounds {
         1 => format!("{} ×", short(median)),
         _ => format!("{} × ({}–{})", short(median), short(lowest), short(highest)),
     };
-    let values = values(line, |system| line.ratio(system).map(with_range));
+    let values = values(line, systems, |system| line.ratio(system).map(with_range));
     format!("| `{}` | {} | {rounds} | {values} |\n", line.case, line.figure)
 }
 
-/// The cells under [`VALUE_COLUMNS`].
-fn values(line: &Line, ratio: impl Fn(System) -> Option<String>) -> String {
-    let medians = System::ALL.iter().map(|system| line.spread(*system).map(|values| short(values.median)));
-    let cells = medians.chain([System::Apache3, System::Apache4].map(ratio));
+/// The median of each system, and then Kedge's factor to each of the others.
+fn values(line: &Line, systems: &[System], ratio: impl Fn(System) -> Option<String>) -> String {
+    let medians = systems.iter().map(|system| line.spread(*system).map(|values| short(values.median)));
+    let cells = medians.chain(systems.iter().copied().filter(|system| *system != System::Kedge).map(ratio));
     cells.map(|cell| cell.unwrap_or_else(|| NOT_MEASURED.to_owned())).collect::<Vec<_>>().join(" | ")
 }
 
@@ -87,7 +100,23 @@ pub(super) fn short(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::tests::outcome, *};
+    use super::{
+        super::{Figure, Round, lines, tests::outcome},
+        *,
+    };
+
+    #[test]
+    fn a_baseline_takes_the_place_of_apache_kafka() {
+        let figures = |value| vec![Figure::less("p99, ms", value).headline("Latency")];
+        let round = |kedge| Round::from([(System::Kedge, figures(kedge)), (System::Baseline, figures(2.0))]);
+        let mut outcome = Outcome { lines: lines("latency", &[1.0, 4.0, 2.5].map(round)), ..outcome() };
+        outcome.conditions.baseline_sha256 = Some("0123456789abcdef".to_owned());
+        outcome.conditions.scrub_mib_per_second = Some(4);
+        let text = to_markdown(&outcome);
+        assert!(text.contains("the baseline `0123456789ab`") && text.contains("`--scrub 4`"), "{text}");
+        assert!(text.ends_with("| `latency` | p99, ms | 3 | 2.50 | 2.00 | 0.80 × (0.50–2.00) |\n"), "{text}");
+        assert!(!text.contains("Apache"), "{text}");
+    }
 
     #[test]
     fn a_run_of_another_size_or_without_a_commit_says_so() {

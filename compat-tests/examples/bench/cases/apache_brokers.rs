@@ -47,7 +47,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         .with("leader.imbalance.per.broker.percentage", 10);
     let builder = ApacheMove::builder(&subject.site, 1, BROKERS).properties(&defaults);
     let mut cluster = ApacheMove::start(builder.each_broker(KafkaConfig::as_shipped), Start::MigrationMode);
-    if subject.system != System::Kedge {
+    if matches!(subject.system, System::Apache3 | System::Apache4) {
         cluster.operator.cluster.controllers[0].lose_disks();
     }
     let controller = wait_for_controller(&cluster.config(1).bootstrap(), BROKERS);
@@ -61,7 +61,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     load.wait_for_more(WARM_UP, TIMEOUT);
 
     let (beginning, _controller) = match subject.system {
-        System::Kedge => (migrate_with_kedge(&cluster), None),
+        System::Kedge | System::Baseline => (migrate_with_kedge(&cluster), None),
         System::Apache3 | System::Apache4 => {
             let (beginning, controller) = migrate_with_apache_kafka(&cluster);
             (beginning, Some(controller))

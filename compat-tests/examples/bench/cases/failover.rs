@@ -18,7 +18,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     Store::BOTH.into_iter().flat_map(|store| measure_on(subject, store)).collect()
 }
 
-fn measure_on(subject: &Subject, store: Store) -> [Figure; 2] {
+fn measure_on(subject: &Subject, store: Store) -> [Figure; 3] {
     let mut trio = Trio::start(subject, store);
     let controller_id = trio.controller_id();
     let [victim_id, other_id] = Trio::others(controller_id);
@@ -51,5 +51,6 @@ fn measure_on(subject: &Subject, store: Store) -> [Figure; 2] {
             noticed,
         ),
         Figure::less(format!("{store}: from detection until every partition has a working leader, s"), led),
+        Figure::less(format!("{store}: the whole failover, s"), noticed + led),
     ]
 }

@@ -31,7 +31,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let topics = Topics::new(TOPICS, subject.part_of(PARTITIONS) as i32);
     let extra = Properties::new().with("min.insync.replicas", 2);
     match subject.system {
-        System::Kedge => {
+        System::Kedge | System::Baseline => {
             let cluster = MigrationCluster::prepare(&subject.site, SHAPE, &extra);
             under_load(&subject.site, &cluster.cluster.bootstrap(), &topics, || cluster.forward())
         }

@@ -20,6 +20,8 @@ mod pipelined;
 mod produce;
 mod quiet;
 mod reassign;
+mod recovery;
+mod replicated;
 mod restart;
 mod streams;
 mod tls;
@@ -31,6 +33,7 @@ use kedge_real_parts::TestSite;
 
 pub(crate) const ALL: &[Case] = &[
     produce::CASE,
+    replicated::CASE,
     consume::CASE,
     old_consumer::CASE,
     latency::CASE,
@@ -45,6 +48,8 @@ pub(crate) const ALL: &[Case] = &[
     restart::CASE,
     large::CASE,
     failover::CASE,
+    recovery::KRAFT,
+    recovery::ZOOKEEPER,
     controller::CASE,
     reassign::CASE,
     migration::CASE,
@@ -73,7 +78,8 @@ pub(crate) struct Case {
 pub(crate) enum Measure {
     /// From nothing in each round.
     Anew(fn(&Subject) -> Vec<Figure>),
-    /// Made ready once; the others idle while this one is measured. For what Java does well only after a while.
+    /// Made ready once; the others idle while this one is measured. For what Java does well only after a while, and for clusters
+    /// that take long to prepare.
     Warm(fn(Subject) -> Turn),
 }
 
@@ -86,6 +92,8 @@ pub(crate) struct Subject {
     pub(crate) system: System,
     /// How much of the work is done, in percent.
     pub(crate) size: usize,
+    /// The value of `--scrub`.
+    pub(crate) scrub_mib_per_second: Option<u16>,
 }
 
 impl Subject {

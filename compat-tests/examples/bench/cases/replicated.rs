@@ -1,0 +1,38 @@
+//! The CPU time that three brokers need for records with three replicas and acks=all.
+
+use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::{combined_configs, partitions::Topics, topics::all_in_sync};
+use kedge_real_parts::Properties;
+
+use super::{Case, Measure, Subject, Turn};
+use crate::{
+    nodes::cpu_seconds_of_each,
+    tools::{RECORD_SIZE, produce_replicated},
+};
+
+pub(crate) const CASE: Case =
+    Case { name: "replicated", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+
+const PARTITIONS: i32 = 6;
+const WARM_UP: usize = 500_000;
+const RECORDS: usize = 300_000;
+
+fn begin(subject: Subject) -> Turn {
+    let mut nodes = subject.start(combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2)));
+    let bootstrap = nodes[0].bootstrap();
+    let topics = Topics::new(1, PARTITIONS);
+    topics.create(&bootstrap, 3);
+    topics.wait_until_usable(&bootstrap);
+    all_in_sync(&bootstrap);
+    produce_replicated(&subject.site, &bootstrap, &topics.names[0], subject.part_of(WARM_UP));
+    Box::new(move || {
+        let records = subject.part_of(RECORDS);
+        let work = || produce_replicated(&subject.site, &bootstrap, &topics.names[0], records);
+        let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
+        let megabytes = (records * RECORD_SIZE) as f64 / 1e6;
+        vec![Figure::more(
+            "MB produced per CPU-second of three brokers, with three replicas and acks=all",
+            megabytes / seconds,
+        )]
+    })
+}

@@ -20,7 +20,7 @@ struct Arguments {
     #[arg(long, value_name = "N", conflicts_with_all = ["seed", "minutes", "data_loss", "Scenario"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=set::size() as u64))]
     run: Option<u64>,
-    /// Adds rounds, so that they take about this long. A replay needs the same value
+    /// Adds rounds until the run has taken this long. A replay needs the same value
     #[arg(long, value_name = "M", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=1440))]
     minutes: u32,
     /// In most rounds, one broker loses or damages records, or its disk is full or hangs, under any other faults

@@ -1,5 +1,6 @@
 //! The checks of a run: pure functions of the clients' history and of what the brokers showed.
 
+mod compacted;
 #[cfg(test)]
 mod tests;
 
@@ -10,6 +11,7 @@ use std::{
 
 use kedge_protocol::ErrorCode;
 
+pub use self::compacted::equal_compacted_replicas;
 use super::history::{GroupPartition, History, NOT_IDEMPOTENT_PRODUCER, Outcome};
 use crate::oracle::{self, Fault, Observation, RecordName};
 
@@ -43,6 +45,8 @@ pub enum Anomaly {
     ConfigNotInForce(Probe),
     /// The replicas of a partition differ from this byte on.
     ReplicasDiffer(String, usize),
+    /// The replicas of a compacted partition differ in this way, which compaction does not explain.
+    CompactedReplicasDiffer(String, String),
     /// Something has not recovered.
     NotRecovered(String),
     /// A node ended by itself, panicked, could not apply the metadata, or removed committed records.
@@ -262,7 +266,7 @@ pub fn equal_replicas(partition: &str, logs: &[Vec<u8>]) -> Option<Anomaly> {
     Some(Anomaly::ReplicasDiffer(partition.to_owned(), n_equal_bytes))
 }
 
-/// Every counter of [`History::progress`] has risen since `before`.
+/// Every counter of [`History::progress`] that `before` has is higher now.
 pub fn clients_progress(before: &BTreeMap<String, usize>, history: &History) -> Vec<Anomaly> {
     let stalled = history.progress().into_iter().filter(|(name, count)| before.get(name) >= Some(count));
     stalled.map(|(name, count)| Anomaly::NotRecovered(format!("{name} stay at {count}"))).collect()
@@ -298,6 +302,7 @@ impl fmt::Display for Anomaly {
                 write!(f, "the leader of {topic} answers {at_limit:?} at max.message.bytes and {above_limit:?} above")
             }
             Anomaly::ReplicasDiffer(partition, byte) => write!(f, "the replicas of {partition} differ at byte {byte}"),
+            Anomaly::CompactedReplicasDiffer(partition, how) => write!(f, "the replicas of {partition} differ: {how}"),
             Anomaly::NotRecovered(what) => write!(f, "not recovered: {what}"),
             Anomaly::NodeFailed(what) => write!(f, "{what}"),
             Anomaly::ClientFailed(what) => write!(f, "a client failed: {what}"),

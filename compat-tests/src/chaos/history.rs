@@ -53,6 +53,8 @@ pub struct MetadataWrite {
 /// The producer of `clients/default_clients.py`. It is not idempotent, so it may duplicate and reorder its records.
 pub const NOT_IDEMPOTENT_PRODUCER: &str = "librdkafka-defaults";
 
+const OFFSET_COMMITS: &str = "offset commits";
+
 /// Everything that the checks need from the clients. Lists are in the order of the reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
@@ -76,6 +78,8 @@ pub struct History {
     pub topic_ids: Vec<String>,
     /// Errors that a client could not continue after.
     pub failures: Vec<String>,
+    /// Kept up to date, because a long run asks for [`Self::progress`] too often to count everything again.
+    counters: BTreeMap<String, usize>,
 }
 
 /// A line that is no report.
@@ -103,16 +107,23 @@ impl History {
             }
             ["commit", group, topic, partition, offset, outcome] => {
                 let commit = Commit { offset: offset.parse().ok()?, outcome: parse_outcome(outcome)? };
+                if commit.outcome == Outcome::Acknowledged {
+                    self.count(OFFSET_COMMITS.to_owned());
+                }
                 self.commits.entry(key(group, topic, partition)?).or_default().push(commit);
             }
             ["write", operation, resource, state, outcome] => {
                 let state = (state != "absent").then(|| state.to_owned());
                 let write = MetadataWrite { operation: operation.to_owned(), state, outcome: parse_outcome(outcome)? };
+                if write.outcome == Outcome::Acknowledged {
+                    self.count(format!("writes that {operation}"));
+                }
                 self.metadata_writes.entry(resource.to_owned()).or_default().push(write);
             }
             ["topic-id", id] => self.topic_ids.push(id.to_owned()),
             ["group", group, ref read @ ..] => {
                 let observation = parse_read(read)?;
+                self.count(History::reads_of(group));
                 self.read_with_defaults.entry(group.to_owned()).or_default().push(observation);
             }
             ["final", "offset", group, topic, partition, offset] => {
@@ -120,8 +131,11 @@ impl History {
             }
             ["final", ref read @ ..] => self.final_log.push(parse_read(read)?),
             _ => match reports::parse(line)? {
-                Report::Acknowledged(observation, _) => self.acknowledged.push(observation),
-                Report::Read(observation) => self.read_by_group.push(observation),
+                Report::Acknowledged(observation, _) => self.acknowledge(observation),
+                Report::Read(observation) => {
+                    self.count(format!("reads of {}-{}", observation.place.topic, observation.place.partition));
+                    self.read_by_group.push(observation);
+                }
                 Report::Failed(what) => self.failures.push(what),
                 Report::Connections { .. } => return None,
             },
@@ -129,29 +143,25 @@ impl History {
         Some(())
     }
 
+    /// Adds a record that was acknowledged.
+    pub fn acknowledge(&mut self, observation: Observation) {
+        self.count(format!("records of {}", observation.record.producer));
+        self.acknowledged.push(observation);
+    }
+
+    fn count(&mut self, counter: String) {
+        *self.counters.entry(counter).or_default() += 1;
+    }
+
+    /// The name of the counter in [`Self::progress`] for a group with default settings.
+    pub fn reads_of(group: &str) -> String {
+        format!("reads of group {group}")
+    }
+
     /// Counters that all rise on a healthy cluster, by what they count.
     pub fn progress(&self) -> BTreeMap<String, usize> {
-        let mut by_producer: BTreeMap<&str, usize> = BTreeMap::new();
-        for observation in &self.acknowledged {
-            *by_producer.entry(&observation.record.producer).or_default() += 1;
-        }
-        let mut counters: BTreeMap<String, usize> =
-            by_producer.into_iter().map(|(producer, count)| (format!("records of {producer}"), count)).collect();
-        let mut by_partition: BTreeMap<(&str, i32), usize> = BTreeMap::new();
-        for Observation { place, .. } in &self.read_by_group {
-            *by_partition.entry((&place.topic, place.partition)).or_default() += 1;
-        }
-        for ((topic, partition), count) in by_partition {
-            counters.insert(format!("reads of {topic}-{partition}"), count);
-        }
-        let commits = self.commits.values().flatten().filter(|commit| commit.outcome == Outcome::Acknowledged);
-        counters.insert("offset commits".to_owned(), commits.count());
-        for (group, read) in &self.read_with_defaults {
-            counters.insert(format!("reads of group {group}"), read.len());
-        }
-        for write in self.metadata_writes.values().flatten().filter(|write| write.outcome == Outcome::Acknowledged) {
-            *counters.entry(format!("writes that {}", write.operation)).or_default() += 1;
-        }
+        let mut counters = self.counters.clone();
+        counters.entry(OFFSET_COMMITS.to_owned()).or_default();
         counters
     }
 }

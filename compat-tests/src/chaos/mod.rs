@@ -5,6 +5,7 @@
 
 pub mod checks;
 pub mod command;
+pub mod damage;
 pub mod history;
 pub mod scenario;
 pub mod schedule;

@@ -1,10 +1,9 @@
 //! The tasks of a run, as a function of its scenario, seed and duration.
 //!
 //! Each task begins on a healthy cluster. Most are rounds, which run one command under up to three overlapping faults, and end them all.
-//! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. A power loss is
-//! combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy. A schedule
-//! [with data loss](Schedule::with_data_loss) drops that restriction while Kedge runs all brokers and the active controller. It also
-//! damages records, and fills and freezes disks.
+//! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. While Kedge runs
+//! several brokers and all voters, one broker may also lose or damage its records under any of these, and disks may be full or hang.
+//! Otherwise a power loss is combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy.
 
 mod draw;
 mod procedure;
@@ -15,11 +14,12 @@ use std::{fmt, time::Duration};
 
 use super::{
     command::Command,
+    damage::DamageKind,
     scenario::{self, Mistake, Scenario},
 };
 
-/// About how long a round and its recovery take.
-const ROUND_TIME: Duration = Duration::from_secs(17);
+/// Less than the average round and its recovery take, so that the spare rounds do not run out early.
+const ROUND_TIME: Duration = Duration::from_secs(10);
 
 /// A node by its role when the round starts, so that a replay hits the same roles whoever has won the elections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,8 +64,8 @@ pub enum Action {
     EraseLogs(Node),
     /// SIGKILL, and the last segment of each of the broker's partitions loses its second half.
     ShortenLogs(Node),
-    /// Flips a bit in one old batch of each of the broker's partitions that matter. A scrub after the round has to leave no damage.
-    FlipBits(Node),
+    /// Damages old records in one place in each of the broker's partitions that matter. A scrub after the round has to leave no damage.
+    Damage(Node, DamageKind),
     /// Leaves only this many sixteenths of their reserve free on the broker's disks.
     FillDisks(Node, u64),
     /// Blocks every write to the broker's last log directory.
@@ -171,6 +171,24 @@ pub struct Task {
     pub work: Work,
     /// The state afterwards.
     pub state: State,
+    /// Set if the task only fills the time.
+    pub spare: Option<Spare>,
+}
+
+/// When a series of spare tasks ends. The clock decides that, because the time of a recovery depends on the machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spare {
+    /// Since the first task.
+    until: Duration,
+    /// The state that the task after the series needs.
+    state: State,
+}
+
+impl Task {
+    /// Whether a run leaves the task out, this long after its first task and in this state.
+    pub fn is_skipped(&self, elapsed: Duration, state: State) -> bool {
+        self.spare.is_some_and(|spare| elapsed >= spare.until && state == spare.state)
+    }
 }
 
 /// See the module.
@@ -180,6 +198,10 @@ pub struct Schedule {
     pub scenario: Scenario,
     /// Also decides what the clients write.
     pub seed: u64,
+    /// The time that the spare tasks fill.
+    pub duration: Duration,
+    /// See [`Self::with_data_loss`].
+    pub favors_data_loss: bool,
     /// In their order.
     pub tasks: Vec<Task>,
 }
@@ -194,26 +216,21 @@ impl Schedule {
     /// can have that.
     pub fn with_data_loss(scenario: Scenario, seed: u64, duration: Duration) -> Option<Schedule> {
         let schedule = Schedule::draw(scenario, seed, duration, true);
-        (schedule != Schedule::new(scenario, seed, duration)).then_some(schedule)
+        (schedule.tasks != Schedule::new(scenario, seed, duration).tasks).then_some(schedule)
     }
 
-    /// Whether a round has [`Action::FlipBits`].
-    pub fn flips_bits(&self) -> bool {
-        self.tasks.iter().any(|task| matches!(&task.work, Work::Round(steps) if steps.iter().any(Step::flips_bits)))
-    }
-
-    fn draw(scenario: Scenario, seed: u64, duration: Duration, loses_data: bool) -> Schedule {
-        let tasks = |n_spare_rounds| procedure::tasks(scenario, seed, n_spare_rounds, loses_data);
+    fn draw(scenario: Scenario, seed: u64, duration: Duration, favors_data_loss: bool) -> Schedule {
+        let tasks = |n_spare_rounds| procedure::tasks(scenario, seed, n_spare_rounds, duration, favors_data_loss);
         let n_needed = tasks(0).iter().filter(|task| matches!(task.work, Work::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
-        Schedule { scenario, seed, tasks: tasks(n_wanted.saturating_sub(n_needed)) }
+        Schedule { scenario, seed, duration, favors_data_loss, tasks: tasks(n_wanted.saturating_sub(n_needed)) }
     }
 }
 
 impl Step {
-    /// Whether its action is [`Action::FlipBits`].
-    pub fn flips_bits(&self) -> bool {
-        matches!(self.action, Action::FlipBits(_))
+    /// Whether its action is [`Action::Damage`].
+    pub fn damages_records(&self) -> bool {
+        matches!(self.action, Action::Damage(..))
     }
 }
 
@@ -251,7 +268,8 @@ impl Action {
             Action::CutPower(_) => Some("power losses"),
             Action::EraseLogs(_) => Some("losses of all logs of a broker"),
             Action::ShortenLogs(_) => Some("losses of the ends of a broker's logs"),
-            Action::FlipBits(_) => Some("times that a broker's records were damaged"),
+            Action::Damage(_, DamageKind::FlippedBit) => Some("times that bits were flipped in a broker's logs"),
+            Action::Damage(_, DamageKind::TornSector) => Some("times that sectors were torn in a broker's logs"),
             Action::FillDisks(..) => Some("full disks"),
             Action::FreezeDisk(_) => Some("disks that hang"),
             Action::Restart(_) => Some("restarts with a controlled shutdown"),
@@ -297,7 +315,8 @@ impl fmt::Display for Action {
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
             Action::EraseLogs(node) => write!(f, "kill {node} and erase its logs"),
             Action::ShortenLogs(node) => write!(f, "kill {node} and shorten its logs"),
-            Action::FlipBits(node) => write!(f, "flip bits in the logs of {node}"),
+            Action::Damage(node, DamageKind::TornSector) => write!(f, "tear sectors in the logs of {node}"),
+            Action::Damage(node, DamageKind::FlippedBit) => write!(f, "flip bits in the logs of {node}"),
             Action::FillDisks(node, left) => write!(f, "fill the disks of {node}, up to {left}/16 of the reserve"),
             Action::FreezeDisk(node) => write!(f, "freeze a disk of {node}"),
             Action::RestoreDisks(node) => write!(f, "restore the disks of {node}"),
@@ -339,8 +358,9 @@ impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "--seed={} {}", self.seed, self.scenario)?;
         writeln!(f, "At the start of a round, the node A of each role is its active controller or leader.")?;
-        for (number, Task { work, state }) in (1..).zip(&self.tasks) {
-            writeln!(f, "{number}. {work}; then {state:?}")?;
+        for (number, Task { work, state, spare }) in (1..).zip(&self.tasks) {
+            let limit = spare.map(|it| format!(" (spare, until {} s)", it.until.as_secs())).unwrap_or_default();
+            writeln!(f, "{number}. {work}{limit}; then {state:?}")?;
             if let Work::Round(steps) = work {
                 steps.iter().try_for_each(|it| writeln!(f, "  +{:>6.3} s  {}", it.at.as_secs_f64(), it.action))?;
             }

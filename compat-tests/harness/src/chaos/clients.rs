@@ -12,6 +12,7 @@ use kedge_compat_tests::{
         checks::Anomaly,
         history::{History, NOT_IDEMPOTENT_PRODUCER},
         scenario::{LaterStep, Route},
+        schedule::Schedule,
     },
     reports::ReportFollower,
 };
@@ -19,7 +20,7 @@ use kedge_protocol::messages::InitProducerIdRequest;
 use kedge_real_parts::{ClassPath, JavaProgram, ManagedProcess, Python};
 use serde_json::json;
 
-use super::{Checked, Plant, nodes::Nodes, security::Secrets};
+use super::{Checked, Plant, deadlock, nodes::Nodes, security::Secrets};
 use crate::{
     SOON,
     background::Background,
@@ -39,7 +40,14 @@ const UNCHANGED_LIMIT: &str = "10000";
 /// The rate of the idempotent librdkafka producer.
 const RECORDS_PER_SECOND: u32 = 10;
 /// Segments roll often, so that some power losses coincide with a roll. Apache Kafka 4 would reject a small `segment.bytes`.
-const SEGMENT_MS: &str = "20000";
+const SEGMENT_TIME_MIN: Duration = Duration::from_secs(20);
+/// A long run rolls less often, because a broker whose logs were erased has to write every segment again within one recovery.
+const SEGMENTS_MAX: u32 = 60;
+/// The `read_committed` group.
+const READERS: &str = "readers";
+pub(super) const JAVA_GROUP: &str = "java-defaults";
+pub(super) const LIBRDKAFKA_GROUP: &str = NOT_IDEMPOTENT_PRODUCER;
+const LIBRDKAFKA_HISTORY: &str = "librdkafka.history";
 /// The counters of [`History::progress`] without an authorizer: five producers, each partition that the `read_committed` group reads,
 /// two other groups, the offset commits, and seven kinds of metadata writes.
 const PROGRESS_COUNTERS: usize = 5 + 2 * PARTITIONS as usize + 2 + 1 + 7;
@@ -52,6 +60,9 @@ pub(super) struct Clients {
     librdkafka: ManagedProcess,
     /// Its producer runs until this is closed.
     librdkafka_input: Option<ChildStdin>,
+    /// Takes over from a consumer that has deadlocked.
+    new_consumer: Option<ManagedProcess>,
+    started: Instant,
     producer_ids: Option<Background<Vec<i64>>>,
     followers: [ReportFollower; 2],
     history: History,
@@ -59,19 +70,15 @@ pub(super) struct Clients {
 
 impl Clients {
     /// Creates the topics, and returns when every client has had a success.
-    pub(super) fn start(nodes: &Nodes, seed: u64, plant: Option<Plant>) -> Clients {
-        let history = create_topics(nodes);
+    pub(super) fn start(nodes: &Nodes, schedule: &Schedule, plant: Option<Plant>) -> Clients {
+        let history = create_topics(nodes, SEGMENT_TIME_MIN.max(schedule.duration / SEGMENTS_MAX));
         let (site, host, bootstrap) = (&nodes.commands.site, &nodes.commands.host, &nodes.commands.bootstrap);
-        let files = ["java.history", "librdkafka.history"].map(|name| site.directory().join(name));
+        let files = ["java.history", LIBRDKAFKA_HISTORY].map(|name| site.directory().join(name));
 
-        let mut settings = nodes.secrets.as_ref().map_or_else(|| json!({}), Secrets::of_librdkafka);
+        let settings = librdkafka_login(nodes);
         let mut idempotent_producer = Load::new(site, bootstrap, &[TOPIC.to_owned()]).on(host).with_settings(&settings);
         idempotent_producer.add_producer(Library::Librdkafka, RECORDS_PER_SECOND);
-        settings["bootstrap.servers"] = bootstrap.as_str().into();
-        let arguments = [&settings.to_string(), files[1].to_str().unwrap(), TOPIC, NOT_IDEMPOTENT_PRODUCER];
-        let command = host.command(Python::command(&client_source("default_clients.py"), arguments).unwrap());
-        let (librdkafka, librdkafka_input) =
-            ManagedProcess::spawn_with_input(site, NOT_IDEMPOTENT_PRODUCER, command).unwrap();
+        let (librdkafka, librdkafka_input) = start_librdkafka(nodes, NOT_IDEMPOTENT_PRODUCER);
 
         let client_file = site.directory().join("app.properties");
         let login = nodes.secrets.as_ref().map(|secrets| secrets.client("app")).unwrap_or_default();
@@ -81,7 +88,7 @@ impl Clients {
         let arguments = [
             client_file.to_str().unwrap(),
             files[0].to_str().unwrap(),
-            &seed.to_string(),
+            &schedule.seed.to_string(),
             isolation_level,
             &PARTITIONS.to_string(),
             TRANSACTIONAL_TOPIC,
@@ -106,6 +113,8 @@ impl Clients {
             commands,
             librdkafka,
             librdkafka_input: Some(librdkafka_input),
+            new_consumer: None,
+            started: Instant::now(),
             producer_ids: Some(keep_taking_producer_ids(nodes.bootstrap())),
             followers: files.map(|file| ReportFollower::new(&file)),
             history,
@@ -125,7 +134,7 @@ impl Clients {
     /// Everything that the clients have reported until now.
     pub(super) fn history(&mut self) -> &History {
         let (acknowledged, failures) = self.idempotent_producer.take_reports();
-        self.history.acknowledged.extend(acknowledged);
+        acknowledged.into_iter().for_each(|it| self.history.acknowledge(it));
         self.history.failures.extend(failures);
         for line in self.followers.iter_mut().flat_map(ReportFollower::lines) {
             self.history.add(&line).unwrap();
@@ -156,7 +165,18 @@ impl Clients {
     }
 
     fn librdkafka_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
-        self.idempotent_producer.producer_processes().chain([&mut self.librdkafka])
+        self.idempotent_producer.producer_processes().chain([&mut self.librdkafka]).chain(&mut self.new_consumer)
+    }
+
+    /// Starts another librdkafka consumer in the same group if the present one has deadlocked, and returns whether it has.
+    pub(super) fn replace_deadlocked_consumer(&mut self, nodes: &Nodes) -> bool {
+        let is_deadlocked = deadlock::is_deadlocked(self.new_consumer.as_ref().unwrap_or(&self.librdkafka).pid());
+        if is_deadlocked {
+            // The first process keeps producing. This one produces nothing, because its input is closed at once.
+            let (process, _) = start_librdkafka(nodes, "librdkafka-new-consumer");
+            self.new_consumer = Some(process);
+        }
+        is_deadlocked
     }
 
     /// Stops asking for producer IDs, and returns those that were issued.
@@ -170,7 +190,8 @@ impl Clients {
         self.librdkafka_input = None;
         let flushed = self.librdkafka.wait_for_log_line(&["flushed"], 2 * SOON);
         flushed.map_err(|error| vec![Anomaly::ClientFailed(error.to_string())])?;
-        self.command("finish", SOON)
+        // It reads every record and offset of the run.
+        self.command("finish", SOON + self.started.elapsed() / 10)
     }
 
     fn command(&mut self, command: &str, timeout: Duration) -> Checked<()> {
@@ -182,11 +203,35 @@ impl Clients {
     }
 }
 
+/// The consumer groups that read a topic.
+pub(super) fn groups_of(topic: &str) -> &'static [&'static str] {
+    match topic {
+        TOPIC => &[READERS, JAVA_GROUP, LIBRDKAFKA_GROUP],
+        TRANSACTIONAL_TOPIC => &[READERS],
+        _ => &[],
+    }
+}
+
+fn librdkafka_login(nodes: &Nodes) -> serde_json::Value {
+    nodes.secrets.as_ref().map_or_else(|| json!({}), Secrets::of_librdkafka)
+}
+
+fn start_librdkafka(nodes: &Nodes, name: &str) -> (ManagedProcess, ChildStdin) {
+    let commands = &nodes.commands;
+    let mut settings = librdkafka_login(nodes);
+    settings["bootstrap.servers"] = commands.bootstrap.as_str().into();
+    let history = commands.site.directory().join(LIBRDKAFKA_HISTORY);
+    let arguments = [&settings.to_string(), history.to_str().unwrap(), TOPIC, NOT_IDEMPOTENT_PRODUCER];
+    let command = Python::command(&client_source("default_clients.py"), arguments).unwrap();
+    ManagedProcess::spawn_with_input(&commands.site, name, commands.host.command(command)).unwrap()
+}
+
 /// Returns a history in which [`UNCHANGED_TOPIC`] was created.
-fn create_topics(nodes: &Nodes) -> History {
+fn create_topics(nodes: &Nodes, segment_time: Duration) -> History {
+    let segment_ms = segment_time.as_millis().to_string();
     let (bootstrap, broker_ids) = (nodes.bootstrap(), nodes.broker_ids());
     for topic in [TOPIC, TRANSACTIONAL_TOPIC, PROBE_TOPIC] {
-        create_in_sync(&bootstrap, topic, (PARTITIONS, broker_ids.len() as i16), &[("segment.ms", SEGMENT_MS)]);
+        create_in_sync(&bootstrap, topic, (PARTITIONS, broker_ids.len() as i16), &[("segment.ms", &segment_ms)]);
     }
     create_on_brokers(&bootstrap, UNCHANGED_TOPIC, &broker_ids, &[("max.message.bytes", UNCHANGED_LIMIT)]);
     let replicas = broker_ids.iter().map(i32::to_string).collect::<Vec<_>>().join("+");

@@ -179,10 +179,15 @@ fn produce(leader: &Server, topic: &str, partition: i32, size_bytes: usize) -> R
 
 /// All segments of a broker's replica, in order.
 pub(super) fn replica_log(broker: &Server, partition: &str) -> io::Result<Vec<u8>> {
+    Ok(segments(broker, partition)?.iter().map(fs::read).collect::<io::Result<Vec<_>>>()?.concat())
+}
+
+/// The segment files of a broker's replica, in order.
+pub(super) fn segments(broker: &Server, partition: &str) -> io::Result<Vec<PathBuf>> {
     let directory = broker.config().log_dirs().map(|log_dir| log_dir.join(partition)).find(|path| path.exists());
     let entries = fs::read_dir(directory.ok_or(io::ErrorKind::NotFound)?)?;
     let mut segments: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
     segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     segments.sort();
-    Ok(segments.iter().map(fs::read).collect::<io::Result<Vec<_>>>()?.concat())
+    Ok(segments)
 }

@@ -5,15 +5,16 @@
 //!
 //! | Modules | Their part |
 //! |---|---|
-//! | `setup`, `security`, `nodes`, `server`, `clock`, `bit_flips` | The cluster and its faults |
+//! | `setup`, `security`, `nodes`, `server`, `clock`, `damage` | The cluster and its faults |
 //! | `commands`, `operator`, `restarts`, `elections` | What the operator does |
-//! | `clients` | The workload |
+//! | `clients`, `deadlock` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
-mod bit_flips;
 mod clients;
 mod clock;
 mod commands;
+mod damage;
+mod deadlock;
 mod elections;
 mod inspect;
 mod nodes;
@@ -100,7 +101,7 @@ struct Run<'a> {
 impl<'a> Run<'a> {
     fn new(nodes: Nodes<'a>, schedule: &Schedule, plant: Option<Plant>) -> Run<'a> {
         Run {
-            clients: Clients::start(&nodes, schedule.seed, plant),
+            clients: Clients::start(&nodes, schedule, plant),
             nodes,
             state: State::first(&schedule.scenario),
             operator: None,
@@ -120,7 +121,11 @@ impl<'a> Run<'a> {
 
     fn run_tasks(&mut self, schedule: &Schedule, plant: Option<Plant>) -> Checked<()> {
         self.wait_for_recovery()?;
+        let began = Instant::now();
         for (number, task) in (1..).zip(&schedule.tasks) {
+            if task.is_skipped(began.elapsed(), self.state) {
+                continue;
+            }
             self.say(&format!("task {number} of {}: {}", schedule.tasks.len(), task.work));
             self.run_task(task, schedule.seed.wrapping_add(number))?;
         }
@@ -132,7 +137,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    fn run_task(&mut self, Task { work, state }: &Task, seed: u64) -> Checked<()> {
+    fn run_task(&mut self, Task { work, state, .. }: &Task, seed: u64) -> Checked<()> {
         let state_before = std::mem::replace(&mut self.state, *state);
         match work {
             Work::Round(steps) => return self.run_round(steps, state_before, seed),
@@ -154,6 +159,12 @@ impl<'a> Run<'a> {
     fn run_round(&mut self, steps: &[Step], state_before: State, seed: u64) -> Checked<()> {
         let roles = self.nodes.assign_roles(state_before);
         self.say(&format!("  {roles}"));
+        // Stopped brokers cannot say which records may be damaged.
+        let damages_records = steps.iter().any(Step::damages_records) && state_before != State::Stopped;
+        if damages_records {
+            let targets = damage::targets(&self.nodes.bootstrap(), seed);
+            self.nodes.damage_targets = targets.map_err(|error| not_recovered(error.to_string()))?;
+        }
         let is_harmless = !steps.is_empty() && steps.iter().all(|step| matches!(step.action, Action::SetClock(..)));
         let view_before = is_harmless.then(|| self.first_view()).transpose()?;
         let waits_for_log = steps.iter().any(|step| matches!(step.action, Action::WaitForLog(_)));
@@ -180,7 +191,7 @@ impl<'a> Run<'a> {
         }
         self.wait_for_recovery()?;
         self.stop_operator();
-        if steps.iter().any(Step::flips_bits) && self.state != State::Stopped {
+        if damages_records {
             self.nodes.commands.scrub()?;
             self.summary.count_checked("scrubs that left no damage", 1);
         }

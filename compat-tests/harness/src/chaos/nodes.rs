@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use kedge_compat_tests::chaos::{
+    damage::DamageKind,
     scenario::Scenario,
     schedule::{Action, Cut, Node, State},
 };
 use kedge_real_parts::{KafkaConfig, LinkFault, ManagedProcess, ZooKeeperEnsemble};
 
-use super::{Checked, commands::Commands, security::Secrets, server::Server};
+use super::{Checked, commands::Commands, damage::Target, log, security::Secrets, server::Server};
 use crate::{
     network::{Network, ZOOKEEPER_SERVERS},
     shares::all_topics,
@@ -24,6 +25,8 @@ pub(super) struct Nodes<'a> {
     pub(super) migration_configs: Vec<KafkaConfig>,
     pub(super) commands: Commands,
     pub(super) secrets: Option<Secrets>,
+    /// The records that this round may damage.
+    pub(super) damage_targets: Vec<Target>,
     /// The ID of the host that has each role in this round.
     pub(super) roles: BTreeMap<Node, i32>,
 }
@@ -102,7 +105,7 @@ impl Nodes<'_> {
             }
             Action::EraseLogs(node) => self.server_of(node).erase_logs(),
             Action::ShortenLogs(node) => self.server_of(node).shorten_logs(),
-            Action::FlipBits(node) => return Ok(action.kind().filter(|_| self.server_of(node).flip_bits())),
+            Action::Damage(node, kind) => return Ok(action.kind().filter(|_| self.damage(node, kind))),
             Action::FillDisks(node, left) => {
                 return Ok(action.kind().filter(|_| self.server_of(node).fill_disks(left)));
             }
@@ -134,6 +137,17 @@ impl Nodes<'_> {
     /// Fails if a node has exited that is meant to be running.
     pub(super) fn supervise(&mut self) -> Checked<()> {
         super::require_none(self.servers.iter_mut().filter_map(|server| server.supervise().err()).flatten().collect())
+    }
+
+    /// Returns whether there were records to damage.
+    fn damage(&mut self, node: Node, kind: DamageKind) -> bool {
+        let targets = std::mem::take(&mut self.damage_targets);
+        let broker = self.server_of(node);
+        let lines: Vec<String> = targets.iter().filter_map(|target| target.damage(broker, kind)).collect();
+        for line in &lines {
+            println!("{}", log(&self.commands.site, &format!("    {line}")));
+        }
+        !lines.is_empty()
     }
 
     fn break_link(&self, cut: Cut, node: Node, peer: Node) {

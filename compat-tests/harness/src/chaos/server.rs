@@ -13,13 +13,15 @@ use kedge_compat_tests::chaos::{
 };
 use kedge_real_parts::{ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use super::{Checked, bit_flips, clock::Clock};
+use super::{Checked, clock::Clock};
 use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
 const STILL_REGISTERED: &str = "NodeExistsException";
 /// Kedge's default reserve on a disk as small as these.
 const RESERVE_SHARE: f64 = 0.1;
+/// Their directories are named like partitions. The second is that of a voter on a broker in ZooKeeper mode.
+const METADATA_LOGS: [&str; 2] = ["__cluster_metadata", "__kedge_voter"];
 
 /// What a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,6 +208,8 @@ impl Server {
     pub(super) fn cut_power(&mut self) -> bool {
         self.kill();
         self.disks.iter_mut().for_each(|disk| disk.cut_power().unwrap());
+        // The end of an earlier full disk was not synced, so the power loss may have undone it.
+        self.restore_disks();
         !self.disks.is_empty()
     }
 
@@ -223,11 +227,6 @@ impl Server {
                 segment.set_len(segment.metadata().unwrap().len() / 2).unwrap();
             }
         }
-    }
-
-    /// Returns whether a batch was old enough.
-    pub(super) fn flip_bits(&self) -> bool {
-        self.partition_directories().iter().filter(|directory| bit_flips::damage(directory)).count() > 0
     }
 
     /// Returns whether it has such disks.
@@ -254,7 +253,7 @@ impl Server {
             let name = path.file_name().unwrap().to_string_lossy();
             let parts = name.rsplit_once('-');
             path.is_dir()
-                && parts.is_some_and(|(topic, index)| topic != "__cluster_metadata" && index.parse::<u32>().is_ok())
+                && parts.is_some_and(|(topic, index)| !METADATA_LOGS.contains(&topic) && index.parse::<u32>().is_ok())
         };
         entries.map(|entry| entry.unwrap().path()).filter(is_partition).collect()
     }

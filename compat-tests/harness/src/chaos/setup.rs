@@ -62,7 +62,7 @@ impl<'a> Nodes<'a> {
         let (n_controllers, n_brokers) = (scenario.n_voters(), scenario.brokers);
         let shape = Shape { n_zookeeper_servers: scenario.zookeeper_servers, n_controllers, n_brokers };
         let mut properties = settings(&scenario).with("zookeeper.connect", &connect);
-        if schedule.flips_bits() {
+        if schedule.favors_data_loss {
             // Some damage is then found and repaired while the round's other faults last.
             properties = properties.with("kedge.scrub.interval.ms", 5_000);
         }
@@ -91,6 +91,7 @@ impl<'a> Nodes<'a> {
             migration_configs: configs.brokers,
             commands,
             secrets,
+            damage_targets: Vec::new(),
             roles: Default::default(),
         };
         nodes.start_brokers()?;

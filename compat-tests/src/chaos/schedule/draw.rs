@@ -5,6 +5,7 @@ use std::{ops::Range, time::Duration};
 use kedge_protocol::split_mix::Random;
 
 use super::{Action, Cut, Node, Step};
+use crate::chaos::damage::DamageKind;
 
 /// When a round's main fault begins, unless it waits for a change of state. The time before it is for a command.
 const MAIN_FAULT_MS: u64 = 1_500;
@@ -30,13 +31,28 @@ enum Kind {
     Kill,
     PowerLoss,
     RollingRestart,
-    DataLoss,
+    DataLoss(Loss),
     /// A disk is full, or hangs.
     Disk,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    Erased,
+    Shortened,
+    Damaged(DamageKind),
+}
+
 const KINDS: [Kind; 7] =
     [Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::PowerLoss, Kind::RollingRestart];
+/// The further kinds where a broker [may lose data](Targets::may_lose_data).
+const STORAGE_KINDS: [Kind; 5] = [
+    Kind::DataLoss(Loss::Erased),
+    Kind::DataLoss(Loss::Shortened),
+    Kind::DataLoss(Loss::Damaged(DamageKind::FlippedBit)),
+    Kind::DataLoss(Loss::Damaged(DamageKind::TornSector)),
+    Kind::Disk,
+];
 
 impl Kind {
     fn is_of_network(self) -> bool {
@@ -80,6 +96,7 @@ impl Targets {
     fn permit(self, kind: Kind) -> bool {
         match kind {
             Kind::PowerLoss | Kind::RollingRestart => self.n_brokers > 0,
+            Kind::DataLoss(_) | Kind::Disk => self.may_lose_data,
             _ => !kind.is_of_network() || self.all().len() > 1,
         }
     }
@@ -90,11 +107,13 @@ pub(super) struct Draw {
     random: Random,
     /// Every kind is the main fault once before any is repeated.
     unused_kinds: Vec<Kind>,
+    /// Four rounds of five have a power loss or one of the [`STORAGE_KINDS`] out of turn.
+    favors_data_loss: bool,
 }
 
 impl Draw {
-    pub(super) fn new(seed: u64) -> Draw {
-        Draw { random: Random::new(seed), unused_kinds: Vec::new() }
+    pub(super) fn new(seed: u64, favors_data_loss: bool) -> Draw {
+        Draw { random: Random::new(seed), unused_kinds: Vec::new(), favors_data_loss }
     }
 
     pub(super) fn number(&mut self) -> usize {
@@ -106,7 +125,7 @@ impl Draw {
         self.round(targets, MAIN_FAULT_MS).with_faults(kind, None)
     }
 
-    /// Faults that begin when a node logs one of these texts. The main one hits the quorum's leader, unless it is a power loss.
+    /// Faults that begin when a node logs one of these texts. The main one hits the quorum's leader, unless it is a fault of storage.
     pub(super) fn at_state_change(&mut self, targets: Targets, state_changes: &[&'static str]) -> Vec<Step> {
         let kind = self.next_kind(targets);
         let text = self.random.one_of(state_changes);
@@ -153,13 +172,16 @@ impl Draw {
     }
 
     fn next_kind(&mut self, targets: Targets) -> Kind {
-        if targets.may_lose_data && !self.random.one_in(5) {
-            return if self.random.one_in(4) { Kind::Disk } else { Kind::DataLoss };
+        if self.favors_data_loss && targets.may_lose_data && !self.random.one_in(5) {
+            return if self.random.one_in(6) { Kind::PowerLoss } else { self.random.one_of(&STORAGE_KINDS) };
         }
         loop {
             match self.unused_kinds.iter().position(|kind| targets.permit(*kind)) {
                 Some(index) => return self.unused_kinds.remove(index),
-                None => self.unused_kinds.extend(self.random.shuffled(KINDS)),
+                None => {
+                    let of_storage = STORAGE_KINDS.into_iter().filter(|kind| targets.permit(*kind));
+                    self.unused_kinds.extend(self.random.shuffled(KINDS.into_iter().chain(of_storage)));
+                }
             }
         }
     }
@@ -190,9 +212,9 @@ impl Round<'_> {
         let time = self.fault_time(self.start_ms);
         match kind {
             Kind::RollingRestart => self.add_rolling_restart(victim),
-            Kind::PowerLoss => self.add_power_loss(time),
-            Kind::DataLoss if self.random.one_in(2) => self.add_data_loss_of_last_replica(),
-            Kind::DataLoss | Kind::Disk => {
+            Kind::PowerLoss if !self.targets.may_lose_data => self.add_power_loss(time),
+            Kind::PowerLoss | Kind::DataLoss(_) if self.random.one_in(2) => self.add_data_loss_of_last_replica(kind),
+            Kind::PowerLoss | Kind::DataLoss(_) | Kind::Disk => {
                 let broker = self.victim(&self.targets.brokers());
                 self.add_overlapping_faults(kind, time, Some(broker));
             }
@@ -238,6 +260,7 @@ impl Round<'_> {
         }
     }
 
+    /// Where logs are not compared, one in-sync replica has to stay healthy.
     fn add_power_loss(&mut self, time: Range<u64>) {
         let broker = self.victim(&self.targets.brokers());
         self.add(time.start, Action::CutPower(broker));
@@ -249,7 +272,7 @@ impl Round<'_> {
     }
 
     /// The other brokers fail first and return last, so that the one that loses records is the only candidate for leader.
-    fn add_data_loss_of_last_replica(&mut self) {
+    fn add_data_loss_of_last_replica(&mut self, loss: Kind) {
         let broker = self.victim(&self.targets.brokers());
         for other in self.targets.brokers().into_iter().filter(|other| *other != broker) {
             let kind = self.random.one_of(&[Kind::Pause, Kind::Kill]);
@@ -258,7 +281,7 @@ impl Round<'_> {
             self.add_process_fault(kind, other, start_ms..end_ms);
         }
         let start_ms = self.start_ms + self.random.within(1_000..9_000);
-        self.add_process_fault(Kind::DataLoss, broker, start_ms..start_ms + 200);
+        self.add_process_fault(loss, broker, start_ms..start_ms + 200);
     }
 
     fn add_clock_step(&mut self, node: Node, time: Range<u64>) {
@@ -314,20 +337,19 @@ impl Round<'_> {
     fn add_process_fault(&mut self, kind: Kind, node: Node, time: Range<u64>) {
         let (begin, end) = match kind {
             Kind::Pause => (Action::Pause(node), Action::Resume(node)),
+            Kind::PowerLoss => (Action::CutPower(node), Action::Start(node)),
             Kind::Disk if self.random.one_in(2) => (Action::FreezeDisk(node), Action::RestoreDisks(node)),
             Kind::Disk => (Action::FillDisks(node, self.random.one_of(&SPACE_LEFT)), Action::RestoreDisks(node)),
-            Kind::DataLoss if self.random.one_in(3) => {
-                self.add(time.start, Action::FlipBits(node));
+            Kind::DataLoss(Loss::Damaged(damage)) => {
+                self.add(time.start, Action::Damage(node, damage));
                 // Either recovery or a scrub is the first to meet the damage.
                 if self.random.one_in(2) {
                     return;
                 }
                 (Action::Kill(node), Action::Start(node))
             }
-            Kind::DataLoss => {
-                let losses: [fn(Node) -> Action; 3] = [Action::CutPower, Action::EraseLogs, Action::ShortenLogs];
-                (self.random.one_of(&losses)(node), Action::Start(node))
-            }
+            Kind::DataLoss(Loss::Erased) => (Action::EraseLogs(node), Action::Start(node)),
+            Kind::DataLoss(Loss::Shortened) => (Action::ShortenLogs(node), Action::Start(node)),
             _ => (Action::Kill(node), Action::Start(node)),
         };
         self.add(time.start, begin);

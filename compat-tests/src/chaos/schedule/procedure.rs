@@ -1,7 +1,9 @@
 //! The manual's procedure for a route and its later step, with the scenario's faults and mistakes at each step.
 
+use std::time::Duration;
+
 use super::{
-    Action, Node, Restart, State, Step, Task, Work,
+    Action, Node, Restart, Spare, State, Step, Task, Work,
     draw::{Draw, Targets},
 };
 use crate::chaos::{
@@ -9,9 +11,15 @@ use crate::chaos::{
     scenario::{Faults, LaterStep, Mistake, Route, Scenario},
 };
 
-/// The tasks of a run with `n_spare_rounds` more rounds than its procedure needs.
-pub(super) fn tasks(scenario: Scenario, seed: u64, n_spare_rounds: usize, loses_data: bool) -> Vec<Task> {
-    let mut procedure = Procedure::new(scenario, seed, n_spare_rounds, loses_data);
+/// The tasks of a run with `n_spare_rounds` more rounds than its procedure needs, to fill `duration`.
+pub(super) fn tasks(
+    scenario: Scenario,
+    seed: u64,
+    n_spare_rounds: usize,
+    duration: Duration,
+    favors_data_loss: bool,
+) -> Vec<Task> {
+    let mut procedure = Procedure::new(scenario, seed, n_spare_rounds, duration, favors_data_loss);
     match scenario.route {
         Route::Offline => procedure.convert(),
         _ => procedure.migrate(),
@@ -27,9 +35,8 @@ pub(super) fn tasks(scenario: Scenario, seed: u64, n_spare_rounds: usize, loses_
         LaterStep::DynamicVoters => procedure.replace_voter(),
         _ => {}
     }
-    for _ in 0..=procedure.n_spare_rounds {
-        procedure.round(None);
-    }
+    procedure.round(None);
+    procedure.fill(duration, procedure.n_spare_rounds, |it| it.round(None));
     procedure.tasks
 }
 
@@ -40,7 +47,7 @@ struct Procedure {
     state: State,
     targets: Targets,
     n_spare_rounds: usize,
-    loses_data: bool,
+    duration: Duration,
     /// The last release has known faults, so running nodes get neither faults nor mistakes while they have it.
     runs_last_release: bool,
     has_previous_file: bool,
@@ -48,7 +55,13 @@ struct Procedure {
 }
 
 impl Procedure {
-    fn new(scenario: Scenario, seed: u64, n_spare_rounds: usize, loses_data: bool) -> Procedure {
+    fn new(
+        scenario: Scenario,
+        seed: u64,
+        n_spare_rounds: usize,
+        duration: Duration,
+        favors_data_loss: bool,
+    ) -> Procedure {
         let targets = Targets {
             n_brokers: scenario.brokers,
             n_controllers: if scenario.has_separate_controllers() { scenario.n_voters() } else { 0 },
@@ -58,12 +71,12 @@ impl Procedure {
         };
         Procedure {
             scenario,
-            draw: Draw::new(seed),
+            draw: Draw::new(seed, favors_data_loss),
             tasks: Vec::new(),
             state: State::first(&scenario),
             targets,
             n_spare_rounds,
-            loses_data,
+            duration,
             runs_last_release: scenario.later_step == LaterStep::Upgrade,
             has_previous_file: false,
             has_previous_program: false,
@@ -91,13 +104,12 @@ impl Procedure {
         self.upgrade();
         let n_rounds_in_dual = self.n_spare_rounds * 2 / 3;
         self.n_spare_rounds -= n_rounds_in_dual;
+        let end_of_dual = self.duration * 2 / 3;
         if self.scenario.later_step == LaterStep::Rollback {
-            for _ in 0..=n_rounds_in_dual / 2 {
-                self.command(Command::Rollback, State::Prepared);
-                self.command(Command::Start, State::Dual);
-            }
+            self.roll_back_and_start();
+            self.fill(end_of_dual, n_rounds_in_dual / 2, Self::roll_back_and_start);
         } else {
-            (0..n_rounds_in_dual).for_each(|_| self.round(None));
+            self.fill(end_of_dual, n_rounds_in_dual, |it| it.round(None));
         }
         self.add(Work::RotateController);
         if route == Route::ApacheBrokers {
@@ -107,6 +119,19 @@ impl Procedure {
             self.command(Command::Finalize, State::Final);
             self.restart(Restart::KRaftMode);
         }
+    }
+
+    fn roll_back_and_start(&mut self) {
+        self.command(Command::Rollback, State::Prepared);
+        self.command(Command::Start, State::Dual);
+    }
+
+    /// Adds a series of spare tasks. Each call of `add` has to return to the present state.
+    fn fill(&mut self, until: Duration, n_calls: usize, add: impl Fn(&mut Self)) {
+        let first = self.tasks.len();
+        let spare = Spare { until, state: self.state };
+        (0..n_calls).for_each(|_| add(self));
+        self.tasks[first..].iter_mut().for_each(|task| task.spare = Some(spare));
     }
 
     /// The offline route.
@@ -183,7 +208,7 @@ impl Procedure {
     }
 
     fn add(&mut self, work: Work) {
-        self.tasks.push(Task { work, state: self.state });
+        self.tasks.push(Task { work, state: self.state, spare: None });
     }
 
     fn restart(&mut self, restart: Restart) {
@@ -217,7 +242,7 @@ impl Procedure {
     fn faults(&mut self, state_changes: &[&'static str]) -> Vec<Step> {
         let has_apache_voter = matches!(self.state, State::ApacheFollows | State::ApacheLeads | State::ApacheAlone);
         let compares_logs = !self.targets.has_apache_brokers && !has_apache_voter;
-        self.targets.may_lose_data = self.loses_data && compares_logs && self.targets.n_brokers > 1;
+        self.targets.may_lose_data = compares_logs && self.targets.n_brokers > 1;
         match self.scenario.faults {
             _ if self.runs_last_release => Vec::new(),
             Faults::Clock => self.draw.clock_step(self.targets),

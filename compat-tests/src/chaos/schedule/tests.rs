@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::chaos::{scenario::Faults, set};
+use crate::chaos::{
+    scenario::{Faults, Route},
+    set,
+};
 
 const TEN_MINUTES: Duration = Duration::from_secs(600);
 
@@ -27,6 +30,10 @@ fn rounds_with_data_loss() -> Vec<Vec<Step>> {
     schedules.flat_map(|schedule| rounds(&schedule).cloned().collect::<Vec<_>>()).collect()
 }
 
+fn is_loss(step: &Step) -> bool {
+    step.damages_records() || matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_))
+}
+
 /// A change here also changes what the seeds of earlier failures replay.
 #[test]
 fn a_seed_always_gives_the_same_schedule() {
@@ -39,14 +46,35 @@ fn a_seed_always_gives_the_same_schedule() {
 fn the_duration_adds_rounds() {
     let scenario = set::run(1).unwrap().scenario;
     let n_rounds = |seconds| rounds(&Schedule::new(scenario, 1, Duration::from_secs(seconds))).count();
-    assert_eq!([0, 120, 3600].map(n_rounds), [3, 7, 211]);
+    assert_eq!([0, 120, 3600].map(n_rounds), [3, 12, 360]);
+}
+
+#[test]
+fn a_run_keeps_to_its_duration_however_long_a_task_takes() {
+    let duration = 6 * TEN_MINUTES;
+    for run in (1..).map_while(set::run) {
+        for task_time in [12, 25, 47].map(Duration::from_secs) {
+            let mut elapsed = Duration::ZERO;
+            let mut state = State::first(&run.scenario);
+            let mut planned_state = state;
+            for task in Schedule::new(run.scenario, run.seed, duration).tasks {
+                if !task.is_skipped(elapsed, state) {
+                    assert_eq!(state, planned_state);
+                    state = task.state;
+                    elapsed += task_time;
+                }
+                planned_state = task.state;
+            }
+            assert!((duration..duration + task_time).contains(&elapsed), "run {}: {elapsed:?}", run.seed);
+        }
+    }
 }
 
 #[test]
 fn seven_rounds_have_every_kind_of_random_fault() {
-    let scenario = Scenario { faults: Faults::Random, ..set::run(1).unwrap().scenario };
+    let scenario = Scenario { faults: Faults::Random, route: Route::ApacheBrokers, ..set::run(1).unwrap().scenario };
     for seed in 0..200 {
-        let schedule = Schedule::new(scenario, seed, Duration::from_secs(120));
+        let schedule = Schedule::new(scenario, seed, 7 * ROUND_TIME);
         let faults = rounds(&schedule).flatten().filter(|step| !matches!(step.action, Action::Run(..)));
         let kinds: BTreeSet<_> = faults.filter_map(|step| step.action.kind()).collect();
         assert_eq!(kinds.len(), 7, "seed {seed}: {kinds:?}");
@@ -110,7 +138,7 @@ fn every_fault_ends_within_its_round() {
                 Action::Resume(node) | Action::RestoreDisks(node) | Action::Start(node) => {
                     awaited.remove(&Some(node)).as_ref() == Some(action)
                 }
-                Action::FlipBits(node) => !awaited.contains_key(&Some(node)),
+                Action::Damage(node, _) => !awaited.contains_key(&Some(node)),
                 Action::Restart(_) => awaited.is_empty(),
                 Action::StartBrokers | Action::Run(..) | Action::WaitForLog(_) => true,
             };
@@ -121,8 +149,15 @@ fn every_fault_ends_within_its_round() {
 }
 
 #[test]
-fn a_power_loss_leaves_one_replica_healthy() {
-    for steps in all_rounds() {
+fn a_power_loss_leaves_one_replica_healthy_where_logs_are_not_compared() {
+    let tasks = schedules().flat_map(|Schedule { scenario, tasks, .. }| {
+        let never_compares = scenario.route == Route::ApacheBrokers || scenario.brokers == 1;
+        tasks
+            .into_iter()
+            .filter(move |it| never_compares || matches!(it.state, State::ApacheFollows | State::ApacheLeads))
+    });
+    for task in tasks {
+        let Work::Round(steps) = task.work else { continue };
         let is_fault = |action: &&Action| action.kind().is_some() && !matches!(action, Action::Run(..));
         let faults: Vec<&Action> = steps.iter().map(|step| &step.action).filter(is_fault).collect();
         match faults[..] {
@@ -130,27 +165,33 @@ fn a_power_loss_leaves_one_replica_healthy() {
             [Action::CutPower(Node::Broker(_)), Action::Pause(other) | Action::Kill(other)] => {
                 assert!(!matches!(other, Node::ZooKeeper(_)));
             }
-            _ => assert!(!faults.iter().any(|action| matches!(action, Action::CutPower(_))), "{steps:?}"),
+            _ => assert!(!steps.iter().any(is_loss), "{steps:?}"),
         }
     }
 }
 
 #[test]
 fn at_most_one_broker_loses_data_in_a_round() {
-    let is_loss = |step: &&Step| {
-        step.flips_bits() || matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_))
-    };
-    let counts: BTreeSet<_> =
-        rounds_with_data_loss().iter().map(|steps| steps.iter().filter(is_loss).count()).collect();
+    let counts: BTreeSet<_> = [all_rounds(), rounds_with_data_loss()]
+        .iter()
+        .flatten()
+        .map(|steps| steps.iter().filter(|it| is_loss(it)).count())
+        .collect();
     assert_eq!(counts, [0, 1].into());
 }
 
 #[test]
-fn runs_with_data_loss_have_every_fault_of_a_disk() {
+fn the_fixed_set_has_every_fault_of_the_runs_with_data_loss() {
     let kinds = |rounds: Vec<Vec<Step>>| -> BTreeSet<_> {
         rounds.iter().flatten().filter_map(|step| step.action.kind()).collect()
     };
-    assert_eq!(kinds(rounds_with_data_loss()).difference(&kinds(all_rounds())).count(), 5);
+    let fixed = (1..).map_while(set::run).flat_map(|run| rounds(&run).cloned().collect::<Vec<_>>());
+    let fixed = kinds(fixed.collect());
+    let missing = &kinds(rounds_with_data_loss()) - &fixed;
+    assert!(missing.is_empty(), "{missing:?}");
+    for kind in [DamageKind::FlippedBit, DamageKind::TornSector] {
+        assert!(fixed.contains(Action::Damage(Node::Broker(0), kind).kind().unwrap()));
+    }
 }
 
 #[test]

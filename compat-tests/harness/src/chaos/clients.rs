@@ -20,7 +20,7 @@ use kedge_protocol::messages::InitProducerIdRequest;
 use kedge_real_parts::{ClassPath, JavaProgram, ManagedProcess, Python};
 use serde_json::json;
 
-use super::{Checked, Plant, deadlock, nodes::Nodes, security::Secrets};
+use super::{Checked, Plant, nodes::Nodes, security::Secrets};
 use crate::{
     SOON,
     background::Background,
@@ -45,8 +45,8 @@ const SEGMENT_TIME_MIN: Duration = Duration::from_secs(20);
 const SEGMENTS_MAX: u32 = 60;
 /// The `read_committed` group.
 const READERS: &str = "readers";
-pub(super) const JAVA_GROUP: &str = "java-defaults";
-pub(super) const LIBRDKAFKA_GROUP: &str = NOT_IDEMPOTENT_PRODUCER;
+const JAVA_GROUP: &str = "java-defaults";
+const LIBRDKAFKA_GROUP: &str = NOT_IDEMPOTENT_PRODUCER;
 const LIBRDKAFKA_HISTORY: &str = "librdkafka.history";
 /// The counters of [`History::progress`] without an authorizer: five producers, each partition that the `read_committed` group reads,
 /// two other groups, the offset commits, and seven kinds of metadata writes.
@@ -60,8 +60,6 @@ pub(super) struct Clients {
     librdkafka: ManagedProcess,
     /// Its producer runs until this is closed.
     librdkafka_input: Option<ChildStdin>,
-    /// Takes over from a consumer that has deadlocked.
-    new_consumer: Option<ManagedProcess>,
     started: Instant,
     producer_ids: Option<Background<Vec<i64>>>,
     followers: [ReportFollower; 2],
@@ -78,7 +76,7 @@ impl Clients {
         let settings = librdkafka_login(nodes);
         let mut idempotent_producer = Load::new(site, bootstrap, &[TOPIC.to_owned()]).on(host).with_settings(&settings);
         idempotent_producer.add_producer(Library::Librdkafka, RECORDS_PER_SECOND);
-        let (librdkafka, librdkafka_input) = start_librdkafka(nodes, NOT_IDEMPOTENT_PRODUCER);
+        let (librdkafka, librdkafka_input) = start_librdkafka(nodes);
 
         let client_file = site.directory().join("app.properties");
         let login = nodes.secrets.as_ref().map(|secrets| secrets.client("app")).unwrap_or_default();
@@ -113,7 +111,6 @@ impl Clients {
             commands,
             librdkafka,
             librdkafka_input: Some(librdkafka_input),
-            new_consumer: None,
             started: Instant::now(),
             producer_ids: Some(keep_taking_producer_ids(nodes.bootstrap())),
             followers: files.map(|file| ReportFollower::new(&file)),
@@ -165,18 +162,7 @@ impl Clients {
     }
 
     fn librdkafka_processes(&mut self) -> impl Iterator<Item = &mut ManagedProcess> {
-        self.idempotent_producer.producer_processes().chain([&mut self.librdkafka]).chain(&mut self.new_consumer)
-    }
-
-    /// Starts another librdkafka consumer in the same group if the present one has deadlocked, and returns whether it has.
-    pub(super) fn replace_deadlocked_consumer(&mut self, nodes: &Nodes) -> bool {
-        let is_deadlocked = deadlock::is_deadlocked(self.new_consumer.as_ref().unwrap_or(&self.librdkafka).pid());
-        if is_deadlocked {
-            // The first process keeps producing. This one produces nothing, because its input is closed at once.
-            let (process, _) = start_librdkafka(nodes, "librdkafka-new-consumer");
-            self.new_consumer = Some(process);
-        }
-        is_deadlocked
+        self.idempotent_producer.producer_processes().chain([&mut self.librdkafka])
     }
 
     /// Stops asking for producer IDs, and returns those that were issued.
@@ -216,14 +202,14 @@ fn librdkafka_login(nodes: &Nodes) -> serde_json::Value {
     nodes.secrets.as_ref().map_or_else(|| json!({}), Secrets::of_librdkafka)
 }
 
-fn start_librdkafka(nodes: &Nodes, name: &str) -> (ManagedProcess, ChildStdin) {
+fn start_librdkafka(nodes: &Nodes) -> (ManagedProcess, ChildStdin) {
     let commands = &nodes.commands;
     let mut settings = librdkafka_login(nodes);
     settings["bootstrap.servers"] = commands.bootstrap.as_str().into();
     let history = commands.site.directory().join(LIBRDKAFKA_HISTORY);
     let arguments = [&settings.to_string(), history.to_str().unwrap(), TOPIC, NOT_IDEMPOTENT_PRODUCER];
     let command = Python::command(&client_source("default_clients.py"), arguments).unwrap();
-    ManagedProcess::spawn_with_input(&commands.site, name, commands.host.command(command)).unwrap()
+    ManagedProcess::spawn_with_input(&commands.site, NOT_IDEMPOTENT_PRODUCER, commands.host.command(command)).unwrap()
 }
 
 /// Returns a history in which [`UNCHANGED_TOPIC`] was created.

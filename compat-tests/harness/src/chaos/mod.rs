@@ -7,14 +7,13 @@
 //! |---|---|
 //! | `setup`, `security`, `nodes`, `server`, `clock`, `damage` | The cluster and its faults |
 //! | `commands`, `operator`, `restarts`, `elections` | What the operator does |
-//! | `clients`, `deadlock` | The workload |
+//! | `clients` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
 mod clients;
 mod clock;
 mod commands;
 mod damage;
-mod deadlock;
 mod elections;
 mod inspect;
 mod nodes;

@@ -15,7 +15,7 @@ use kedge_compat_tests::chaos::{
 
 use super::{
     Checked, Run,
-    clients::{JAVA_GROUP, LIBRDKAFKA_GROUP, TRANSACTIONAL_TOPIC},
+    clients::TRANSACTIONAL_TOPIC,
     inspect,
     nodes::Nodes,
     not_recovered,
@@ -31,8 +31,6 @@ use crate::{
 
 /// The time allowed from a task's last fault until everything works again and its command is complete.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(60);
-/// The consumers' default `session.timeout.ms`. A member ID that was lost in a failover holds up a rebalance for this long.
-const DEFAULT_SESSION: Duration = Duration::from_secs(45);
 /// Metadata writes pause this long into the recovery at the latest, because each topic deletion blocks the migration again (KM406).
 const COMMAND_UNDER_WRITES: Duration = Duration::from_secs(10);
 /// The topics with a replica on every broker and records that matter. Each has [`PARTITIONS`] partitions.
@@ -57,15 +55,13 @@ impl Run<'_> {
         if poll_running(nodes, healed + COMMAND_UNDER_WRITES, has_settled).is_err() {
             clients.without_metadata_writes(deadline, |_| poll_running(nodes, deadline, has_settled))?;
         }
-        let mut progress = clients.history().progress();
-        let mut take_reads = |group| BTreeMap::from_iter(progress.remove_entry(&History::reads_of(group)));
-        let java_reads = take_reads(JAVA_GROUP);
-        let librdkafka_reads = take_reads(LIBRDKAFKA_GROUP);
+        let progress = clients.history().progress();
         poll_running(nodes, deadline, |_| require_none(checks::clients_progress(&progress, clients.history())))?;
         let n_topics = clients.without_metadata_writes(deadline, |history| {
             let n_topics = poll_running(nodes, deadline, |nodes| {
                 has_settled(nodes).and_then(|()| check_metadata(nodes, history))
             })?;
+            self.summary.recovery_times.push(healed.elapsed());
             let runs_last_release = nodes.servers.iter().any(|server| server.setup.program == Program::LastRelease);
             if state.of_migration().is_some() && !runs_last_release {
                 poll_running(nodes, deadline, |it| status::follow_suggestion(&it.commands).map_err(not_recovered))?;
@@ -81,27 +77,8 @@ impl Run<'_> {
             .count_checked("times a topic config was shown by every broker and enforced by the leader", n_topics);
         let active_id = poll(deadline, || nodes.active_controller(state)).map_err(not_recovered)?;
         self.active_controllers.insert((state.is_on_zookeeper(), active_id));
-        self.wait_for_progress(&java_reads, deadline + DEFAULT_SESSION)?;
-        self.wait_for_librdkafka(&librdkafka_reads, deadline + DEFAULT_SESSION)?;
-        self.summary.recovery_times.push(healed.elapsed());
         self.say(&format!("  recovered in {:.1} s, under node {active_id}", healed.elapsed().as_secs_f64()));
         Ok(())
-    }
-
-    fn wait_for_progress(&mut self, before: &BTreeMap<String, usize>, deadline: Instant) -> Checked<()> {
-        let Run { nodes, clients, .. } = self;
-        poll_running(nodes, deadline, |_| require_none(checks::clients_progress(before, clients.history())))
-    }
-
-    /// A consumer that does not read fails the run, unless its own threads show a deadlock. Its successor then has to read.
-    fn wait_for_librdkafka(&mut self, before: &BTreeMap<String, usize>, deadline: Instant) -> Checked<()> {
-        let result = self.wait_for_progress(before, deadline);
-        if result.is_ok() || !self.clients.replace_deadlocked_consumer(&self.nodes) {
-            return result;
-        }
-        self.say("  the librdkafka consumer has deadlocked, and another one takes over");
-        self.summary.count_injected("restarts of a deadlocked librdkafka consumer");
-        self.wait_for_progress(before, Instant::now() + RECOVERY_LIMIT)
     }
 
     pub(super) fn first_view(&self) -> Checked<BrokerView> {

@@ -13,7 +13,7 @@ use kedge_harness::{
 use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, ManagedProcess, TEST_CLUSTER_ID, TestSite};
 
 #[derive(Clone, Copy, Debug)]
-enum Program {
+pub(super) enum Program {
     Kedge,
     Apache(ClassPath),
 }
@@ -26,6 +26,15 @@ enum Failure {
 }
 
 impl Program {
+    pub(super) fn is_kedge(self) -> bool {
+        matches!(self, Program::Kedge)
+    }
+
+    pub(super) fn format_and_start(self, site: &TestSite, configs: &[KafkaConfig]) -> Vec<ManagedProcess> {
+        configs.iter().for_each(|config| self.format(site, config));
+        self.start(site, configs)
+    }
+
     fn format(self, site: &TestSite, config: &KafkaConfig) {
         match self {
             Program::Kedge => Kedge::format(site, config, TEST_CLUSTER_ID, &[]),
@@ -34,7 +43,7 @@ impl Program {
     }
 
     /// Returns when all these nodes are ready.
-    fn start(self, site: &TestSite, configs: &[KafkaConfig]) -> Vec<ManagedProcess> {
+    pub(super) fn start(self, site: &TestSite, configs: &[KafkaConfig]) -> Vec<ManagedProcess> {
         let spawn = |config: &KafkaConfig| match self {
             Program::Kedge => KedgeProcess::start_server(site, config).unwrap(),
             Program::Apache(version) => config.clone().with_version(version).spawn().unwrap(),
@@ -48,23 +57,32 @@ impl Program {
     }
 }
 
+/// Brokers 1, 2 and 3, and then their controller.
+pub(super) fn brokers_and_controller(site: &TestSite) -> Vec<KafkaConfig> {
+    let properties = short_sessions().with("min.insync.replicas", 2).with("controlled.shutdown.enable", true);
+    let controller = KafkaConfig::kraft_controllers(site, &[3000]).unwrap().remove(0);
+    let brokers = [1, 2, 3].map(|id| KafkaConfig::kraft_broker(site, id, controller.voters()).unwrap());
+    brokers.into_iter().chain([controller]).map(|it| with_all(it, &properties)).collect()
+}
+
+/// Leaves broker 1 as the last in-sync replica.
+pub(super) fn stop_brokers_3_and_2(processes: &mut [ManagedProcess], bootstrap: &str) {
+    for isr_size in [2, 1] {
+        processes[isr_size].terminate_and_wait(SOON).unwrap();
+        wait_for_partitions(bootstrap, TOPIC, "a smaller ISR", SOON, |it| it.isr.len() == isr_size);
+    }
+}
+
 /// Brokers 3 and 2 stop, broker 1 loses records and starts, and then the others start. Returns whether acknowledged records are gone.
 fn loses_records(program: Program, failure: Failure) -> bool {
     let site = TestSite::new("lost_replica_compared").unwrap();
-    let properties = short_sessions().with("min.insync.replicas", 2).with("controlled.shutdown.enable", true);
-    let controller = KafkaConfig::kraft_controllers(&site, &[3000]).unwrap().remove(0);
-    let brokers = [1, 2, 3].map(|id| KafkaConfig::kraft_broker(&site, id, controller.voters()).unwrap());
-    let configs: Vec<_> = brokers.into_iter().chain([controller]).map(|it| with_all(it, &properties)).collect();
-    configs.iter().for_each(|config| program.format(&site, config));
-    let mut processes = program.start(&site, &configs);
+    let configs = brokers_and_controller(&site);
+    let mut processes = program.format_and_start(&site, &configs);
     let last = &configs[0];
     let bootstrap = last.bootstrap();
     create_in_sync(&bootstrap, TOPIC, (1, 3), &[]);
     let mut load = write_records(Load::separate(&site, &bootstrap, TOPIC));
-    for isr_size in [2, 1] {
-        processes[isr_size].terminate_and_wait(SOON).unwrap();
-        wait_for_partitions(&bootstrap, TOPIC, "a smaller ISR", SOON, |it| it.isr.len() == isr_size);
-    }
+    stop_brokers_3_and_2(&mut processes, &bootstrap);
 
     let path = segment(last, TOPIC, 0).unwrap();
     match failure {

@@ -10,6 +10,8 @@ mod link_failures;
 #[cfg(feature = "long")]
 mod long_chaos;
 #[cfg(feature = "long")]
+mod long_disk_faults;
+#[cfg(feature = "long")]
 mod long_lost_replica;
 #[cfg(feature = "long")]
 mod long_network_faults;

@@ -21,7 +21,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers
 const BYTES: [u64; 3] = [6, 10, 66];
 
 /// Flips a bit in one byte of a segment's batch, without touching the rest of the file.
-fn flip(path: &Path, batch_index: usize, byte: u64) {
+pub(super) fn flip(path: &Path, batch_index: usize, byte: u64) {
     let bytes = fs::read(path).unwrap();
     let position = BatchIter::new(&bytes).nth(batch_index).unwrap().unwrap().position as u64 + byte;
     fs::File::options()

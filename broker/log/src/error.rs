@@ -47,6 +47,12 @@ pub enum LogError {
         /// What cannot be read.
         offsets: std::ops::Range<i64>,
     },
+    /// An append to a log whose recovery waits for a repair.
+    #[error("the recovery of the log in {} waits for a repair", path.display())]
+    Recovering {
+        /// Directory of the partition.
+        path: PathBuf,
+    },
     /// Retention, a truncation or a deletion has removed the segments that a repair was writing again.
     #[error("the log in {} has changed during its repair", path.display())]
     Changed {
@@ -189,6 +195,7 @@ impl LogError {
             | LogError::DiskFull { .. }
             | LogError::NotSaved(_)
             | LogError::KnownDamage { .. }
+            | LogError::Recovering { .. }
             | LogError::Changed { .. }
             | LogError::Damaged { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,

@@ -1,5 +1,7 @@
 //! Which leader epoch wrote which offsets (`leader-epoch-checkpoint`, KIP-101). Pure.
 
+use kedge_protocol::batch::BatchHeader;
+
 /// The leader epochs of a log with the offset each starts at; both strictly increase.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderEpochCache {
@@ -82,6 +84,12 @@ impl LeaderEpochCache {
     pub fn epoch_of(&self, record_offset: i64) -> Option<i32> {
         let above = self.entries.partition_point(|&(_, start_offset)| start_offset <= record_offset);
         above.checked_sub(1).map(|index| self.entries[index].0)
+    }
+
+    /// The epoch that this batch should have, if it has another. Old message formats have none.
+    pub(crate) fn other_epoch_for(&self, header: &BatchHeader) -> Option<i32> {
+        let found = header.partition_leader_epoch;
+        self.epoch_of(header.base_offset).filter(|expected| found != *expected && found != -1)
     }
 
     /// Up to where the records of two logs are of the same epochs, from `from` on and below `end_offset`.

@@ -21,6 +21,7 @@ use crate::names::FileKind;
 use crate::producer_state::EndedTransaction;
 use crate::scan::BatchScanner;
 
+pub(crate) use recover::{Recovered, RecoveryBounds};
 pub(crate) use writer::SegmentWriter;
 
 /// Ends of recent appends that are remembered, so that a fetch up to the high watermark finds its last byte without a look-up.
@@ -38,6 +39,8 @@ pub(crate) struct Segment {
     size_bytes: AtomicU64,
     synced_bytes: AtomicU64,
     indexes_synced: AtomicBool,
+    /// The last scrub has left batches whose leader epochs differ from the checkpoint's, so a difference proves no damage.
+    pub(crate) has_other_epochs: AtomicBool,
     created_ms: i64,
     state: Mutex<SegmentState>,
     /// In the order of the positions, and never empty.
@@ -91,6 +94,7 @@ impl Segment {
             size_bytes: AtomicU64::new(size_bytes),
             synced_bytes: AtomicU64::new(size_bytes),
             indexes_synced: AtomicBool::new(true),
+            has_other_epochs: AtomicBool::new(false),
             created_ms: cache.clock().now_ms(),
             state: Mutex::default(),
             damage: RwLock::default(),
@@ -485,12 +489,17 @@ impl Segment {
         Ok(())
     }
 
+    /// The position and the first offset of what [`Segment::truncate_to`] removes: a batch, or a damaged part.
+    pub(crate) fn start_of(&self, record_offset: i64) -> Result<Option<(u64, i64)>> {
+        let batch = self.find(record_offset)?.map(|batch| (batch.position, batch.header.base_offset));
+        let damage = self.first_damage(|damage| damage.offsets.start >= record_offset);
+        Ok(batch.into_iter().chain(damage.map(|it| (it.positions.start, it.offsets.start))).min())
+    }
+
     /// Cuts everything from the first batch that ends at or after `record_offset`.
     pub(crate) fn truncate_to(&self, record_offset: i64) -> Result<()> {
         self.state().ends.clear();
-        let found = self.find(record_offset)?.map(|batch| batch.position);
-        let damaged = self.first_damage(|damage| damage.offsets.start >= record_offset).map(|it| it.positions.start);
-        let Some(position) = found.into_iter().chain(damaged).min() else { return Ok(()) };
+        let Some((position, _)) = self.start_of(record_offset)? else { return Ok(()) };
         self.offset_index.truncate_to(|entry| u64::from(entry.position) < position)?;
         self.time_index.truncate_to(|entry| self.base_offset + i64::from(entry.relative_offset) < record_offset)?;
         self.transaction_index.truncate_to(|aborted| aborted.last_offset < record_offset)?;

@@ -51,18 +51,15 @@ use super::{
     metrics::ReplicaMetrics,
     pace::{Pace, REST_MAX},
     partition::{FollowPosition, Partition},
+    protocol::{FETCH_VERSION_REPLICA_STATE, FETCH_VERSION_TOPIC_IDS},
 };
 
 /// That of Kafka 0.11. Older leaders know no leader epochs: they are refused, with a line in the log.
 const FETCH_VERSION_MIN: i16 = 5;
 /// From here on a leader tells where logs diverge.
 const FETCH_VERSION_DIVERGING_EPOCH: i16 = 12;
-/// From here on topics go by id.
-const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 /// How long a leader may take to hear of a new topic.
 const IDS_TIMEOUT: Duration = Duration::from_secs(5);
-/// From here on the follower's broker epoch goes along (KIP-903).
-const FETCH_VERSION_REPLICA_STATE: i16 = 15;
 /// How many times within `replica.lag.time.max.ms` each idle partition is looked at, as far as [`crate::sweep::period_of_looks`]
 /// allows.
 const LOOKS_PER_LAG: u32 = 10;

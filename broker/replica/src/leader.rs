@@ -51,7 +51,7 @@ pub(crate) struct FollowerProgress {
     /// The leader's log end at its last fetch: reaching it later proves it was caught up then.
     leader_end_at_last_fetch: i64,
     /// It fetched the same offset again although the leader had more, as it does when its disk is full.
-    is_stalled: bool,
+    repeats_fetch: bool,
     refusal: Option<Refusal>,
 }
 
@@ -95,7 +95,7 @@ impl FollowerProgress {
         } else if reached_last_end {
             self.last_caught_up_ms = self.last_caught_up_ms.max(self.last_fetch_ms);
         }
-        self.is_stalled = fetch.fetch_offset == self.log_end_offset && !reached_last_end;
+        self.repeats_fetch = fetch.fetch_offset == self.log_end_offset && !reached_last_end;
         (self.log_start_offset, self.log_end_offset) = (fetch.log_start_offset, fetch.fetch_offset);
         self.leader_end_at_last_fetch = self.leader_end_at_last_fetch.max(fetch.leader_log_end_offset);
         self.last_fetch_ms = fetch.now_ms;
@@ -248,8 +248,8 @@ impl LeaderState {
     }
 
     /// Whether a follower has fetched the same offset again although there were more records.
-    pub(crate) fn is_stalled(&self, broker_id: BrokerId) -> bool {
-        self.followers.get(&broker_id).is_some_and(|follower| follower.is_stalled)
+    pub(crate) fn repeats_fetch(&self, broker_id: BrokerId) -> bool {
+        self.followers.get(&broker_id).is_some_and(|follower| follower.repeats_fetch)
     }
 
     pub(crate) fn lacks_a_follower(&self) -> bool {
@@ -296,7 +296,7 @@ impl LeaderState {
                 log_start_offset: UNKNOWN_OFFSET,
                 log_end_offset: UNKNOWN_OFFSET,
                 broker_epoch: -1,
-                is_stalled: false,
+                repeats_fetch: false,
                 last_caught_up_ms: if is_in_sync { now_ms } else { MonotonicTime::LONG_AGO },
                 last_fetch_ms: MonotonicTime::LONG_AGO,
                 leader_end_at_last_fetch: UNKNOWN_OFFSET,
@@ -424,7 +424,7 @@ impl LeaderState {
 
     /// Proposes to take a follower into the ISR if it is in sync. True if there is a new proposal.
     ///
-    /// Unlike in Kafka, one that is stalled stays out. The high watermark stands still below `min.insync.replicas`, so it would
+    /// Unlike in Kafka, one that repeats its fetch stays out. The high watermark stands still below `min.insync.replicas`, so it would
     /// join and be dropped over and over, and acks=all would time out where it should be rejected.
     pub(crate) fn propose_expansion(
         &mut self,
@@ -437,7 +437,7 @@ impl LeaderState {
             && follower.log_end_offset >= self.leader_epoch_start_offset
             && follower.log_end_offset != UNKNOWN_OFFSET;
         let may_join = is_in_sync && self.pending.is_none() && !self.committed_isr.contains(&broker_id);
-        if !may_join || follower.is_stalled || follower.is_paused() || !eligible(broker_id, follower.broker_epoch) {
+        if !may_join || follower.repeats_fetch || follower.is_paused() || !eligible(broker_id, follower.broker_epoch) {
             return false;
         }
         let mut isr = self.committed_isr.clone();

@@ -62,6 +62,7 @@ mod partition;
 mod pauses;
 mod pipelining;
 mod produce;
+mod protocol;
 mod relay;
 mod roles;
 mod scrub;

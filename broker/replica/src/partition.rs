@@ -11,6 +11,7 @@ mod idleness;
 mod locking;
 mod measured;
 mod reading;
+mod recovery;
 mod role_changes;
 
 use std::sync::{

@@ -72,6 +72,8 @@ impl Progress {
 pub(crate) struct RepairState {
     /// Rises with each request and each new damage. The result of an attempt that began before does not count.
     generation: u64,
+    /// When the first attempt failed. A request does not reset it.
+    pub(crate) failing_since: Option<Instant>,
     pub(crate) due: Instant,
     pub(crate) failures: u32,
     pub(crate) failure: Option<String>,
@@ -183,16 +185,18 @@ impl Scrubber {
 
     pub(crate) fn repair_now(&self, id: TopicIdPartition, log: &PartitionLog, accepted: Vec<Damage>) {
         let mut repairs = self.repairs.lock();
-        if log.damage().is_empty() {
+        if log.damage().is_empty() && !log.is_recovering() {
             repairs.remove(&id);
             return;
         }
         let generation = repairs.get(&id).map_or(0, |state| state.generation + 1);
         let due = Instant::now();
+        let failing_since = repairs.get(&id).and_then(|state| state.failing_since);
         repairs.insert(
             id,
             RepairState {
                 generation,
+                failing_since,
                 due,
                 failures: 0,
                 failure: None,

@@ -152,17 +152,25 @@ pub(crate) fn remove_partitions(log_dir: &Path) -> io::Result<()> {
     partition_directories(log_dir)?.into_iter().try_for_each(fs::remove_dir_all)
 }
 
-/// Flips a bit in one batch of each partition's first segment. It is a bit that the CRC covers.
+/// Flips a bit in one batch of each partition's first segment. It prefers the last batch, and the bytes that the CRC does not cover.
 pub(crate) fn flip_bits(log_dir: &Path, random: &mut Random) -> io::Result<()> {
     let segments = partition_directories(log_dir)?.into_iter().map(|path| path.join("00000000000000000000.log"));
     for segment in segments.filter(|path| path.exists()) {
         let mut bytes = fs::read(&segment)?;
         let batches = BatchIter::new(&bytes).map_while(Result::ok);
-        let last_bytes: Vec<usize> = batches.map(|batch| batch.position + batch.bytes.len() - 1).collect();
-        if !last_bytes.is_empty() {
-            bytes[random.one_of(&last_bytes)] ^= 1;
-            fs::write(&segment, bytes)?;
-        }
+        let batches: Vec<(usize, usize)> = batches.map(|batch| (batch.position, batch.bytes.len())).collect();
+        let Some(last) = batches.last() else { continue };
+        let (position, size_bytes) = if random.one_in(3) { *last } else { random.one_of(&batches) };
+        flip_bit(&mut bytes[position..position + size_bytes], random);
+        fs::write(&segment, bytes)?;
     }
     Ok(())
+}
+
+/// Flips a bit in a batch, and returns in which byte.
+pub(crate) fn flip_bit(batch: &mut [u8], random: &mut Random) -> usize {
+    const BYTES_BEFORE_CRC: usize = 17;
+    let byte = if random.one_in(2) { random.below(BYTES_BEFORE_CRC) } else { random.below(batch.len()) };
+    batch[byte] ^= 1 << random.below(8);
+    byte
 }

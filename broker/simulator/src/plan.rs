@@ -97,6 +97,10 @@ pub(crate) fn add_data_loss(plan: &mut Plan, random: &mut Random) {
     let lost_at = 2_500 + random.below(2_500) as u64;
     let loss = random.one_of(&[Event::PowerLoss(victim), Event::LoseDisk(victim), Event::FlipBits(victim)]);
     plan.extend([(lost_at, loss), (lost_at + random.one_of(&[50, 300, 1_500]), Event::Start(victim))]);
+    // A shortened log must not pass for a later one because of a flipped bit.
+    if loss == Event::PowerLoss(victim) {
+        plan.push((lost_at, Event::FlipBits(victim)));
+    }
     for other in BROKERS.into_iter().filter(|other| *other != victim) {
         let (failure, repair) = random.one_of(&[
             (Event::Crash(other), Event::Start(other)),
@@ -110,10 +114,21 @@ pub(crate) fn add_data_loss(plan: &mut Plan, random: &mut Random) {
     plan.sort_by_key(|(at, _)| *at);
 }
 
-/// Adds damage on every broker to a plan.
+/// Adds damage on every broker to a plan. In half of the plans, all brokers then crash before a scrub has found it.
 pub(crate) fn add_damage(plan: &mut Plan, random: &mut Random) {
     for broker_id in [BROKERS; 3].concat() {
         plan.push((2_000 + random.below(CHAOS_MS - 2_000), Event::Damage(broker_id)));
+    }
+    if random.one_in(2) {
+        let at = 3_000 + random.below(CHAOS_MS - 3_000);
+        for broker_id in BROKERS {
+            let back_at = at + random.one_of(&[50, 300, 1_500]);
+            plan.extend([
+                (at, Event::Damage(broker_id)),
+                (at, Event::Crash(broker_id)),
+                (back_at, Event::Start(broker_id)),
+            ]);
+        }
     }
     plan.sort_by_key(|(at, _)| *at);
 }

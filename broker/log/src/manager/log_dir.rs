@@ -256,7 +256,12 @@ impl KnownCheckpoint {
         Ok(())
     }
 
-    fn lower(&self, file_system: &dyn FileSystem, topic_partitions: &[&TopicPartition], end_offset: i64) -> Result<()> {
+    pub(super) fn lower(
+        &self,
+        file_system: &dyn FileSystem,
+        topic_partitions: &[&TopicPartition],
+        end_offset: i64,
+    ) -> Result<()> {
         let mut written = self.written();
         let claims_more = |name: &&&TopicPartition| written.get(**name).is_some_and(|claimed| *claimed > end_offset);
         let lower: Vec<_> =

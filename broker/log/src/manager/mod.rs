@@ -272,12 +272,22 @@ impl LogManager {
                     self.rename_to_stray(dir, &topic_partition, &path)?;
                     continue;
                 }
+                // Nothing repairs a future log.
+                Ok((log, _)) if log.is_recovering() && is_future => {
+                    log.release();
+                    self.rename_to_stray(dir, &topic_partition, &path)?;
+                    continue;
+                }
                 Err(problem) if problem.is_damage() => {
                     self.note_damaged(dir, open, &problem);
                     continue;
                 }
                 opened => opened?,
             };
+            if log.is_recovering() {
+                let recovery_point = log.recovery_point_to_checkpoint();
+                self.dirs[dir].recovery_points.lower(self.file_system(), &[&topic_partition], recovery_point)?;
+            }
             if checkpoints.incomplete_logs.contains(&topic_partition) {
                 log.set_may_be_incomplete(true);
             }
@@ -314,7 +324,7 @@ impl LogManager {
             producer_expiration_ms: self.producer_expiration_ms,
             reserve: log_dir.reserve.clone(),
             disk: log_dir.watch.clone(),
-            saves_damaged_records: true,
+            is_replica: true,
             recovery_point_lowered: Some(Arc::new(move |topic_partition, recovery_point| {
                 log_dir.lower_checkpoints(cache.file_system(), &[topic_partition], recovery_point)
             })),
@@ -616,8 +626,11 @@ impl LogManager {
             }
         }
         // After a crash, a damaged log still has to be recovered, and the marker would say that it does not.
+        let recovering = self.logs_where(PartitionLog::is_recovering);
         let is_closed = |(index, dir): &(usize, &Arc<LogDir>)| {
-            dir.is_online() && (dir.clean_shutdown.is_some() || self.damaged_in(*index).is_empty())
+            dir.is_online()
+                && (dir.clean_shutdown.is_some() || self.damaged_in(*index).is_empty())
+                && recovering.iter().all(|placed| placed.dir != *index)
         };
         for (_, dir) in self.dirs.iter().enumerate().filter(is_closed) {
             let marker = dir.path.join(CLEAN_SHUTDOWN);

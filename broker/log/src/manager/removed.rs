@@ -61,8 +61,8 @@ impl LogManager {
         // Only its last segment is recovered. Whoever reads from it checks every batch.
         let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
         let disk = self.dirs[dir].watch.clone();
-        let (log, _) =
-            PartitionLog::open_unconfigured(OpenLog { recovery_point: i64::MAX, high_watermark, disk, ..open })?;
+        let open = OpenLog { recovery_point: i64::MAX, high_watermark, disk, is_replica: true, ..open };
+        let (log, _) = PartitionLog::open_unconfigured(open)?;
         log.release();
         Ok(Some(log))
     }

@@ -109,7 +109,8 @@ impl LogManager {
     /// directories that did not take it.
     pub fn checkpoint_recovery_points(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let offsets = || self.offsets_in(index, |log| Some(log.recovery_point()), |log| log.recovery_point);
+            let offsets =
+                || self.offsets_in(index, |log| Some(log.recovery_point_to_checkpoint()), |log| log.recovery_point);
             dir.recovery_points.write(self.file_system(), offsets)
         })
     }

@@ -234,6 +234,8 @@ impl PartitionLog {
         headers: &[BatchHeader],
         now_ms: i64,
     ) -> Result<()> {
+        self.check_recovered()?;
+        self.create_epoch_markers(appender, headers)?;
         let size_bytes = slices.iter().map(|slice| slice.len()).sum();
         // An old message may hold others below its own offset.
         let first_offset = if headers[0].is_legacy() { self.log_end_offset() } else { headers[0].base_offset };
@@ -327,6 +329,9 @@ impl PartitionLog {
 
     /// Writes the producer state as the `.snapshot` of `end_offset`.
     pub(super) fn write_producer_snapshot(&self, appender: &mut Appender, end_offset: i64, sync: bool) -> Result<()> {
+        if self.is_recovering() {
+            return Ok(());
+        }
         let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(end_offset));
         write_snapshot(self.cache.file_system(), &path, &appender.producers, sync)?;
         appender.snapshots.insert(end_offset);

@@ -65,7 +65,7 @@ impl PartitionLog {
     /// Whether this log can take the place of `source`, to which nothing is written meanwhile; it is as durable then. What it knows of
     /// leader epochs is all that `source` does.
     pub(crate) fn replaces(&self, source: &PartitionLog) -> Result<bool> {
-        if self.log_end_offset() != source.log_end_offset() {
+        if self.log_end_offset() != source.log_end_offset() || source.is_recovering() {
             return Ok(false);
         }
         self.set_config(source.config()?);

@@ -1,17 +1,21 @@
 //! Opening a partition's directory: leftovers, recovery after a crash, leader epochs and producers (Kafka's `LogLoader`).
 
+mod epochs;
+mod recovery;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
-use kedge_protocol::{AtomicMonotonicTime, Uuid, batch::BatchHeader};
+use kedge_protocol::{AtomicMonotonicTime, Uuid};
 use parking_lot::{Mutex, RwLock};
 
-use super::append::write_snapshot;
+use super::epoch_markers::EpochMarker;
 use super::producers::replay_producers;
 use super::roll_markers::RollMarker;
-use super::{Appender, LeaderEpochs, PartitionLog, transaction_marker};
+use super::suspended_recovery::{self, NOT_RECOVERING};
+use super::{Appender, LeaderEpochs, PartitionLog};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
 use crate::config::{LogConfig, TopicConfig};
 use crate::damage;
@@ -22,10 +26,8 @@ use crate::leader_epochs::LeaderEpochCache;
 use crate::names::{FileKind, TopicPartition};
 use crate::producer_state::ProducerState;
 use crate::reserve::{Reserve, Writer};
-use crate::scrub::BatchCheck;
 use crate::segment::Segment;
 use crate::transaction_index;
-use crate::truncated::{Destination, Tail};
 
 /// Told, inside the append lock, that a truncation lowered a partition's recovery point: the checkpoints on disk must not claim more
 /// when it returns.
@@ -58,8 +60,9 @@ pub struct OpenLog {
     pub reserve: Option<Arc<Reserve>>,
     /// That of its log directory.
     pub disk: Arc<DiskWatch>,
-    /// Whether records that recovery cuts below the recovery point are saved beside `directory`.
-    pub saves_damaged_records: bool,
+    /// Whether this is a replica of a topic's partition. Its recovery leaves damaged records to a repair, saves what it has to cut
+    /// beside `directory`, and has epoch markers.
+    pub is_replica: bool,
 }
 
 impl OpenLog {
@@ -78,8 +81,13 @@ impl OpenLog {
             recovery_point_lowered: None,
             reserve: None,
             disk: Arc::default(),
-            saves_damaged_records: false,
+            is_replica: false,
         }
+    }
+
+    /// The checkpoints prove that the log had the records below this offset.
+    fn synced_or_committed_end(&self) -> i64 {
+        self.recovery_point.max(self.high_watermark)
     }
 }
 
@@ -118,6 +126,9 @@ struct Loader {
     snapshots: BTreeSet<i64>,
     outdated_snapshots: BTreeSet<i64>,
     roll_markers: BTreeSet<RollMarker>,
+    epoch_markers: BTreeSet<EpochMarker>,
+    /// The base offset of the segment at which recovery is suspended.
+    recovering_from: Option<i64>,
     /// The base offsets of the segments that are marked as damaged.
     damaged: BTreeSet<i64>,
     /// As of the log end, if the log was verified up to there.
@@ -137,6 +148,8 @@ impl Loader {
             snapshots: BTreeSet::new(),
             outdated_snapshots: BTreeSet::new(),
             roll_markers: BTreeSet::new(),
+            epoch_markers: BTreeSet::new(),
+            recovering_from: None,
             damaged: BTreeSet::new(),
             producers: None,
             epochs: LeaderEpochCache::default(),
@@ -151,13 +164,18 @@ impl Loader {
         self.damaged = names.iter().filter_map(|name| damage::parse_marker(name)).collect();
         // Markers stay until recovery is durable, because this start may be interrupted too.
         names.retain(|name| RollMarker::parse(name).is_none());
+        if self.open.is_replica {
+            self.epoch_markers = names.iter().filter_map(|name| EpochMarker::parse(name)).collect();
+            self.recovering_from = names.iter().find_map(|name| suspended_recovery::parse_marker(name));
+            names.retain(|name| EpochMarker::parse(name).is_none() && suspended_recovery::parse_marker(name).is_none());
+        }
         if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
             self.finish_interrupted_swaps(names)?;
             names = self.names()?;
         }
         let (topic_id, epochs_known) = self.read_metadata()?;
-        self.open_segments(&names)?;
-        let log_end_offset = self.recover_or_trust()?;
+        let scan_from = self.open_segments(&names)?;
+        let log_end_offset = self.recover_or_trust(scan_from)?;
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;
 
         // As in Kafka, the epochs are cut at the checkpoint, and not at the first segment. Those in between may be in remote storage.
@@ -269,7 +287,8 @@ impl Loader {
         Ok((topic_id, epochs_known))
     }
 
-    fn open_segments(&mut self, names: &[String]) -> Result<()> {
+    /// Returns the base offset of the first segment that has to be recovered, if any.
+    fn open_segments(&mut self, names: &[String]) -> Result<Option<i64>> {
         let mut files: BTreeMap<i64, BTreeSet<FileKind>> = BTreeMap::new();
         for name in names {
             if let Some((kind, base_offset)) = FileKind::parse(name) {
@@ -283,6 +302,7 @@ impl Loader {
         let last_marked = self.damaged.intersection(&base_offsets).max();
         let synced_end = last_marked.and_then(|marked| base_offsets.range(marked..).nth(1));
         self.open.recovery_point = self.open.recovery_point.max(synced_end.copied().unwrap_or(0));
+        let mut scan_from = self.first_unrecovered(&base_offsets);
         for (base_offset, kinds) in files {
             if kinds.contains(&FileKind::ProducerSnapshot) {
                 self.snapshots.insert(base_offset);
@@ -295,14 +315,13 @@ impl Loader {
                 continue;
             }
             let segment = Arc::new(Segment::open(&self.open.cache, &self.directory, base_offset)?);
-            // Segments above the recovery point are checked later, after those before them, which may be torn.
-            let is_recovered_anyway = !self.open.clean_shutdown && base_offset > self.open.recovery_point;
-            if !is_recovered_anyway && self.is_left_by_failed_roll(&segment)? {
+            // The later segments are checked by recovery, after those before them, which may be torn.
+            if scan_from.is_none_or(|from| base_offset <= from) && self.is_left_by_failed_roll(&segment)? {
                 tracing::warn!(
                     "{} is empty and overlaps the previous segment: removing it",
                     segment.log.path().display()
                 );
-                self.remove_segment(base_offset)?;
+                self.remove_segment(&segment)?;
                 continue;
             }
             // A missing offset index means that nobody knows what happened here: the segment is verified and all are rebuilt.
@@ -310,53 +329,24 @@ impl Loader {
             if !kinds.contains(&FileKind::TimeIndex) {
                 segment.time_index.file().create()?;
             }
+            let is_recovered_anyway = scan_from.is_some_and(|from| base_offset >= from);
             let has_transactions = is_recovered_anyway || self.has_plausible_transactions(base_offset, &kinds)?;
             if !has_transactions || !(has_index || is_recovered_anyway) {
-                let next_base_offset = base_offsets.range(base_offset..).nth(1).copied();
-                self.rebuild_indexes(&segment, next_base_offset, has_transactions)?;
+                match base_offsets.range(base_offset..).nth(1) {
+                    Some(end_offset) => self.rebuild_indexes(&segment, *end_offset, has_transactions)?,
+                    None => scan_from = Some(base_offset),
+                }
             }
             self.segments.insert(base_offset, segment);
         }
-        Ok(())
+        Ok(scan_from)
     }
 
-    /// Verifies a segment whose indexes are missing or wrong, and writes them again.
-    fn rebuild_indexes(
-        &mut self,
-        segment: &Segment,
-        next_base_offset: Option<i64>,
-        has_transactions: bool,
-    ) -> Result<()> {
-        segment.offset_index.file().create()?;
-        self.report.segments_scanned += 1;
-        // A cut in the middle of the synced log would leave a gap that readers pass without an error.
-        if let Some(end_offset) =
-            next_base_offset.filter(|it| self.open.clean_shutdown || *it <= self.open.recovery_point)
-        {
-            let path = segment.log.path();
-            let mut check = BatchCheck::new(segment.base_offset..end_offset, segment.size_bytes());
-            check.step(&*segment.log.get()?, &path, u64::MAX, &mut |_| ())?;
-            match check.damage() {
-                [] => {}
-                [first, ..] if !has_transactions => {
-                    return Err(LogError::KnownDamage { path, offsets: first.offsets.clone() });
-                }
-                _ => {
-                    self.damaged.insert(segment.base_offset);
-                    return Ok(());
-                }
-            }
-        }
-        let mut producers = self.producers_at(segment.base_offset)?;
-        let mut aborted = Vec::new();
-        self.report.bytes_truncated += segment.recover(
-            &self.open.config,
-            |header, batch| aborted.extend(producers.apply(header, transaction_marker(header, batch))),
-            |position, first_offset| save_before_cut(&self.open, Tail { segment, position, first_offset }, &[]),
-        )?;
-        segment.add_aborted(aborted)?;
-        // The next recovery may begin behind it.
-        segment.sync(true)
+    /// The base offset of the first segment that has to be recovered, if any.
+    fn first_unrecovered(&self, base_offsets: &BTreeSet<i64>) -> Option<i64> {
+        let recovery_point = (!self.open.clean_shutdown).then_some(self.open.recovery_point);
+        let offset = recovery_point.into_iter().chain(self.recovering_from).min()?;
+        base_offsets.range(..=offset).next_back().or(base_offsets.first()).copied()
     }
 
     /// Whether a segment is empty and starts inside the one opened before it. Earlier versions left such files when a roll failed.
@@ -383,104 +373,11 @@ impl Loader {
         Ok(is_plausible)
     }
 
-    /// Verifies what a crash may have torn; returns the log end.
-    fn recover_or_trust(&mut self) -> Result<i64> {
-        let Some(last) = self.segments.values().next_back().cloned() else { return Ok(0) };
-        let mut scan_from = None;
-        if !self.open.clean_shutdown {
-            let recovery_point = self.open.recovery_point.max(0);
-            let first = *self.segments.keys().next().expect("there is a last one");
-            scan_from = Some(self.segments.range(..=recovery_point).next_back().map_or(first, |(base, _)| *base));
-        } else {
-            match last.next_offset() {
-                Ok(log_end_offset) => return Ok(log_end_offset),
-                Err(LogError::Corrupt { path, position, source }) => {
-                    // The marker promised better; believe the bytes.
-                    tracing::warn!(
-                        "{} is corrupt at byte {position} despite a clean shutdown: {source}",
-                        path.display()
-                    );
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        let scan_from = scan_from.unwrap_or(last.base_offset);
-        self.recover_from(scan_from)?;
-        self.segments.values().next_back().expect("recovery keeps the first it scans").next_offset()
-    }
-
-    fn recover_from(&mut self, scan_from: i64) -> Result<()> {
-        // They describe a log that may have been cut.
-        self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
-        let bases: Vec<i64> = self.segments.range(scan_from..).map(|(base_offset, _)| *base_offset).collect();
-        let mut producers = self.producers_at(scan_from)?;
-        let mut expected_offset = scan_from;
-        let mut cut = false;
-        for base_offset in bases {
-            if cut || base_offset < expected_offset {
-                let segment = self.segments.remove(&base_offset).expect("listed");
-                segment.release();
-                self.remove_segment(base_offset)?;
-                // An empty segment that overlaps was left by a failed roll; the segments after it are intact.
-                cut |= segment.size_bytes() > 0;
-                continue;
-            }
-            if base_offset > scan_from {
-                // Or the next recovery would read the segments before this one again.
-                let path = self.open.directory.join(FileKind::ProducerSnapshot.file_name(base_offset));
-                write_snapshot(self.open.cache.file_system(), &path, &producers, false)?;
-                self.snapshots.insert(base_offset);
-                self.outdated_snapshots.remove(&base_offset);
-            }
-            let segment = self.segments[&base_offset].clone();
-            let (epochs, dirty) = (&mut self.epochs, &mut self.epochs_dirty);
-            let mut aborted = Vec::new();
-            let later = self.segments.range(base_offset..).skip(1).map(|(_, segment)| segment.clone());
-            let before_cut = |position, first_offset| {
-                save_before_cut(
-                    &self.open,
-                    Tail { segment: &segment, position, first_offset },
-                    &later.collect::<Vec<_>>(),
-                )
-            };
-            let visit = |header: &BatchHeader, batch: &[u8]| {
-                aborted.extend(producers.apply(header, transaction_marker(header, batch)));
-                expected_offset = header.next_offset();
-                // The file can still have an epoch in which this replica led and wrote nothing. Its log would pass for a later one.
-                let is_contradicted = |&(epoch, start_offset): &(i32, i64)| {
-                    start_offset == header.base_offset && (0..epoch).contains(&header.partition_leader_epoch)
-                };
-                if epochs.entries().last().is_some_and(is_contradicted) {
-                    *dirty |= epochs.truncate_from_end(header.base_offset);
-                }
-                // What the file says stands where the batches do not say otherwise: the first one of an epoch may be compacted away,
-                // and an epoch that seems to begin later would keep records of the leader before it on a follower.
-                let (leader_epoch, known) = (header.partition_leader_epoch, epochs.epoch_of(header.base_offset));
-                if leader_epoch >= 0 && known.is_none_or(|known| leader_epoch > known) {
-                    epochs.truncate_from_end(header.base_offset);
-                    *dirty |= epochs.assign(leader_epoch, header.base_offset);
-                }
-            };
-            let truncated = segment.recover(&self.open.config, visit, before_cut)?;
-            segment.add_aborted(aborted)?;
-            self.report.segments_scanned += 1;
-            self.report.bytes_truncated += truncated;
-            let has_lost_end = self.roll_markers.iter().any(|marker| marker.proves_loss_in(&segment));
-            if has_lost_end {
-                tracing::warn!(
-                    "{} lost unsynced records: the log ends at {expected_offset}",
-                    segment.log.path().display()
-                );
-            }
-            cut = truncated > 0 || has_lost_end;
-        }
-        self.producers = Some(producers);
-        Ok(())
-    }
-
-    fn remove_segment(&mut self, base_offset: i64) -> Result<()> {
+    fn remove_segment(&mut self, segment: &Segment) -> Result<()> {
+        self.segments.remove(&segment.base_offset);
+        segment.release();
         for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
-            let name = kind.file_name(base_offset);
+            let name = kind.file_name(segment.base_offset);
             if self.open.cache.file_system().exists(&self.open.directory.join(&name))? {
                 self.remove(&name)?;
             }
@@ -498,8 +395,7 @@ impl Loader {
                     "{} ends below the log start offset {checkpointed}: removing it",
                     segment.log.path().display()
                 );
-                segment.release();
-                self.remove_segment(segment.base_offset)?;
+                self.remove_segment(&segment)?;
             }
             self.producers = None;
             let segment = Segment::create(&self.open.cache, &self.directory, checkpointed)?;
@@ -537,7 +433,11 @@ impl Loader {
         self.outdated_snapshots.extend(self.snapshots.iter().filter(is_litter));
         self.snapshots.retain(|offset| !self.outdated_snapshots.contains(offset));
         let last = *self.segments.keys().next_back().expect("a log has a segment");
-        let waiting = self.outdated_snapshots.split_off(&last);
+        let waiting = match self.recovering_from {
+            None => self.outdated_snapshots.split_off(&last),
+            // The end of that recovery writes snapshots of the same names.
+            Some(_) => BTreeSet::new(),
+        };
         for offset in std::mem::replace(&mut self.outdated_snapshots, waiting) {
             self.remove(&FileKind::ProducerSnapshot.file_name(offset))?;
         }
@@ -578,8 +478,9 @@ impl Loader {
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
             if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
-        let has_lost_records =
-            self.report.bytes_truncated > 0 || log_end_offset < self.open.recovery_point.max(self.open.high_watermark);
+        let has_lost_records = self.report.bytes_truncated > 0
+            || log_end_offset < self.open.synced_or_committed_end()
+            || self.recovering_from.is_some();
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
             follower: if self.open.topic_partition.is_internal() { Writer::Coordinator } else { Writer::Copy },
@@ -600,6 +501,8 @@ impl Loader {
             log_end_offset: AtomicI64::new(log_end_offset),
             high_watermark: AtomicI64::new(self.open.high_watermark.clamp(log_start_offset, log_end_offset)),
             recovery_point: AtomicI64::new(recovery_point),
+            recovery_point_at_start: recovery_point,
+            recovering_from: AtomicI64::new(self.recovering_from.unwrap_or(NOT_RECOVERING)),
             first_unstable_offset: AtomicI64::new(i64::MAX),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
             may_be_incomplete: AtomicBool::new(has_lost_records || !self.open.clean_shutdown),
@@ -613,6 +516,7 @@ impl Loader {
             appender: Mutex::new(Appender {
                 verifications: Default::default(),
                 rejected_batches: Default::default(),
+                epoch_markers: self.open.is_replica.then_some(self.epoch_markers),
                 producers,
                 snapshots: self.snapshots,
                 outdated_snapshots: self.outdated_snapshots,
@@ -635,35 +539,7 @@ impl Loader {
         for base_offset in self.damaged {
             log.check_marked_segment(base_offset)?;
         }
+        log.finish_recovery()?;
         Ok((log, self.report))
-    }
-}
-
-/// Saves what recovery is about to cut, if it was synced or committed. The intact records after the damage may be the only copy.
-fn save_before_cut(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Result<()> {
-    let offsets = tail.first_offset..open.recovery_point.max(open.high_watermark);
-    if !open.saves_damaged_records || offsets.is_empty() {
-        return Ok(());
-    }
-    let path = tail.segment.log.path();
-    let OpenLog { cache, directory, topic_partition, reserve, .. } = open;
-    match (Destination { cache, directory, topic_partition, reserve: reserve.as_deref() }).save(Some(tail), later) {
-        Ok(saved_in) => {
-            tracing::error!(
-                ?saved_in,
-                "{} is damaged at offset {}: truncating the log there",
-                path.display(),
-                offsets.start
-            );
-            Ok(())
-        }
-        // This is what any power loss leaves, and it must not keep a replica from starting.
-        Err(error) if error.is_disk_full() && offsets.start >= open.recovery_point => {
-            tracing::error!(%error, "{} is truncated at offset {} without a copy", path.display(), offsets.start);
-            Ok(())
-        }
-        // Only this replica stays offline.
-        Err(error) if error.is_disk_full() => Err(LogError::KnownDamage { path, offsets }),
-        Err(error) => Err(error),
     }
 }

@@ -254,6 +254,8 @@ impl PartitionLog {
         let end_offset = self.before_damage(end_offset);
         // This reads the headers from the log start on. Damage there is thus found while the log is still whole and usable.
         let producers = match self.producers_before(&appender, end_offset) {
+            // The end of the recovery computes the state.
+            Err(LogError::KnownDamage { .. }) if self.is_recovering() => ProducerState::new(end_offset),
             Err(problem) if problem.is_damage() => return Err(problem),
             read => self.or_offline(read)?,
         };
@@ -285,11 +287,9 @@ impl PartitionLog {
         let segments = self.segments();
         let kept = if deletes_all { 0 } else { segments.partition_point(|segment| segment.base_offset <= end_offset) };
         let tail = match segments[..kept].last() {
-            Some(segment) => segment.find(end_offset)?.map(|first| Tail {
-                segment,
-                position: first.position,
-                first_offset: first.header.base_offset,
-            }),
+            Some(segment) => {
+                segment.start_of(end_offset)?.map(|(position, first_offset)| Tail { segment, position, first_offset })
+            }
             None => None,
         };
         self.save(tail, &segments[kept..])
@@ -312,6 +312,7 @@ impl PartitionLog {
             return self.restart_at(appender, end_offset);
         }
         self.shrink_offsets(end_offset)?;
+        self.remove_epoch_markers(appender)?;
         let kept = segments.partition_point(|segment| segment.base_offset <= end_offset);
         self.replace_segments(segments[..kept].to_vec());
         // Newest first, so that a crash leaves no gap.
@@ -353,6 +354,7 @@ impl PartitionLog {
     fn restart_at(&self, appender: &mut Appender, start_offset: i64) -> Result<()> {
         let old = self.segments();
         self.shrink_offsets(start_offset)?;
+        self.remove_epoch_markers(appender)?;
         for segment in old.iter() {
             self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
         }
@@ -399,9 +401,18 @@ impl PartitionLog {
         Ok(())
     }
 
+    /// For a log that lacks some of its deleted records. They may have ended a transaction that such a snapshot has as open.
+    pub(super) fn remove_snapshots_below_start(&self, appender: &mut Appender) -> Result<()> {
+        while let Some(offset) = appender.snapshots.first().copied().filter(|it| *it < self.log_start_offset()) {
+            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
+            appender.snapshots.remove(&offset);
+        }
+        Ok(())
+    }
+
     /// The producer state that a truncation to `end_offset` leaves. It begins with the newest good snapshot that is not inside
     /// the segment to be cut.
-    fn producers_before(&self, appender: &Appender, end_offset: i64) -> Result<ProducerState> {
+    pub(super) fn producers_before(&self, appender: &Appender, end_offset: i64) -> Result<ProducerState> {
         let segments = self.segments();
         let mut state = ProducerState::new(self.log_start_offset().min(end_offset));
         let Some(last_kept) = segments.iter().rfind(|segment| segment.base_offset <= end_offset) else {
@@ -418,8 +429,13 @@ impl PartitionLog {
         Ok(state)
     }
 
-    /// Ends a truncation to `end_offset`: removes the later snapshots, and puts `state` in force.
-    fn replace_producers(&self, appender: &mut Appender, end_offset: i64, mut state: ProducerState) -> Result<()> {
+    /// For a log that now ends at `end_offset`: removes the later snapshots, and puts `state` in force.
+    pub(super) fn replace_producers(
+        &self,
+        appender: &mut Appender,
+        end_offset: i64,
+        mut state: ProducerState,
+    ) -> Result<()> {
         for offset in appender.snapshots.split_off(&(end_offset + 1)) {
             self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
         }
@@ -475,6 +491,7 @@ impl PartitionLog {
         }
         self.sync_segments(true)?;
         self.flush()?;
+        self.remove_epoch_markers(&mut self.appender())?;
         self.release();
         Ok(())
     }
@@ -504,8 +521,10 @@ impl PartitionLog {
     /// All that [`PartitionLog::write_out`] wrote is durable, and nothing was appended since.
     pub(crate) fn written_out(&self) {
         self.recovery_point.fetch_max(self.log_end_offset(), Ordering::AcqRel);
-        if let Err(problem) = self.remove_roll_markers(|_| true) {
-            tracing::warn!("{problem}; the file will be removed at the next start");
+        if let Err(problem) =
+            self.remove_roll_markers(|_| true).and_then(|()| self.remove_epoch_markers(&mut self.appender()))
+        {
+            tracing::warn!("{problem}; the file will be removed later");
         }
     }
 

@@ -6,6 +6,7 @@
 mod append;
 mod clean;
 mod copy;
+mod epoch_markers;
 mod load;
 mod maintain;
 mod producers;
@@ -15,6 +16,7 @@ mod replace;
 mod rewrite;
 mod roll_markers;
 mod scrub;
+mod suspended_recovery;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -67,6 +69,9 @@ pub struct PartitionLog {
     log_end_offset: AtomicI64,
     high_watermark: AtomicI64,
     recovery_point: AtomicI64,
+    recovery_point_at_start: i64,
+    /// The base offset of the segment at which recovery is [suspended](suspended_recovery).
+    recovering_from: AtomicI64,
     /// `i64::MAX` when no transaction is open.
     first_unstable_offset: AtomicI64,
     last_flush_ms: AtomicMonotonicTime,
@@ -102,6 +107,8 @@ struct Appender {
     producers: ProducerState,
     verifications: Verifications,
     rejected_batches: RejectedBatches,
+    /// None for a log that has no use for them.
+    epoch_markers: Option<BTreeSet<epoch_markers::EpochMarker>>,
     /// Offsets of the `.snapshot` files.
     snapshots: BTreeSet<i64>,
     /// Those of files that the start did not need, or did not believe; all are in the last segment. They go with the next roll or the
@@ -393,7 +400,9 @@ impl PartitionLog {
     }
 
     fn publish_unstable_offset(&self, producers: &ProducerState) {
-        self.first_unstable_offset.store(producers.first_unstable_offset().unwrap_or(i64::MAX), Ordering::Release);
+        // This keeps read_committed consumers and the cleaner away from transaction indexes that are not complete.
+        let offset = if self.is_recovering() { 0 } else { producers.first_unstable_offset().unwrap_or(i64::MAX) };
+        self.first_unstable_offset.store(offset, Ordering::Release);
     }
 }
 

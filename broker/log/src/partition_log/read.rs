@@ -1,10 +1,10 @@
 //! Reads: a range of a segment file for a fetch, and offsets by timestamp.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use bytes::Bytes;
-use kedge_protocol::batch::{BatchError, BatchIter, BatchView};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter, BatchView};
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
@@ -60,15 +60,24 @@ impl FetchSlice {
 
     /// Reads the batches to find damage that no scrub has marked. After an error, the slice has only the batches before the damage.
     pub fn check(&mut self, check: SliceCheck) -> Result<()> {
+        self.check_with(check, &|_| false)
+    }
+
+    fn check_with(&mut self, check: SliceCheck, has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool) -> Result<()> {
         let mut intact_end = self.position;
-        let checked = self.find_damage(check, &mut intact_end);
+        let checked = self.find_damage(check, has_wrong_epoch, &mut intact_end);
         if checked.is_err() {
             self.size_bytes = self.size_bytes.min((intact_end - self.position) as usize);
         }
         checked
     }
 
-    fn find_damage(&self, check: SliceCheck, intact_end: &mut u64) -> Result<()> {
+    fn find_damage(
+        &self,
+        check: SliceCheck,
+        has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
+        intact_end: &mut u64,
+    ) -> Result<()> {
         let corrupt = |position, source| LogError::Corrupt { path: self.path.clone(), position, source };
         let misplaced = |position, value| corrupt(position, BatchError::InvalidField { field: "baseOffset", value });
         if self.is_misplaced {
@@ -89,6 +98,10 @@ impl FetchSlice {
             }
             if header.last_offset() >= self.offset_limit {
                 return Err(misplaced(position, header.base_offset));
+            }
+            if has_wrong_epoch(&header) {
+                let value = i64::from(header.partition_leader_epoch);
+                return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
             }
             if check == SliceCheck::Everything {
                 let bytes = scanner.bytes(position, header.size_bytes())?;
@@ -155,6 +168,15 @@ impl PartitionLog {
         min_one_batch: bool,
     ) -> Result<FetchSlice> {
         self.settled(|| self.try_read(start_offset, max_bytes, upper_bound_offset, min_one_batch))
+    }
+
+    /// [`FetchSlice::check`] for a slice of this log that a follower is to append. The follower takes its leader epochs from the
+    /// batches, so they are checked too.
+    pub fn check_for_follower(&self, slice: &mut FetchSlice, check: SliceCheck) -> Result<()> {
+        let segments = self.peek_segments();
+        let index = segments.binary_search_by_key(&slice.segment_base_offset, |segment| segment.base_offset);
+        let checks_epochs = index.is_ok_and(|index| !segments[index].has_other_epochs.load(Ordering::Acquire));
+        slice.check_with(check, &|header| checks_epochs && self.epochs.read().cache.other_epoch_for(header).is_some())
     }
 
     fn try_read(

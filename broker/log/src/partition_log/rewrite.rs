@@ -255,6 +255,9 @@ impl Rewrite {
         self.begin_segments_up_to(self.end_offset)?;
         self.finish_segment(self.end_offset)?;
         let saved = if saves { self.log.save(None, &self.sources)? } else { Vec::new() };
+        if self.offsets().start > self.sources[0].base_offset {
+            self.log.remove_snapshots_below_start(&mut self.log.appender())?;
+        }
         if !self.log.replace(&self.sources, &self.segments, self.disruptions)? {
             return Err(self.log.changed());
         }

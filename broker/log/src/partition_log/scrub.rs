@@ -15,8 +15,6 @@ use crate::scrub::{BatchCheck, EpochCheck, IndexCheck, TransactionCheck};
 use crate::segment::Segment;
 
 const STEP_BYTES: u64 = 1 << 20;
-/// Where a batch has its leader epoch.
-const LEADER_EPOCH_POSITION: u64 = 12;
 
 /// The progress of a scrub. [`PartitionLog::scrub_step`] advances it.
 pub struct LogScrub {
@@ -168,7 +166,7 @@ impl PartitionLog {
         })
     }
 
-    fn finish_segment(&self, scrub: &mut LogScrub, checked: SegmentScrub) -> Result<()> {
+    fn finish_segment(&self, scrub: &mut LogScrub, mut checked: SegmentScrub) -> Result<()> {
         let _flush = self.flush_lock();
         self.check_online()?;
         let segment = checked.segment.clone();
@@ -187,6 +185,12 @@ impl PartitionLog {
         let is_intact = damage.is_empty();
         scrub.findings.damaged_segments += usize::from(!is_intact);
         self.set_damage(&segment, damage)?;
+        let wrong_epochs = checked.epochs.finish();
+        segment.has_other_epochs.store(wrong_epochs.has_others, Ordering::Release);
+        for (position, leader_epoch) in wrong_epochs.damaged {
+            segment.correct_leader_epoch(position, leader_epoch)?;
+            scrub.findings.corrections += 1;
+        }
         if is_intact {
             scrub.findings.corrections += self.correct(checked, scrub.transactions.as_mut())?;
         }
@@ -195,18 +199,9 @@ impl PartitionLog {
 
     /// Makes the other files of an intact segment match its batches. Returns the number of corrections.
     fn correct(&self, checked: SegmentScrub, transactions: Option<&mut TransactionCheck>) -> Result<u64> {
-        let SegmentScrub { segment, end_offset, is_sealed, indexes, epochs, aborted, .. } = checked;
+        let SegmentScrub { segment, end_offset, is_sealed, indexes, aborted, .. } = checked;
         let path = segment.log.path();
         let mut corrections = 0;
-        for (position, leader_epoch) in epochs.finish() {
-            tracing::warn!(
-                "the batch at byte {position} of {} has a wrong leader epoch: correcting it",
-                path.display()
-            );
-            segment.log.write_all_at(&[&leader_epoch.to_be_bytes()], position + LEADER_EPOCH_POSITION)?;
-            segment.log.sync()?;
-            corrections += 1;
-        }
         if indexes.is_none_or(|indexes| indexes.is_wrong(is_sealed)) {
             tracing::warn!("an index of {} does not match the log: rebuilding it", path.display());
             segment.rebuild_indexes(&self.config().unwrap_or_default())?;
@@ -273,7 +268,7 @@ impl PartitionLog {
             );
         }
         segment.set_damage(damage);
-        // Recovery would truncate the log at the damage. It begins after a marked segment, which is therefore sealed and synced.
+        // Recovery cannot get past the damage without a repair. It begins after a marked segment, which is therefore sealed and synced.
         let mut appender = self.appender();
         if Arc::ptr_eq(segment, &self.active_segment()) {
             self.roll_to(&mut appender, self.log_end_offset())?;

@@ -27,8 +27,27 @@ pub(crate) struct IntactBatch {
 }
 
 impl IntactBatch {
-    fn end_position(&self) -> u64 {
+    pub(crate) fn end_position(&self) -> u64 {
         self.position + self.header.size_bytes() as u64
+    }
+}
+
+/// What tells a raised offset from a gap that compaction has left, even if no batch follows.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct KnownOffsets {
+    /// There is no gap from this offset on.
+    pub(crate) consecutive_from: Option<i64>,
+    /// A batch ends here.
+    pub(crate) former_log_end: Option<i64>,
+}
+
+impl KnownOffsets {
+    /// Whether a batch has to begin at `offset`, where the one before it ends.
+    fn puts_at(self, header: &BatchHeader, offset: i64) -> bool {
+        // An old message has only the offset of its last record.
+        let ends_there =
+            !header.is_legacy() && self.former_log_end == Some(offset + i64::from(header.last_offset_delta) + 1);
+        ends_there || self.consecutive_from.is_some_and(|from| offset >= from)
     }
 }
 
@@ -49,6 +68,9 @@ pub(crate) struct BatchCheck {
     damage: Vec<Damage>,
     /// None once the segment has shown that it was compacted.
     gaps: Option<Vec<Damage>>,
+    /// Recovery may cut the log at damage, so neither a failed read nor the size of a batch may pass for that.
+    is_recovery: bool,
+    known: KnownOffsets,
 }
 
 impl BatchCheck {
@@ -63,7 +85,20 @@ impl BatchCheck {
             is_searching: false,
             damage: Vec::new(),
             gaps: Some(Vec::new()),
+            is_recovery: false,
+            known: KnownOffsets::default(),
         }
+    }
+
+    pub(crate) fn for_recovery(offsets: Range<i64>, size_bytes: u64, known: KnownOffsets) -> BatchCheck {
+        BatchCheck { is_recovery: true, known, ..BatchCheck::new(offsets, size_bytes) }
+    }
+
+    /// What is wrong with the damaged part that begins at `position`, even if its end is not known yet.
+    pub(crate) fn problem_at(&self, position: u64) -> Option<&str> {
+        let closed = self.damage.iter().map(|damage| (damage.positions.start, &damage.problem));
+        let open = self.open_damage.iter().map(|(start, problem)| (*start, problem));
+        closed.chain(open).find(|(start, _)| *start == position).map(|(_, problem)| problem.as_str())
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -88,8 +123,8 @@ impl BatchCheck {
         max_bytes: u64,
         visit: &mut dyn FnMut(&IntactBatch),
     ) -> Result<u64> {
-        let scanner = BatchScanner::new(file, path, 0, self.size_bytes);
-        let mut scanner = scanner.with_window(WINDOW_BYTES).with_bad_sectors_as_zeros();
+        let scanner = BatchScanner::new(file, path, 0, self.size_bytes).with_window(WINDOW_BYTES);
+        let mut scanner = if self.is_recovery { scanner } else { scanner.with_bad_sectors_as_zeros() };
         let start = self.position;
         let stop = self.size_bytes.min(start.saturating_add(max_bytes));
         while self.position < stop {
@@ -117,6 +152,10 @@ impl BatchCheck {
         self.position = batch.end_position();
         if base_offset >= lowest_offset {
             self.confirm(visit);
+            let is_after_gap = base_offset > lowest_offset && self.open_damage.is_none();
+            if is_after_gap && self.known.puts_at(&batch.header, lowest_offset) {
+                return self.begin_damage(batch.position, &misplaced(base_offset));
+            }
             self.unconfirmed = Some(batch);
             return;
         }
@@ -219,7 +258,8 @@ impl BatchCheck {
             Ok(header) => header,
             Err(problem) => return Ok(Err(problem)),
         };
-        if header.size_bytes() > TRUSTED_BATCH_BYTES && !self.is_followed(scanner, position, &header)? {
+        let is_doubtful = header.size_bytes() > TRUSTED_BATCH_BYTES && !self.is_recovery;
+        if is_doubtful && !self.is_followed(scanner, position, &header)? {
             return Ok(Err(BatchError::InvalidLength { batch_length: header.batch_length }));
         }
         let bytes = scanner.bytes(position, header.size_bytes())?;

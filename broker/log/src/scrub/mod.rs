@@ -8,7 +8,7 @@ mod epochs;
 mod indexes;
 mod transactions;
 
-pub(crate) use batches::{BatchCheck, IntactBatch};
+pub(crate) use batches::{BatchCheck, IntactBatch, KnownOffsets};
 pub(crate) use epochs::EpochCheck;
 pub(crate) use indexes::IndexCheck;
 pub(crate) use transactions::TransactionCheck;

@@ -6,82 +6,120 @@ use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
 
 use super::{Segment, SegmentState};
 use crate::config::LogConfig;
-use crate::error::{LogError, Result};
+use crate::damage::Damage;
+use crate::error::Result;
 use crate::index::TimeEntry;
-use crate::scan::BatchScanner;
+use crate::producer_state::ProducerState;
+use crate::scrub::{BatchCheck, IntactBatch, KnownOffsets};
+
+const STEP_BYTES: u64 = 4 << 20;
+/// Where a batch has its leader epoch.
+const LEADER_EPOCH_POSITION: u64 = 12;
+
+/// What recovery knows of a segment's offsets before it reads them.
+#[derive(Clone, Copy)]
+pub(crate) struct RecoveryBounds {
+    /// The next segment's base offset.
+    pub(crate) end_offset: Option<i64>,
+    pub(crate) known: KnownOffsets,
+    /// Damage that ends at or below this offset is left for a repair. Any other is taken for a torn write, and ends the log.
+    pub(crate) repairable_end: Option<i64>,
+}
+
+impl RecoveryBounds {
+    fn is_repairable_up_to(self, offset: i64) -> bool {
+        self.repairable_end.is_some_and(|end| offset <= end)
+    }
+}
+
+/// The leading part of a segment that recovery keeps.
+#[derive(Clone, Copy)]
+pub(crate) struct Recovered {
+    pub(crate) size_bytes: u64,
+    /// The offset after its last intact batch.
+    pub(crate) next_offset: i64,
+}
 
 impl Segment {
-    /// Verifies every batch, rebuilds both indexes, and cuts the file at the first thing that is not a good batch. `visit` sees every
-    /// good one. Returns how many bytes were cut. The transaction index is empty then: what was aborted is for the caller to add.
-    ///
-    /// `before_cut` gets the position and the offset at which the file is about to be cut.
+    /// Verifies the batches, applies them to `producers`, rebuilds all indexes, and notes the damage that is left for a repair. `visit`
+    /// sees each intact batch that is kept. The caller has to [cut](Segment::cut_after) whatever is not kept.
     pub(crate) fn recover(
         &self,
         config: &LogConfig,
-        mut visit: impl FnMut(&BatchHeader, &[u8]),
-        before_cut: impl FnOnce(u64, i64) -> Result<()>,
-    ) -> Result<u64> {
-        let size_on_disk = self.log.size_on_disk()?;
+        bounds: RecoveryBounds,
+        producers: &mut ProducerState,
+        mut visit: impl FnMut(&IntactBatch),
+    ) -> Result<Recovered> {
         self.offset_index.reset()?;
         self.time_index.reset()?;
         self.transaction_index.clear()?;
         *self.state() = SegmentState { max_timestamp: Some((-1, -1)), ..Default::default() };
-        let path = self.log.path();
-        let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, 0, size_on_disk);
-        let mut valid_bytes = 0;
-        let mut next_offset = self.base_offset;
         let mut builder = IndexBuilder::default();
-        loop {
-            match scanner.next_whole() {
-                Ok(None) => break,
-                Ok(Some((position, header, bytes))) => {
-                    if let Err(problem) = self.check(&header, bytes, next_offset) {
-                        tracing::warn!("{} at byte {position}: {problem}", path.display());
-                        break;
-                    }
-                    let end = position + header.size_bytes() as u64;
-                    if header.base_offset > next_offset && self.begins_below(end, size_on_disk, header.next_offset())? {
-                        tracing::warn!(
-                            "{} at byte {position}: the offset is above that of the next batch",
-                            path.display()
-                        );
-                        break;
-                    }
-                    builder.add(self, &header, position, config)?;
-                    visit(&header, bytes);
-                    next_offset = header.next_offset();
-                    valid_bytes = end;
-                }
-                Err(LogError::Corrupt { position, source, .. }) => {
-                    tracing::warn!("{} at byte {position}: {source}", path.display());
-                    break;
-                }
-                Err(error) => return Err(error),
-            }
-        }
+        let recovered = self.verify(bounds, |batch| {
+            visit(batch);
+            builder.add(self, &batch.header, batch.position, config)?;
+            self.add_aborted(producers.apply(&batch.header, batch.marker))
+        })?;
         self.add_time_entry()?;
-        if size_on_disk > valid_bytes {
-            before_cut(valid_bytes, next_offset)?;
-            self.log.set_len(valid_bytes)?;
-        }
-        self.size_bytes.store(valid_bytes, Ordering::Release);
         // A cut must be durable before anything is appended there, and rebuilt indexes before they are believed.
         self.synced_bytes.store(u64::MAX, Ordering::Release);
         self.indexes_synced.store(false, Ordering::Release);
-        Ok(size_on_disk - valid_bytes)
+        Ok(recovered)
     }
 
-    /// Whether the batch at `position` has a base offset in this segment, but below `offset`. The CRC does not cover an offset, so only
-    /// this tells one that damage has raised from a gap that compaction has left.
-    fn begins_below(&self, position: u64, size_on_disk: u64, offset: i64) -> Result<bool> {
-        let mut bytes = [0; size_of::<i64>()];
-        if position + bytes.len() as u64 > size_on_disk {
-            return Ok(false);
+    fn verify(&self, bounds: RecoveryBounds, mut visit: impl FnMut(&IntactBatch) -> Result<()>) -> Result<Recovered> {
+        let path = self.log.path();
+        let file = self.log.get()?;
+        let offsets = self.base_offset..bounds.end_offset.unwrap_or(i64::MAX);
+        let mut check = BatchCheck::for_recovery(offsets, self.size_bytes(), bounds.known);
+        let mut kept = Recovered { size_bytes: 0, next_offset: self.base_offset };
+        let mut batches = Vec::new();
+        'steps: while !check.is_done() {
+            check.step(&*file, &path, STEP_BYTES, &mut |batch| batches.push(*batch))?;
+            for batch in batches.drain(..) {
+                if batch.position > kept.size_bytes && !bounds.is_repairable_up_to(batch.header.base_offset) {
+                    break 'steps;
+                }
+                visit(&batch)?;
+                kept = Recovered { size_bytes: batch.end_position(), next_offset: batch.header.next_offset() };
+            }
+            // A preallocated segment ends with many zeros, which need not be searched.
+            if check.problem_at(kept.size_bytes).is_some() && !bounds.is_repairable_up_to(kept.next_offset + 1) {
+                break;
+            }
         }
-        self.log.read_at(&mut bytes, position)?;
-        // Zeros are a torn write, and no offset.
-        Ok((self.base_offset.max(1)..offset).contains(&i64::from_be_bytes(bytes)))
+        let is_repairable = |damage: &&Damage| bounds.is_repairable_up_to(damage.offsets.end);
+        let damage: Vec<Damage> = check.damage().iter().take_while(is_repairable).cloned().collect();
+        kept.size_bytes = damage.last().map_or(0, |last| last.positions.end).max(kept.size_bytes);
+        if let Some(problem) = check.problem_at(kept.size_bytes) {
+            tracing::warn!("{} at byte {}: {problem}", path.display(), kept.size_bytes);
+        }
+        if let Some(first) = damage.first() {
+            tracing::error!(
+                offsets = ?first.offsets,
+                damaged_parts = damage.len(),
+                "{} is damaged at byte {}: {}. This replica neither leads nor follows until it is repaired",
+                path.display(),
+                first.positions.start,
+                first.problem
+            );
+        }
+        self.set_damage(damage);
+        Ok(kept)
+    }
+
+    pub(crate) fn cut_after(&self, recovered: Recovered) -> Result<()> {
+        self.log.set_len(recovered.size_bytes)?;
+        self.size_bytes.store(recovered.size_bytes, Ordering::Release);
+        Ok(())
+    }
+
+    /// Overwrites the leader epoch of the batch at `position`, which leaves its CRC correct.
+    pub(crate) fn correct_leader_epoch(&self, position: u64, leader_epoch: i32) -> Result<()> {
+        let path = self.log.path();
+        tracing::warn!("the batch at byte {position} of {} has a wrong leader epoch: correcting it", path.display());
+        self.log.write_all_at(&[&leader_epoch.to_be_bytes()], position + LEADER_EPOCH_POSITION)?;
+        self.log.sync()
     }
 
     pub(super) fn check(

@@ -39,6 +39,7 @@ use crate::fetch_session::{Begun, Mode, NO_SESSION, Outcome, Wanted};
 use crate::{
     FetchParams, FetchTarget, FetchWait, FullWait, ImageCell, Looked, PartitionFetch, PartitionRead, Reader,
     ReplicaManager, Source, Waiter,
+    protocol::{DEBUGGING_REPLICA_ID, FETCH_VERSION_TOPIC_IDS},
 };
 
 /// Served versions.
@@ -47,10 +48,7 @@ const FIRST_RESPONSE_LIMIT_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
 const FIRST_ZSTD_VERSION: i16 = 10;
 const FIRST_RACK_VERSION: i16 = 11;
-const FIRST_TOPIC_ID_VERSION: i16 = 13;
 const FIRST_LEADER_HINT_VERSION: i16 = 16;
-/// Kafka's debugging consumer.
-const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 
 /// The handler.
@@ -139,7 +137,7 @@ pub async fn fetch(
         (wanted, outcome_of(reader, looked))
     };
     let results: Vec<(Wanted, Outcome)> = looked.iter().map(named).collect();
-    let uses_topic_ids = context.api_version >= FIRST_TOPIC_ID_VERSION;
+    let uses_topic_ids = context.api_version >= FETCH_VERSION_TOPIC_IDS;
     let finished =
         replicas.fetch_sessions().finish(mode, &waiter, is_follower, uses_topic_ids, &results, context.received_at);
     let (session_id, told) = match finished {
@@ -188,7 +186,7 @@ impl Targeting<'_> {
 
     fn identify(&self, wanted: &Wanted) -> Result<TopicIdPartition, ErrorCode> {
         let key = &wanted.key;
-        let (topic, unknown) = if self.context.api_version >= FIRST_TOPIC_ID_VERSION {
+        let (topic, unknown) = if self.context.api_version >= FETCH_VERSION_TOPIC_IDS {
             (self.image.topics.by_id.get(&key.topic_id), ErrorCode::UNKNOWN_TOPIC_ID)
         } else {
             (self.image.topics.get(key.topic_name()), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)

@@ -23,7 +23,7 @@ use kedge_protocol::{
     },
 };
 
-use crate::{ImageCell, ReplicaManager, partition::Partition};
+use crate::{ImageCell, ReplicaManager, partition::Partition, protocol::DEBUGGING_REPLICA_ID};
 
 /// Served versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=9;
@@ -40,7 +40,6 @@ const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 /// A replica id below this one is a client's.
 const FIRST_REPLICA_ID: i32 = 0;
-const DEBUGGING_REPLICA_ID: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 
 /// Up to where the asker may look.

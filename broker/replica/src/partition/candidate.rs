@@ -20,7 +20,7 @@ use crate::{
 
 #[derive(Debug)]
 pub(super) struct Candidate {
-    image: PartitionImage,
+    pub(super) image: PartitionImage,
     /// Each leader epoch has its own wait, because the reports of an earlier one do not count.
     since: MonotonicTime,
     log_ends: BTreeMap<BrokerId, LogEnd>,
@@ -77,6 +77,14 @@ impl Partition {
         RoleChange::Candidate
     }
 
+    /// Changes what a candidate reports of its own log, which recovery has truncated or is about to.
+    pub(super) fn report_own_end(&self, state: &mut State, end_offset: i64) {
+        let Role::Candidate(candidate) = &mut state.role else { return };
+        let last_epoch = self.log().leader_epoch_of(end_offset - 1).unwrap_or(-1);
+        candidate.log_ends.insert(self.context.broker_id, LogEnd { last_epoch, end_offset });
+        self.context.comparison_queue.push(self.id);
+    }
+
     pub(crate) fn is_candidate(&self) -> bool {
         matches!(self.read_state().role, Role::Candidate(_))
     }
@@ -97,11 +105,12 @@ impl Partition {
         }
     }
 
-    /// What to ask the controller. None unless this replica is a candidate.
+    /// What to ask the controller. None unless this replica is a candidate that needs a comparison.
     pub(crate) fn comparison(&self) -> Option<Comparison> {
         let state = self.read_state();
         let Role::Candidate(candidate) = &state.role else { return None };
-        Some(Comparison {
+        let only_recovers = self.log().is_recovering() && !self.needs_comparison(&state, &candidate.image);
+        (!only_recovers).then(|| Comparison {
             at: self.id,
             leader_epoch: candidate.image.leader_epoch,
             partition_epoch: candidate.image.partition_epoch,
@@ -115,7 +124,10 @@ impl Partition {
     pub(crate) fn take_verdict(&self, comparison: &Comparison, verdict: Verdict) {
         let mut state = self.write_state();
         let Role::Candidate(candidate) = &mut state.role else { return };
-        if candidate.leader_epoch() != comparison.leader_epoch {
+        let own_id = &self.context.broker_id;
+        if candidate.leader_epoch() != comparison.leader_epoch
+            || candidate.log_ends.get(own_id) != comparison.log_ends.get(own_id)
+        {
             return;
         }
         match verdict {
@@ -131,6 +143,7 @@ impl Partition {
                 }
                 candidate.awaited = awaited;
             }
+            Verdict::Lead if self.log().is_recovering() => candidate.awaited.clear(),
             Verdict::Lead => {
                 let image = candidate.image.clone();
                 self.become_leader(&mut state, &image);

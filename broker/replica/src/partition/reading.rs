@@ -186,7 +186,7 @@ impl Partition {
             // Nothing scrubs the log of a removed replica, so its damage never becomes known.
             let is_removed = matches!(state.role, Role::Idle);
             let code = if is_removed { ErrorCode::CORRUPT_MESSAGE } else { ErrorCode::KAFKA_STORAGE_ERROR };
-            self.check_slice(&mut slice, check, code)?;
+            self.check_slice(&mut slice, reader, check, code)?;
         }
         read.available_bytes = slice.size_bytes;
         if slice.first_batch_incomplete {
@@ -234,9 +234,19 @@ impl Partition {
     }
 
     /// Shortens a slice to the batches before any damage in it. If none is left because of damage, the error is `code`.
-    fn check_slice(&self, slice: &mut FetchSlice, check: SliceCheck, code: ErrorCode) -> Result<(), ErrorCode> {
-        let checked =
-            if slice.size_bytes > LARGE_SLICE_BYTES { may_block(|| slice.check(check)) } else { slice.check(check) };
+    fn check_slice(
+        &self,
+        slice: &mut FetchSlice,
+        reader: Reader,
+        check: SliceCheck,
+        code: ErrorCode,
+    ) -> Result<(), ErrorCode> {
+        let is_large = slice.size_bytes > LARGE_SLICE_BYTES;
+        let mut run = || match reader {
+            Reader::Follower { .. } => self.log().check_for_follower(slice, check),
+            _ => slice.check(check),
+        };
+        let checked = if is_large { may_block(run) } else { run() };
         let Err(error) = checked else { return Ok(()) };
         let other_code = self.failed(&error);
         match error {
@@ -298,7 +308,7 @@ fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck>
     match (reader, leader) {
         (Reader::Debugger, _) => Some(SliceCheck::Everything),
         // It may have rejected a CRC, which it cannot tell the leader.
-        (Reader::Follower { broker_id, .. }, Some(leader)) if leader.is_stalled(broker_id) => {
+        (Reader::Follower { broker_id, .. }, Some(leader)) if leader.repeats_fetch(broker_id) => {
             Some(SliceCheck::Everything)
         }
         // It would take a damaged offset for a gap, and skip the records in it.

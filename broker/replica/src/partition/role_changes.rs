@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use kedge_metadata_state::image::PartitionImage;
+use kedge_metadata_state::{BrokerId, image::PartitionImage};
 use parking_lot::RwLockWriteGuard;
 use tracing::{error, info, warn};
 
@@ -72,7 +72,7 @@ impl Partition {
 
     fn take_election(&self, state: &mut State, image: &PartitionImage, fetchers: &dyn FetcherMoves) -> RoleChange {
         fetchers.unfollow(self.id);
-        if self.needs_comparison(state, image) {
+        if self.needs_comparison(state, image) || self.log().is_recovering() {
             self.become_candidate(state, image)
         } else {
             self.become_leader(state, image)
@@ -125,8 +125,7 @@ impl Partition {
             let problem = "cannot become follower since the new leader -1 is unavailable";
             info!(partition = self.name(), leader_epoch = image.leader_epoch, "{problem}: the partition has no leader");
         } else {
-            self.forget_uncommitted_without_epochs();
-            fetchers.follow(self, image.leader, image.leader_epoch, is_added && !image.isr.contains(&own_id));
+            self.begin_to_fetch(fetchers, image.leader, image.leader_epoch, is_added && !image.isr.contains(&own_id));
             info!(
                 partition = self.name(),
                 leader = image.leader,
@@ -136,6 +135,20 @@ impl Partition {
         }
         ReplicaMetrics::add(&self.context.metrics.became_follower, 1);
         RoleChange::Follower
+    }
+
+    /// A log that is being recovered gets here again when that has ended.
+    pub(super) fn begin_to_fetch(
+        self: &Arc<Self>,
+        fetchers: &dyn FetcherMoves,
+        leader: BrokerId,
+        leader_epoch: i32,
+        is_added: bool,
+    ) {
+        if !self.log().is_recovering() {
+            self.forget_uncommitted_without_epochs();
+            fetchers.follow(self, leader, leader_epoch, is_added);
+        }
     }
 
     /// Takes a role other than the leader's. Requests whose records are committed can still be acknowledged.

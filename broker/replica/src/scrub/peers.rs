@@ -23,15 +23,13 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use crate::{Partition, ReplicaManager};
+use crate::{
+    Partition, ReplicaManager,
+    protocol::{DEBUGGING_REPLICA_ID, FETCH_VERSION_REPLICA_STATE, FETCH_VERSION_TOPIC_IDS},
+};
 
 /// Older versions get converted records.
 const FETCH_VERSION_MIN: i16 = 4;
-/// From here on, a topic is named by its ID.
-const FETCH_VERSION_TOPIC_IDS: i16 = 13;
-/// From here on, the replica ID is in another field.
-const FETCH_VERSION_REPLICA_STATE: i16 = 15;
-const DEBUGGING_REPLICA_ID: i32 = -2;
 const FETCH_BYTES: i32 = 1 << 20;
 
 /// Why a replica has not sent the batch at an offset.

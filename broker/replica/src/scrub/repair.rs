@@ -20,6 +20,8 @@ use crate::{Partition, ReplicaManager, ReplicaMetrics, context::ReplicaContext, 
 
 const RETRY_FIRST: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(30);
+/// A partition may be waiting for the recovery of this log.
+const RETRY_MAX_IN_RECOVERY: Duration = Duration::from_secs(1);
 /// How long a copy of a log waits for the records before its roll to be committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_BYTES: usize = 1 << 20;
@@ -51,6 +53,20 @@ impl RepairError {
         matches!(self, RepairError::Incomplete(_)) || matches!(self, RepairError::NoCopy(it) if it.is_certain())
     }
 
+    /// Whether a recovery need not try again. Its log takes no part in a commit, and a full disk may stay full.
+    fn ends_recovery(&self) -> bool {
+        self.is_final() || matches!(self, RepairError::NotCommitted | RepairError::Write(LogError::DiskFull { .. }))
+    }
+
+    /// The one of a segment's damaged parts at which the repair has failed.
+    fn failed_part<'a>(&self, parts: &'a [Damage]) -> &'a Damage {
+        let (RepairError::NoCopy(NoCopy { offset, .. }) | RepairError::Incomplete(Range { start: offset, .. })) = self
+        else {
+            return &parts[0];
+        };
+        parts.iter().find(|part| part.offsets.contains(offset)).unwrap_or(&parts[0])
+    }
+
     /// Whether it is worth no message, because the next attempt will probably succeed.
     fn is_passing(&self) -> bool {
         matches!(self, RepairError::Busy | RepairError::Write(LogError::Changed { .. }))
@@ -76,7 +92,7 @@ pub(super) async fn run(manager: Weak<ReplicaManager>, context: Arc<ReplicaConte
 }
 
 /// Tries each damaged segment once. Returns the next state, or None if no damage is left.
-async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &RepairState) -> Option<RepairState> {
+async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &RepairState) -> Option<RepairState> {
     let log = partition.log();
     let repairer = Repairer {
         manager,
@@ -86,23 +102,37 @@ async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &Repair
         accepted: &state.accepted,
     };
     let damage = log.damage();
-    let mut first_error = None;
+    let mut errors = Vec::new();
     for parts in damage.chunk_by(|one, other| one.segment_base_offset == other.segment_base_offset) {
         // A copy of the whole log repairs them all.
         if log.damage().contains(&parts[0])
             && let Err(error) = repairer.repair_segment(parts).await
         {
-            if let RepairError::Write(error @ (LogError::Storage { .. } | LogError::Offline { .. })) = &error {
-                partition.failed(error);
+            let part = error.failed_part(parts);
+            let waited = state.failing_since.map_or(Duration::ZERO, |since| since.elapsed());
+            let is_overdue = !error.is_passing() && waited >= partition.recovery_timeout();
+            if log.recovery_waits_for(part) && (error.ends_recovery() || is_overdue) {
+                let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
+                errors.extend(given_up.err().map(RepairError::Write));
             }
-            first_error.get_or_insert(error);
+            errors.push(error);
+        }
+    }
+    errors.extend(may_block(|| partition.finish_recovery(&*manager.fetchers)).err().map(RepairError::Write));
+    for error in &errors {
+        if let RepairError::Write(
+            error @ (LogError::Storage { .. } | LogError::Offline { .. } | LogError::Corrupt { .. }),
+        ) = error
+        {
+            partition.failed(error);
         }
     }
     let left = log.damage();
     let mut next = state.clone();
-    next.due = Instant::now() + RETRY_MAX.min(RETRY_FIRST * 2_u32.pow(state.failures.min(10)));
+    let retry_max = if log.is_recovering() { RETRY_MAX_IN_RECOVERY } else { RETRY_MAX };
+    next.due = Instant::now() + retry_max.min(RETRY_FIRST * 2_u32.pow(state.failures.min(10)));
     // The repair of one segment can be what another one was waiting for.
-    if let Some(problem) = first_error.filter(|error| left == damage && !error.is_passing()) {
+    if let Some(problem) = errors.first().filter(|error| left == damage && !error.is_passing()) {
         let failure = Some(problem.to_string());
         if failure != state.failure {
             error!(
@@ -112,12 +142,13 @@ async fn attempt(manager: &ReplicaManager, partition: &Partition, state: &Repair
         }
         next.failure = failure;
         next.failures += 1;
+        next.failing_since.get_or_insert_with(Instant::now);
         next.is_beyond_repair = problem.is_final();
         next.waits_for_commit = matches!(problem, RepairError::NotCommitted);
         // The operator is told of the failure, so nothing may be removed later.
         next.accepted.clear();
     }
-    (!left.is_empty()).then_some(next)
+    (!left.is_empty() || log.is_recovering()).then_some(next)
 }
 
 /// Pauses before the next look at a high watermark, or fails after the deadline.
@@ -244,6 +275,9 @@ impl<'a> Repairer<'a> {
         let mut rest = repair.offsets();
         let deadline = Instant::now() + COMMIT_TIMEOUT;
         while self.log.high_watermark() < rest.end {
+            if self.log.is_recovering() {
+                return Err(RepairError::NotCommitted);
+            }
             wait_for_commit(deadline, RepairError::NotCommitted).await?;
         }
         while !rest.is_empty() {

@@ -7,6 +7,7 @@ mod idle;
 mod last_replica;
 mod moves;
 mod partition;
+mod recovery;
 mod relay;
 mod replication;
 mod scrub;

@@ -17,7 +17,7 @@ use crate::{AppendOrigin, PartitionFetch, Reader, Source, api::scrub::scrub};
 
 const RECORDS: i64 = 20;
 
-fn log(pair: &Pair, index: usize) -> Arc<PartitionLog> {
+pub(super) fn log(pair: &Pair, index: usize) -> Arc<PartitionLog> {
     pair.brokers[index].manager.find(id(0)).unwrap().log()
 }
 
@@ -38,12 +38,12 @@ fn segments(log: &PartitionLog) -> Vec<PathBuf> {
         .collect()
 }
 
-fn content(log: &PartitionLog) -> Vec<u8> {
+pub(super) fn content(log: &PartitionLog) -> Vec<u8> {
     segments(log).iter().flat_map(|path| fs::read(path).unwrap_or_default()).collect()
 }
 
 /// Flips a bit in one byte of the batch with this offset.
-fn flip(log: &PartitionLog, offset: i64, byte: usize) {
+pub(super) fn flip(log: &PartitionLog, offset: i64, byte: usize) {
     let (path, position) = segments(log)
         .into_iter()
         .find_map(|path| {
@@ -58,9 +58,10 @@ fn flip(log: &PartitionLog, offset: i64, byte: usize) {
     fs::write(path, bytes).unwrap();
 }
 
-const IN_VALUE: usize = 68;
+pub(super) const IN_VALUE: usize = 68;
 /// Adds 256 to the offset.
 const IN_OFFSET: usize = 6;
+const IN_LEADER_EPOCH: usize = 14;
 
 fn ask(pair: &Pair, index: usize, action: Action) -> ReplicaStatus {
     let context = RequestContext::for_test(SCRUB_API, 0);
@@ -315,4 +316,19 @@ async fn the_background_scrub_repairs_without_a_request() {
         content(&follower) == intact
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_catches_up_does_not_copy_a_damaged_leader_epoch() {
+    let pair = pair().await;
+    pair.learn(0, &led_by(1, 1, &[1], 1));
+    for _ in 0..RECORDS {
+        pair.append(0, "value", 1).await.unwrap();
+    }
+    let intact = content(&log(&pair, 0));
+    [0, 7, RECORDS - 1].into_iter().for_each(|offset| flip(&log(&pair, 0), offset, IN_LEADER_EPOCH));
+    pair.learn(1, &led_by(1, 1, &[1], 1));
+    until(|| log(&pair, 1).log_end_offset() == RECORDS).await;
+    assert_eq!(log(&pair, 1).leader_epochs(), [(1, 0)]);
+    assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
 }

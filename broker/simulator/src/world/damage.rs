@@ -6,22 +6,21 @@ use std::{fs, path::PathBuf};
 
 use kedge_log::{
     OsFileSystem, TopicPartition,
-    checkpoint::{RECOVERY_POINT_CHECKPOINT, read_offset_checkpoint},
+    checkpoint::{HIGH_WATERMARK_CHECKPOINT, read_offset_checkpoint},
 };
 use kedge_metadata_state::BrokerId;
 use kedge_protocol::batch::BatchIter;
 
 use super::World;
 use crate::{
+    failing_disk::flip_bit,
     load::{TOPICS, places},
     oracle::Place,
     plan::BROKERS,
 };
 
 pub(super) const PROPERTIES: &str = "log.segment.bytes=2000\nlog.index.interval.bytes=300\n\
-    log.flush.offset.checkpoint.interval.ms=500\nkedge.scrub.interval.ms=1500\n";
-/// A batch's leader epoch, which a scrub corrects only where the damage is certain.
-const LEADER_EPOCH_BYTES: std::ops::Range<usize> = 12..16;
+    log.flush.offset.checkpoint.interval.ms=500\nreplica.high.watermark.checkpoint.interval.ms=200\nkedge.scrub.interval.ms=1500\n";
 
 fn places_with_two_copies() -> impl Iterator<Item = Place> {
     places(false).filter(|place| TOPICS.iter().any(|topic| topic.name == place.topic && topic.min_insync_replicas > 1))
@@ -30,33 +29,30 @@ fn places_with_two_copies() -> impl Iterator<Item = Place> {
 impl World {
     /// In one batch of each partition, this flips a bit, or zeroes a range of bytes as a torn sector does.
     pub(super) fn damage_batches(&mut self, broker_id: BrokerId) {
-        let checkpoint = self.site.config(broker_id).log_dirs[0].join(RECOVERY_POINT_CHECKPOINT);
-        let recovery_points = read_offset_checkpoint(&OsFileSystem, &checkpoint).expect("a checkpoint");
+        let checkpoint = self.site.config(broker_id).log_dirs[0].join(HIGH_WATERMARK_CHECKPOINT);
+        let high_watermarks = read_offset_checkpoint(&OsFileSystem, &checkpoint).expect("a checkpoint");
         for place in places_with_two_copies() {
-            // Recovery truncates at damage after this point, and a consumer is served damage that no scrub has found yet.
-            let synced = recovery_points.get(&TopicPartition::new(place.topic, place.partition)).copied().unwrap_or(0);
-            let limit = synced.min(self.witness.report(|oracle| oracle.position("early", place)));
+            // Recovery takes later damage for a torn write, and a consumer is served damage that no scrub has found yet.
+            let committed =
+                high_watermarks.get(&TopicPartition::new(place.topic, place.partition)).copied().unwrap_or(0);
+            let limit = committed.min(self.witness.report(|oracle| oracle.position("early", place)));
             let segments = self.segments(broker_id, place);
-            let old: Vec<&PathBuf> =
-                segments.windows(2).filter(|pair| pair[1].0 <= limit).map(|pair| &pair[0].1).collect();
-            if old.is_empty() {
-                continue;
-            }
-            let path = self.random.one_of(&old);
+            let old: Vec<&PathBuf> = segments.iter().filter(|(base, _)| *base < limit).map(|(_, path)| path).collect();
+            let Some(newest) = old.last() else { continue };
+            let path = if self.random.one_in(2) { *newest } else { self.random.one_of(&old) };
             let mut bytes = fs::read(path).expect("a segment");
             let intact = BatchIter::new(&bytes).map_while(|batch| batch.ok().filter(|it| it.validate_crc().is_ok()));
             let own = intact.filter(|batch| batch.header.base_offset % 3 == i64::from(broker_id) - 1);
+            let own = own.filter(|batch| batch.header.next_offset() < limit);
             let batches: Vec<(usize, usize)> = own.map(|batch| (batch.position, batch.bytes.len())).collect();
             if batches.is_empty() {
                 continue;
             }
             let (position, size_bytes) = self.random.one_of(&batches);
             let batch = &mut bytes[position..position + size_bytes];
-            let byte = if self.random.one_in(2) { self.random.below(17) } else { self.random.below(size_bytes) };
-            if LEADER_EPOCH_BYTES.contains(&byte) {
+            let byte = flip_bit(batch, &mut self.random);
+            if self.random.one_in(6) {
                 batch[byte..].fill(0);
-            } else {
-                batch[byte] ^= 1 << self.random.below(8);
             }
             fs::write(path, bytes).expect("the segment can be written");
             self.witness

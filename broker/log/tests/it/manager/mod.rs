@@ -8,6 +8,7 @@ mod full_disk;
 mod futures;
 mod lost_records;
 mod old_kafka;
+mod recovery;
 mod scrub;
 
 use std::collections::BTreeMap;

@@ -22,7 +22,7 @@ fn marker(builder: BatchBuilder, control_type: ControlType, time_ms: i64) -> Byt
 }
 
 /// Plain batches, and transactions of two producers that overlap and end both ways, in three leader epochs.
-fn write(log: &PartitionLog, seed: u64, batches: i32) {
+pub(super) fn write(log: &PartitionLog, seed: u64, batches: i32) {
     let mut random = Random::new(seed);
     for index in 0..batches {
         let producer_id = random.below(3) as i64;
@@ -52,7 +52,7 @@ fn write(log: &PartitionLog, seed: u64, batches: i32) {
 }
 
 /// A stopped broker with `orders-0` in several segments.
-fn written() -> Bench {
+pub(super) fn written() -> Bench {
     let bench = Bench::fast();
     let (manager, _) = bench.open(&["d1"]);
     let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
@@ -62,21 +62,21 @@ fn written() -> Bench {
     bench
 }
 
-struct Replica {
-    manager: LogManager,
-    log: Arc<PartitionLog>,
+pub(super) struct Replica {
+    pub(super) manager: LogManager,
+    pub(super) log: Arc<PartitionLog>,
 }
 
-fn start(bench: &Bench) -> Replica {
+pub(super) fn start(bench: &Bench) -> Replica {
     let (manager, _) = bench.open(&["d1"]);
     Replica { log: manager.get(&orders(0)).unwrap(), manager }
 }
 
-fn files(bench: &Bench, extension: &str) -> Vec<PathBuf> {
+pub(super) fn files(bench: &Bench, extension: &str) -> Vec<PathBuf> {
     files_with_extension(&bench.path("d1/orders-0"), extension)
 }
 
-fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
     let mut bytes = fs::read(path).unwrap();
     change(&mut bytes);
     fs::write(path, bytes).unwrap();
@@ -87,12 +87,12 @@ fn read(log: &PartitionLog, offset: i64) -> kedge_log::Result<Bytes> {
 }
 
 /// What the log's files hold, whatever their boundaries.
-fn content(bench: &Bench) -> Vec<u8> {
+pub(super) fn content(bench: &Bench) -> Vec<u8> {
     files(bench, "log").iter().flat_map(|path| fs::read(path).unwrap()).collect()
 }
 
 /// Everything that a client can learn from the indexes: for each offset its batch and whether that is aborted, and offsets by time.
-fn answers(log: &PartitionLog) -> Vec<String> {
+pub(super) fn answers(log: &PartitionLog) -> Vec<String> {
     let of_offset = |offset| {
         let (slice, aborted) = log.read_committed(offset, 1, i64::MAX, true).unwrap();
         let bytes = slice.read_bytes().unwrap();
@@ -108,7 +108,7 @@ fn answers(log: &PartitionLog) -> Vec<String> {
 }
 
 /// As the replica manager does it, for each damaged segment.
-fn repair(replica: &Replica, source: &PartitionLog) -> kedge_log::Result<()> {
+pub(super) fn repair(replica: &Replica, source: &PartitionLog) -> kedge_log::Result<()> {
     let log = &replica.log;
     while let Some(first) = log.damage().first() {
         let mut repair = replica.manager.begin_repair(log, RepairScope::Segment(first.segment_base_offset))?.unwrap();
@@ -159,16 +159,8 @@ fn a_flipped_bit_in_any_byte_is_found_and_costs_one_batch_until_its_repair() {
                 change(path, |bytes| bytes[batch.position + bit / 8] ^= 1 << (bit % 8));
                 let findings = scrub(&replica.log);
                 if (12..16).contains(&(bit / 8)) {
-                    // It is corrected unless it is that of a neighbour, or no batch follows that confirms the checkpoint.
-                    let flipped =
-                        BatchIter::new(&fs::read(path).unwrap()[batch.position..]).next().unwrap().unwrap().header;
-                    let is_last = batch.position + batch.bytes.len() == intact.len();
-                    assert!(
-                        is_last || flipped.partition_leader_epoch.abs_diff(batch.header.partition_leader_epoch) <= 1,
-                        "{what}"
-                    );
-                    assert_eq!(findings.damaged_segments, 0, "{what}");
-                    fs::write(path, &intact).unwrap();
+                    assert_eq!((findings.corrections, findings.damaged_segments), (1, 0), "{what}");
+                    assert!(fs::read(path).unwrap() == intact, "{what}");
                     continue;
                 }
                 let offsets: Vec<i64> = (batch.header.base_offset..batch.header.next_offset()).collect();
@@ -324,7 +316,7 @@ fn nothing_is_found_in_logs_that_are_truncated_compacted_or_old() {
 }
 
 /// Flips a bit in the third batch of the second segment, and returns its offsets.
-fn damage_one_batch(bench: &Bench) -> Range<i64> {
+pub(super) fn damage_one_batch(bench: &Bench) -> Range<i64> {
     let path = &files(bench, "log")[1];
     let intact = fs::read(path).unwrap();
     let batch = BatchIter::new(&intact).nth(2).unwrap().unwrap();
@@ -487,42 +479,6 @@ fn a_missing_index_does_not_make_the_start_cut_a_damaged_segment() {
     let offsets = damage_one_batch(&bench);
     files(&bench, "index").iter().for_each(|path| fs::remove_file(path).unwrap());
     assert_eq!(unreadable(&start(&bench).log, &start(&written()).log), Vec::from_iter(offsets));
-}
-
-#[test]
-fn recovery_saves_the_synced_records_that_it_cuts() {
-    let bench = written();
-    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
-    let last = files(&bench, "log").pop().unwrap();
-    change(&last, |bytes| bytes[65] ^= 1);
-    let records = fs::read(&last).unwrap();
-    assert!(start(&bench).log.may_be_incomplete());
-    let saved = files_with_extension(&bench.path("d1"), "log");
-    assert_eq!(Vec::from_iter(saved.iter().map(|path| fs::read(path).unwrap())), [records]);
-}
-
-#[test]
-fn recovery_saves_the_committed_records_that_it_cuts() {
-    let bench = written();
-    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
-    fs::remove_file(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
-    fs::write(bench.path("d1/replication-offset-checkpoint"), "0\n1\norders 0 40\n").unwrap();
-    let segments = files(&bench, "log");
-    change(&segments[0], |bytes| bytes[65] ^= 1);
-    assert_eq!(start(&bench).log.log_end_offset(), 0);
-    assert!(files_with_extension(&bench.path("d1"), "log").len() >= segments.len() - 1);
-}
-
-#[test]
-fn recovery_does_not_keep_a_batch_with_a_raised_offset() {
-    let bench = written();
-    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
-    fs::remove_file(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
-    let path = &files(&bench, "log")[0];
-    let bytes = fs::read(path).unwrap();
-    let batch = BatchIter::new(&bytes).nth(1).unwrap().unwrap();
-    change(path, |bytes| bytes[batch.position + 7] |= 0x40);
-    assert_eq!(start(&bench).log.log_end_offset(), batch.header.base_offset);
 }
 
 #[test]

@@ -1,0 +1,103 @@
+//! Rebuilds the leader epochs from the batches that recovery reads, and finds the batches whose epoch is damaged. Pure.
+//!
+//! The checkpoint and the epoch markers *record* the epochs. They outvote one batch, but not two in a row. Where nothing is
+//! recorded, an epoch only has to lie between those of its neighbours.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use crate::leader_epochs::LeaderEpochCache;
+use crate::partition_log::epoch_markers::EpochMarker;
+
+/// A batch, its place and its leader epoch.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchEpoch {
+    pub(super) segment_base_offset: i64,
+    pub(super) position: u64,
+    pub(super) base_offset: i64,
+    pub(super) leader_epoch: i32,
+}
+
+pub(super) struct EpochRecovery {
+    recorded: LeaderEpochCache,
+    /// The offsets after those of the checkpoint, and before the first marker.
+    unrecorded: Range<i64>,
+    epochs: LeaderEpochCache,
+    previous: Option<BatchEpoch>,
+    /// It is judged when the next batch is known.
+    current: Option<BatchEpoch>,
+    corrected: Vec<BatchEpoch>,
+}
+
+impl EpochRecovery {
+    pub(super) fn new(checkpoint: &LeaderEpochCache, recovery_point: i64, markers: &BTreeSet<EpochMarker>) -> Self {
+        let checkpoint_end = checkpoint.entries().last().map_or(0, |(_, start)| recovery_point.max(*start));
+        let mut recorded = checkpoint.clone();
+        for marker in markers {
+            recorded.truncate_from_end(marker.start_offset);
+            recorded.assign(marker.leader_epoch, marker.start_offset);
+        }
+        EpochRecovery {
+            unrecorded: checkpoint_end..markers.first().map_or(i64::MAX, |first| first.start_offset),
+            epochs: recorded.clone(),
+            recorded,
+            previous: None,
+            current: None,
+            corrected: Vec::new(),
+        }
+    }
+
+    pub(super) fn note(&mut self, batch: BatchEpoch) {
+        self.advance(Some(batch));
+    }
+
+    /// The log's epochs, and the damaged batches with their right epochs.
+    pub(super) fn finish(mut self) -> (LeaderEpochCache, Vec<BatchEpoch>) {
+        self.advance(None);
+        (self.epochs, self.corrected)
+    }
+
+    fn advance(&mut self, next: Option<BatchEpoch>) {
+        let Some(mut batch) = std::mem::replace(&mut self.current, next) else { return };
+        // Old message formats have the epoch -1.
+        if let Some(leader_epoch) = self.correction(batch, next).filter(|_| batch.leader_epoch != -1) {
+            batch.leader_epoch = leader_epoch;
+            self.corrected.push(batch);
+        }
+        self.assign(batch);
+        self.previous = Some(batch);
+    }
+
+    fn recorded_epoch(&self, batch: BatchEpoch) -> Option<i32> {
+        self.recorded.epoch_of(batch.base_offset).filter(|_| !self.unrecorded.contains(&batch.base_offset))
+    }
+
+    fn correction(&self, batch: BatchEpoch, next: Option<BatchEpoch>) -> Option<i32> {
+        let found = batch.leader_epoch;
+        if let Some(recorded) = self.recorded_epoch(batch) {
+            let confirms = |other: BatchEpoch| other.leader_epoch == found && self.recorded_epoch(other) != Some(found);
+            let is_wrong = found != recorded && !self.previous.into_iter().chain(next).any(confirms);
+            return is_wrong.then_some(recorded);
+        }
+        let after = next.map(|next| self.recorded_epoch(next).unwrap_or(next.leader_epoch))?;
+        let before = self.previous.map(|it| it.leader_epoch).or_else(|| self.epochs.epoch_of(batch.base_offset - 1));
+        let before = before.unwrap_or(after.min(found));
+        ((0..=after).contains(&before) && !(before..=after).contains(&found)).then_some(before)
+    }
+
+    fn assign(&mut self, batch: BatchEpoch) {
+        let BatchEpoch { base_offset, leader_epoch, .. } = batch;
+        // The file can still have an epoch in which this replica led and wrote nothing. Its log would pass for a later one.
+        let is_contradicted =
+            |&(epoch, start_offset): &(i32, i64)| start_offset == base_offset && (0..epoch).contains(&leader_epoch);
+        if self.epochs.entries().last().is_some_and(is_contradicted) {
+            self.epochs.truncate_from_end(base_offset);
+        }
+        // What is recorded stands where the batches do not say otherwise: the first one of an epoch may be compacted away,
+        // and an epoch that seems to begin later would keep records of the leader before it on a follower.
+        if leader_epoch >= 0 && self.epochs.epoch_of(base_offset).is_none_or(|known| leader_epoch > known) {
+            self.epochs.truncate_from_end(base_offset);
+            self.epochs.assign(leader_epoch, base_offset);
+        }
+    }
+}

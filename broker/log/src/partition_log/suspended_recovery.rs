@@ -1,0 +1,118 @@
+//! A recovery that has met damage among committed records, and waits for their repair (`docs/decisions/0033-damage-in-recovery.md`).
+//!
+//! The log keeps the records after the damage. Its producer state and transaction indexes lack the damaged batches, so it accepts no
+//! append, has no stable offsets and writes no producer snapshot until [`PartitionLog::finish_recovery`] has computed them again.
+//!
+//! The empty file `<base offset>.recovering.deleted` makes the next start recover from the same segment.
+
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+
+use super::append::write_snapshot;
+use super::{PartitionLog, transaction_marker};
+use crate::damage::Damage;
+use crate::error::{LogError, Result};
+use crate::names::FileKind;
+use crate::producer_state::ProducerState;
+
+const MARKER_SUFFIX: &str = ".recovering.deleted";
+/// The value of `PartitionLog::recovering_from` for a log that is recovered.
+pub(super) const NOT_RECOVERING: i64 = i64::MAX;
+
+pub(super) fn marker_name(base_offset: i64) -> String {
+    format!("{base_offset:020}{MARKER_SUFFIX}")
+}
+
+pub(super) fn parse_marker(file_name: &str) -> Option<i64> {
+    let base_offset = file_name.strip_suffix(MARKER_SUFFIX)?.parse().ok()?;
+    (marker_name(base_offset) == file_name).then_some(base_offset)
+}
+
+impl PartitionLog {
+    /// Whether recovery waits for a repair. The replica can neither lead nor follow meanwhile.
+    pub fn is_recovering(&self) -> bool {
+        self.recovering_from() != NOT_RECOVERING
+    }
+
+    fn recovering_from(&self) -> i64 {
+        self.recovering_from.load(Ordering::Acquire)
+    }
+
+    /// The entry for `recovery-point-offset-checkpoint`. It makes Apache Kafka repeat a suspended recovery too.
+    pub(crate) fn recovery_point_to_checkpoint(&self) -> i64 {
+        self.recovery_point().min(self.recovering_from())
+    }
+
+    /// Whether recovery waits for the repair of this damage.
+    pub fn recovery_waits_for(&self, damage: &Damage) -> bool {
+        damage.segment_base_offset >= self.recovering_from()
+    }
+
+    /// Gives up the records from a damaged part on. With `saves`, they are saved, and their files are returned.
+    pub fn truncate_at_damage(&self, damage: &Damage, saves: bool) -> Result<Vec<PathBuf>> {
+        let log_start_offset = self.log_start_offset();
+        let end_offset = damage.offsets.start;
+        let delete = || self.truncate_to(end_offset).map(|_| Vec::new());
+        let saved_in = match if saves { self.truncate_and_save(end_offset) } else { delete() } {
+            // This is what any power loss leaves, and it must not keep a replica from starting.
+            Err(LogError::NotSaved(cause)) if cause.is_disk_full() && end_offset >= self.recovery_point_at_start => {
+                delete()?
+            }
+            truncated => truncated?,
+        };
+        if self.log_end_offset() < log_start_offset {
+            self.truncate_fully_and_start_at(log_start_offset)?;
+        }
+        Ok(saved_in)
+    }
+
+    /// Completes a suspended recovery, unless it still has to wait. After an error, it can be tried again.
+    pub fn finish_recovery(&self) -> Result<()> {
+        if !self.is_recovering() {
+            return Ok(());
+        }
+        let _flush = self.flush_lock();
+        let mut appender = self.appender();
+        self.check_online()?;
+        if self.damage().iter().any(|damage| self.recovery_waits_for(damage)) {
+            return Ok(());
+        }
+        // A scrub that is under way has read the old transaction indexes.
+        self.disruptions.fetch_add(1, Ordering::AcqRel);
+        let from = self.recovering_from();
+        let segments = self.segments();
+        let segments = &segments[segments.partition_point(|segment| segment.base_offset < from)..];
+        // What is still damaged lies below the log start offset.
+        if segments.iter().any(|segment| segment.damage().is_some()) {
+            self.remove_snapshots_below_start(&mut appender)?;
+        }
+        let start_offset = if appender.snapshots.contains(&from) { from } else { from.max(self.log_start_offset()) };
+        let mut producers = match start_offset > from {
+            true => ProducerState::new(start_offset),
+            false => self.producers_before(&appender, from)?,
+        };
+        for segment in segments {
+            if segment.base_offset > start_offset {
+                let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(segment.base_offset));
+                write_snapshot(self.cache.file_system(), &path, &producers, true)?;
+                appender.snapshots.insert(segment.base_offset);
+            }
+            let mut aborted = Vec::new();
+            segment.replay(start_offset..i64::MAX, |header, control| {
+                aborted.extend(producers.apply(header, control.and_then(|batch| transaction_marker(header, batch))));
+            })?;
+            segment.replace_aborted(aborted)?;
+            self.or_offline(segment.sync(true))?;
+        }
+        self.replace_producers(&mut appender, self.log_end_offset(), producers)?;
+        self.remove_if_there(&self.directory.join(&marker_name(from)))?;
+        self.sync_directory()?;
+        self.recovering_from.store(NOT_RECOVERING, Ordering::Release);
+        self.publish_unstable_offset(&appender.producers);
+        Ok(())
+    }
+
+    pub(super) fn check_recovered(&self) -> Result<()> {
+        if self.is_recovering() { Err(LogError::Recovering { path: self.directory() }) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,247 @@
+//! Recovery meets damage that no scrub has found.
+
+use std::fs;
+
+use kedge_log::LogError;
+use kedge_protocol::batch::{BatchIter, patch};
+
+use super::scrub::{Replica, answers, change, content, damage_one_batch, files, repair, start, write, written};
+use super::{Bench, START_MS, TOPIC_ID, orders};
+use crate::support::{
+    CreateWithDefaults, assert_scrub_finds_nothing, batch, configure_all, files_with_extension, of_client,
+};
+
+/// The log of [`written`], after a crash before any flush. All of its records are committed.
+fn crashed() -> Bench {
+    crashed_after(40)
+}
+
+fn crashed_after(batches: i32) -> Bench {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1"]);
+    write(&manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap(), 1, batches);
+    assert!(manager.checkpoint_high_watermarks().is_empty());
+    bench
+}
+
+/// The index of the segment, the position and the base offset of each batch.
+fn batches(bench: &Bench) -> Vec<(usize, usize, i64)> {
+    let mut all = Vec::new();
+    for (segment, path) in files(bench, "log").iter().enumerate() {
+        let bytes = fs::read(path).unwrap();
+        all.extend(BatchIter::new(&bytes).map(Result::unwrap).map(|it| (segment, it.position, it.header.base_offset)));
+    }
+    all
+}
+
+/// What an Apache Kafka broker or an earlier version of Kedge leaves.
+fn remove_markers(bench: &Bench) {
+    files(bench, "deleted").iter().for_each(|path| fs::remove_file(path).unwrap());
+}
+
+fn assert_same(replica: &Replica, source: &Replica) {
+    let state = |Replica { log, .. }: &Replica| {
+        let producers = log.producers().into_iter();
+        let producers =
+            producers.map(|(id, it)| (id, it.current_txn_start_offset, it.batches.back().map(|it| it.last_offset)));
+        (log.is_recovering(), log.last_stable_offset(), log.leader_epochs(), Vec::from_iter(producers), answers(log))
+    };
+    assert_eq!(state(replica), state(source));
+}
+
+#[test]
+fn damage_in_any_committed_batch_costs_no_later_one() {
+    let other = crashed();
+    let source = start(&other);
+    // The offset, the length and the records.
+    for byte in [7, 11, 65] {
+        for &(segment, position, offset) in batches(&other).split_last().unwrap().1 {
+            println!("byte {byte} of offset {offset}");
+            let bench = crashed();
+            change(&files(&bench, "log")[segment], |bytes| bytes[position + byte] ^= 1);
+            let replica = start(&bench);
+            let log = &replica.log;
+            assert_eq!((log.log_end_offset(), log.last_stable_offset()), (source.log.log_end_offset(), 0));
+            let appended = log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(9));
+            assert!(matches!(appended, Err(LogError::Recovering { .. })));
+            repair(&replica, &source.log).unwrap();
+            log.finish_recovery().unwrap();
+            assert!(content(&bench) == content(&other));
+            assert_same(&replica, &source);
+            assert_scrub_finds_nothing(log);
+        }
+    }
+}
+
+#[test]
+fn a_flipped_bit_in_any_leader_epoch_is_corrected() {
+    // The last batch is the only one of its epoch.
+    let other = crashed_after(29);
+    let source = start(&other);
+    for (segment, position, offset) in batches(&other) {
+        for (byte, mask) in [(15, 1), (15, 4), (14, 1), (12, 0x80)] {
+            let bench = crashed_after(29);
+            change(&files(&bench, "log")[segment], |bytes| bytes[position + byte] ^= mask);
+            assert_eq!(start(&bench).log.leader_epochs(), source.log.leader_epochs(), "{offset} {byte} {mask}");
+            assert!(content(&bench) == content(&other), "{offset} {byte} {mask}");
+        }
+    }
+}
+
+#[test]
+fn without_markers_an_epoch_has_to_fit_between_its_neighbours() {
+    let other = crashed_after(29);
+    let bench = crashed_after(29);
+    remove_markers(&bench);
+    let (segment, position, _) = batches(&bench)[20];
+    change(&files(&bench, "log")[segment], |bytes| bytes[position + 14] ^= 1);
+    assert_eq!(start(&bench).log.leader_epochs(), start(&other).log.leader_epochs());
+    assert!(content(&bench) == content(&other));
+}
+
+#[test]
+fn a_raised_offset_in_the_last_batch_does_not_become_the_log_end() {
+    for bench in [crashed(), written()] {
+        let (segment, position, offset) = batches(&bench).pop().unwrap();
+        change(&files(&bench, "log")[segment], |bytes| bytes[position + 6] ^= 1);
+        let log = start(&bench).log;
+        assert_eq!((log.log_end_offset(), log.may_be_incomplete(), log.is_recovering()), (offset, true, false));
+        assert_eq!(files_with_extension(&bench.path("d1"), "log").len(), 1, "the batch is saved");
+    }
+}
+
+#[test]
+fn a_gap_that_a_follower_has_copied_is_no_damage() {
+    let bench = crashed();
+    let mut records = batch(START_MS, 1, 1, None).to_vec();
+    patch(&mut records, 500, 4);
+    start(&bench).log.append_as_follower(&records.into()).unwrap();
+    let log = start(&bench).log;
+    assert_eq!((log.log_end_offset(), log.damage()), (501, Vec::new()));
+}
+
+#[test]
+fn the_number_of_epoch_markers_is_bounded() {
+    let bench = written();
+    let replica = start(&bench);
+    let count_after = |epochs: std::ops::Range<i32>| {
+        for epoch in epochs {
+            replica.log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(epoch)).unwrap();
+        }
+        bench.names("d1/orders-0").iter().filter(|name| name.contains(".epoch-")).count()
+    };
+    assert_eq!([count_after(5..6), count_after(6..50)], [1, 16]);
+    let epochs = replica.log.leader_epochs();
+    drop(replica);
+    assert_eq!(start(&bench).log.leader_epochs(), epochs);
+}
+
+#[test]
+fn damage_in_records_that_are_neither_synced_nor_committed_ends_the_log() {
+    let bench = crashed();
+    fs::remove_file(bench.path("d1/replication-offset-checkpoint")).unwrap();
+    let offsets = damage_one_batch(&bench);
+    let log = start(&bench).log;
+    assert_eq!((log.log_end_offset(), log.is_recovering()), (offsets.start, false));
+}
+
+#[test]
+fn a_shutdown_leaves_a_suspended_recovery_to_whichever_program_starts_next() {
+    let bench = crashed();
+    damage_one_batch(&bench);
+    for _ in 0..2 {
+        let replica = start(&bench);
+        assert!(replica.log.is_recovering());
+        assert!(replica.manager.shutdown_clean(-1).is_empty());
+        assert!(!bench.path("d1/.kafka_cleanshutdown").exists());
+        let checkpoint = fs::read_to_string(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
+        assert_eq!(checkpoint, format!("0\n1\norders 0 {}\n", replica.log.segment_base_offsets()[1]));
+    }
+}
+
+#[test]
+fn a_crash_at_any_point_of_a_suspended_recovery_loses_nothing() {
+    let other = crashed();
+    let source = start(&other);
+    let complete = |replica: &Replica| repair(replica, &source.log).and_then(|()| replica.log.finish_recovery());
+    for changes in 0.. {
+        println!("after {changes} changes");
+        let bench = crashed();
+        change(&files(&bench, "log")[1], |bytes| bytes[100..400].fill(0));
+        let file_system = crate::support::fault_file_system();
+        file_system.faults.die_after(changes);
+        if let Ok((manager, _)) = bench.try_open_on(file_system.clone(), bench.config(&["d1"]))
+            && let Some(log) = manager.get(&orders(0))
+        {
+            configure_all(&manager, &manager.defaults());
+            drop(complete(&Replica { manager, log }));
+        }
+        let replica = start(&bench);
+        complete(&replica).unwrap();
+        assert!(content(&bench) == content(&other));
+        assert_same(&replica, &source);
+        if !file_system.faults.never_fail() {
+            assert!(changes > 30);
+            break;
+        }
+    }
+}
+
+#[test]
+fn giving_up_one_damaged_part_saves_the_rest_and_leaves_earlier_ones_to_the_repair() {
+    let other = crashed();
+    let source = start(&other);
+    let bench = crashed();
+    let all = batches(&bench);
+    for (segment, position, _) in [all[10], all[12]] {
+        change(&files(&bench, "log")[segment], |bytes| bytes[position + 65] ^= 1);
+    }
+    let before = content(&bench);
+    let replica = start(&bench);
+    let saved_in = replica.log.truncate_at_damage(&replica.log.damage()[1], true).unwrap();
+    let saved = saved_in.iter().flat_map(|path| fs::read(path).unwrap()).collect();
+    assert!([content(&bench), saved].concat() == before);
+    replica.log.finish_recovery().unwrap();
+    assert!(replica.log.is_recovering());
+    repair(&replica, &source.log).unwrap();
+    replica.log.finish_recovery().unwrap();
+    source.log.truncate_to(all[12].2).unwrap();
+    assert_same(&replica, &source);
+}
+
+#[test]
+fn damage_in_deleted_records_needs_no_repair() {
+    let bench = crashed();
+    let offsets = damage_one_batch(&bench);
+    fs::write(bench.path("d1/log-start-offset-checkpoint"), format!("0\n1\norders 0 {}\n", offsets.end)).unwrap();
+    let other = crashed();
+    let source = start(&other);
+    source.log.advance_log_start_offset(offsets.end).unwrap();
+    for _ in 0..2 {
+        assert_same(&start(&bench), &source);
+    }
+}
+
+#[test]
+fn recovery_saves_the_synced_records_that_it_cuts() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    let last = files(&bench, "log").pop().unwrap();
+    change(&last, |bytes| bytes[65..].fill(0));
+    let records = fs::read(&last).unwrap();
+    assert!(start(&bench).log.may_be_incomplete());
+    let saved = files_with_extension(&bench.path("d1"), "log");
+    assert_eq!(Vec::from_iter(saved.iter().map(|path| fs::read(path).unwrap())), [records]);
+}
+
+#[test]
+fn recovery_saves_the_committed_records_that_it_cuts() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    fs::remove_file(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
+    fs::write(bench.path("d1/replication-offset-checkpoint"), "0\n1\norders 0 3\n").unwrap();
+    let segments = files(&bench, "log");
+    change(&segments[0], |bytes| bytes[65..].fill(0));
+    assert_eq!(start(&bench).log.log_end_offset(), 0);
+    assert!(files_with_extension(&bench.path("d1"), "log").len() >= segments.len() - 1);
+}

@@ -1,0 +1,89 @@
+//! Two brokers that start after a crash, with damage that no scrub has found.
+
+use kedge_log::{AppendOptions, AppendOrigin, LogConfig, TopicPartition};
+
+use super::{
+    replication::{Pair, led_by, pair_started_by, until},
+    scrub::{IN_VALUE, content, flip, log},
+    *,
+};
+
+const RECORDS: i64 = 20;
+
+/// Its records are all committed, and those at the `damaged` offsets have a flipped bit.
+fn restarted(broker_id: BrokerId, damaged: &[i64], comparison_timeout_ms: i64) -> TestBroker {
+    let TestBroker { manager, dir, .. } = TestBroker::start(broker_id);
+    let name = TopicPartition::new(TOPIC_NAME, 0);
+    let log = manager.logs.create_partition(&name, Some(TOPIC), None, LogConfig::default()).unwrap();
+    let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
+    for offset in 0..RECORDS {
+        log.append_as_leader(&batch(&[&format!("value {offset:03}")]), options).unwrap();
+    }
+    log.set_high_watermark(RECORDS);
+    assert!(manager.logs.checkpoint_high_watermarks().is_empty());
+    damaged.iter().for_each(|offset| flip(&log, *offset, IN_VALUE));
+    drop((log, manager));
+    let config = ReplicaConfig { comparison_timeout_ms, min_insync_replicas: 2, ..ReplicaConfig::for_test(broker_id) };
+    // In KRaft mode, a first image without the partition would make its log a stray.
+    TestBroker::start_in(dir, &[""], config, Dialect::ZOOKEEPER, Arc::new(OsFileSystem))
+}
+
+fn replica(pair: &Pair, index: usize) -> Arc<crate::Partition> {
+    pair.brokers[index].manager.find(id(0)).unwrap()
+}
+
+async fn assert_replicates_from(pair: &Pair, offset: i64) {
+    until(|| replica(pair, 0).isr_gauges().is_some_and(|isr| isr.in_sync == 2)).await;
+    assert_eq!(pair.append(0, "more", -1).await, Ok(offset));
+    assert!(content(&log(pair, 0)) == content(&log(pair, 1)));
+    until(|| pair.brokers.iter().all(|broker| broker.manager.gauges().damaged_partitions == 0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_elected_replica_waits_for_the_broker_that_can_repair_it() {
+    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[4, 9] }, 300_000)).await;
+    pair.learn(0, &led_by(1, 2, &[1], 2));
+    until(|| pair.brokers[0].manager.context.scrubber.repair_failure(id(0)).is_some()).await;
+    let candidate = replica(&pair, 0);
+    candidate.take_verdict(&candidate.comparison().unwrap(), Verdict::Lead);
+    assert_eq!(pair.append(0, "early", 1).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    pair.learn(1, &led_by(1, 2, &[1], 2));
+    assert_replicates_from(&pair, RECORDS).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_log_ends_at_the_first_damage_that_no_replica_can_repair() {
+    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[9, 15] }, 300_000)).await;
+    *pair.brokers[0].link.verdict.lock() = Some(Verdict::WaitFor(vec![2]));
+    pair.learn(0, &led_by(1, 2, &[1], 2));
+    let candidate = replica(&pair, 0);
+    let outdated = candidate.comparison().unwrap();
+    pair.learn(1, &led_by(1, 2, &[1], 2));
+    let ends = || Vec::from_iter(candidate.comparison().unwrap().log_ends.values().map(|end| end.end_offset));
+    until(|| !candidate.log().is_recovering() && ends() == [15, 15]).await;
+    candidate.take_verdict(&outdated, Verdict::Lead);
+    assert!(candidate.is_candidate(), "that verdict was about a longer log");
+    *pair.brokers[0].link.verdict.lock() = Some(Verdict::Lead);
+    assert_replicates_from(&pair, 15).await;
+    let saved = pair.brokers[0].dir.path().join("00000000000000000015.orders-0.1700000000000.truncated.log");
+    assert_eq!(std::fs::read(saved).unwrap().len(), 5 * batch(&["value 000"]).len());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_wait_ends_where_that_for_a_comparison_does() {
+    let elected = || state(id(0), 1, 2, &[1], 2);
+    let unclean = PartitionRecord { leader_recovery_state: 1, ..elected() };
+    let cases = [
+        (300_000, vec![with_replicas(&[1], elected())]),
+        (300_000, vec![with_replicas(&[1, 2], unclean)]),
+        (300_000, vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
+        (100, vec![with_replicas(&[1, 2], elected())]),
+    ];
+    for (timeout_ms, records) in cases {
+        let broker = restarted(1, &[7], timeout_ms).with_cluster([0; 3]);
+        broker.manager.start_background();
+        broker.learn([registered(2, 12, 0, true)].into_iter().chain(records));
+        until(|| broker.manager.find(id(0)).unwrap().led_epoch().is_some()).await;
+        assert_eq!(broker.log_end_offset(), 7);
+    }
+}

@@ -72,7 +72,7 @@ impl Progress {
 pub(crate) struct RepairState {
     /// Rises with each request and each new damage. The result of an attempt that began before does not count.
     generation: u64,
-    /// When the first attempt failed. A request does not reset it.
+    /// Since when the attempts have failed while the partition had a leader. A request does not reset it.
     pub(crate) failing_since: Option<Instant>,
     pub(crate) due: Instant,
     pub(crate) failures: u32,

@@ -13,14 +13,16 @@ use crate::metrics::ReplicaMetrics;
 
 impl Partition {
     /// How long the repair waits for replicas that do not answer. It delays a partition only where a comparison of logs would.
-    pub(crate) fn recovery_timeout(&self) -> Duration {
+    /// None while the partition has no leader, because a truncation would then gain nothing.
+    pub(crate) fn recovery_timeout(&self) -> Option<Duration> {
         let timeout = Duration::from_millis(self.context.comparison_timeout_ms.unsigned_abs());
         let state = self.read_state();
         match &state.role {
-            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => Duration::ZERO,
-            Role::Candidate(_) => timeout,
+            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => Some(Duration::ZERO),
+            Role::Candidate(_) => Some(timeout),
             // It should report what it has before an unclean election ends the candidate's wait.
-            _ => timeout / 2,
+            Role::Follower { leader, .. } if *leader >= 0 => Some(timeout / 2),
+            _ => None,
         }
     }
 
@@ -30,13 +32,19 @@ impl Partition {
         self.report_own_end(&mut self.write_state(), damage.offsets.start);
         let log = self.log();
         let log_end_offset = log.log_end_offset();
+        let is_committed = damage.offsets.start < log.high_watermark();
         let saves = !self.context.truncated_retention.keeps_nothing();
         let saved_in = self.after_cut(log.truncate_at_damage(damage, saves))?;
         error!(
-            partition = self.name(), log_end_offset, offsets = ?damage.offsets, problem, ?saved_in,
-            "recovery has truncated the log at damage that could not be repaired"
+            partition = self.name(),
+            log_end_offset,
+            end_offset = log.log_end_offset(),
+            problem,
+            ?saved_in,
+            "recovery has truncated the log at damage that could not be repaired. See \"Damaged records\" in docs/troubleshooting.md"
         );
         ReplicaMetrics::add(&self.context.metrics.truncations, 1);
+        ReplicaMetrics::add(&self.context.metrics.truncations_below_high_watermark, u64::from(is_committed));
         Ok(())
     }
 

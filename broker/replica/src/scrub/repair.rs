@@ -110,7 +110,8 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
         {
             let part = error.failed_part(parts);
             let waited = state.failing_since.map_or(Duration::ZERO, |since| since.elapsed());
-            let is_overdue = !error.is_passing() && waited >= partition.recovery_timeout();
+            let is_overdue =
+                !error.is_passing() && partition.recovery_timeout().is_some_and(|timeout| waited >= timeout);
             if log.recovery_waits_for(part) && (error.ends_recovery() || is_overdue) {
                 let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
                 errors.extend(given_up.err().map(RepairError::Write));
@@ -142,7 +143,7 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
         }
         next.failure = failure;
         next.failures += 1;
-        next.failing_since.get_or_insert_with(Instant::now);
+        next.failing_since = partition.recovery_timeout().map(|_| state.failing_since.unwrap_or_else(Instant::now));
         next.is_beyond_repair = problem.is_final();
         next.waits_for_commit = matches!(problem, RepairError::NotCommitted);
         // The operator is told of the failure, so nothing may be removed later.

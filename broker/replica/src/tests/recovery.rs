@@ -85,5 +85,17 @@ async fn the_wait_ends_where_that_for_a_comparison_does() {
         broker.learn([registered(2, 12, 0, true)].into_iter().chain(records));
         until(|| broker.manager.find(id(0)).unwrap().led_epoch().is_some()).await;
         assert_eq!(broker.log_end_offset(), 7);
+        assert_eq!(broker.manager.metrics().truncations_below_high_watermark.load(Ordering::Relaxed), 1);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_does_not_give_up_while_the_partition_has_no_leader() {
+    let broker = restarted(1, &[7], 1).with_cluster([0; 3]);
+    broker.manager.start_background();
+    broker.learn([registered(2, 12, 0, true), led_by(-1, 2, &[2], 2)]);
+    until(|| broker.manager.context.scrubber.next_repair().is_none_or(|(_, state)| state.failures >= 2)).await;
+    assert_eq!(broker.log_end_offset(), RECORDS);
+    broker.learn([led_by(2, 3, &[2], 3)]);
+    until(|| broker.log_end_offset() == 7).await;
 }

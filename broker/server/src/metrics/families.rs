@@ -194,7 +194,7 @@ families! {
             "Failed fetch requests of this broker's replica fetchers.", "";
         TRUNCATIONS = Counter "kedge_server_truncations_total" [] "Log truncations after a leader change.", "";
         TRUNCATIONS_BELOW_HIGH_WATERMARK = Counter "kedge_server_truncations_below_high_watermark_total" []
-            "Truncations that moved committed records out of a follower's log.", "";
+            "Truncations that moved committed records out of a replica's log.", "";
         WAITING_PARTITIONS = Gauge "kedge_server_partitions_waiting_for_broker" ["broker"]
             "Partitions that this broker does not serve until their logs are compared. With the label, those that wait for that broker.", "";
     }

@@ -3,11 +3,9 @@
 //! The checkpoint and the epoch markers *record* the epochs. They outvote one batch, but not two in a row. Where nothing is
 //! recorded, an epoch only has to lie between those of its neighbours.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::leader_epochs::LeaderEpochCache;
-use crate::partition_log::epoch_markers::EpochMarker;
 
 /// A batch, its place and its leader epoch.
 #[derive(Clone, Copy, Debug)]
@@ -30,15 +28,16 @@ pub(super) struct EpochRecovery {
 }
 
 impl EpochRecovery {
-    pub(super) fn new(checkpoint: &LeaderEpochCache, recovery_point: i64, markers: &BTreeSet<EpochMarker>) -> Self {
+    /// `markers` has the leader epoch and the start offset of each marker, oldest first.
+    pub(super) fn new(checkpoint: &LeaderEpochCache, recovery_point: i64, markers: &[(i32, i64)]) -> Self {
         let checkpoint_end = checkpoint.entries().last().map_or(0, |(_, start)| recovery_point.max(*start));
         let mut recorded = checkpoint.clone();
-        for marker in markers {
-            recorded.truncate_from_end(marker.start_offset);
-            recorded.assign(marker.leader_epoch, marker.start_offset);
+        for &(leader_epoch, start_offset) in markers {
+            recorded.truncate_from_end(start_offset);
+            recorded.assign(leader_epoch, start_offset);
         }
         EpochRecovery {
-            unrecorded: checkpoint_end..markers.first().map_or(i64::MAX, |first| first.start_offset),
+            unrecorded: checkpoint_end..markers.first().map_or(i64::MAX, |(_, start)| *start),
             epochs: recorded.clone(),
             recorded,
             previous: None,

@@ -168,6 +168,10 @@ pub trait Member: Send + Sync {
     /// denied.
     async fn security(&self) -> Result<Arc<SecurityImage>, MemberError>;
 
+    /// The same, as the basis of a change: it has every change that was announced before the call. It reads only what has changed,
+    /// and keeps the last ACLs if they cannot be read.
+    async fn current_security(&self) -> Result<Arc<SecurityImage>, MemberError>;
+
     /// The current configs of these topics and brokers. One whose znode cannot be decoded is logged and left out: its configs
     /// stay unknown.
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;

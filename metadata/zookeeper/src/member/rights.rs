@@ -26,8 +26,36 @@ impl Actor {
         self.security_due = read.is_err().then(|| Instant::now() + RETRY_PAUSE);
     }
 
-    /// What was taken away must not come back from a server that is behind, nor stay because ACLs cannot be read.
+    /// See [`kedge_metadata_store::Member::current_security`].
+    pub(super) async fn current_security(&mut self) -> Result<Arc<SecurityImage>, ZkError> {
+        let follows_notices = !self.streams.is_empty() && self.pass_due.is_none() && self.security_due.is_none();
+        if !follows_notices || self.read_all_changes().await.is_err() {
+            let read = self.read_security_in_parts().await;
+            // A read that fails has marked the notices as handled, so it has to be repeated.
+            if !matches!(read, Ok(Ok(()))) {
+                self.security_due.get_or_insert_with(|| Instant::now() + RETRY_PAUSE);
+            }
+            // Quotas and tokens do not depend on the ACLs.
+            let _acls = read?;
+        }
+        self.security.clone().ok_or_else(|| ZkError::Refused("the ACLs have not been read yet".to_owned()))
+    }
+
+    async fn read_all_changes(&mut self) -> Result<(), ZkError> {
+        self.zk()?.sync().await?;
+        for list in znodes::NOTICES {
+            self.read_changes(list).await?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn read_security(&mut self) -> Result<(), ZkError> {
+        self.read_security_in_parts().await?
+    }
+
+    /// What was taken away must not come back from a server that is behind, nor stay because ACLs cannot be read. The inner result is
+    /// that of the ACLs.
+    async fn read_security_in_parts(&mut self) -> Result<Result<(), ZkError>, ZkError> {
         let zk = self.zk()?;
         zk.sync().await?;
         let mut found = Tree::new();
@@ -47,11 +75,11 @@ impl Actor {
             acls = Err(ZkError::Refused("at least one ACL znode cannot be decoded".to_owned()));
         }
         if acls.is_err() {
-            let Some(known) = &self.security else { return acls };
+            let Some(known) = &self.security else { return Ok(acls) };
             security.acls = known.acls.clone();
         }
         self.tell_security(security);
-        acls
+        Ok(acls)
     }
 
     async fn read_acls(&mut self, found: &mut Tree) -> Result<(), ZkError> {

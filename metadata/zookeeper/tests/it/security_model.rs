@@ -154,6 +154,27 @@ async fn a_broker_knows_who_may_what_before_it_is_registered() {
 }
 
 #[tokio::test]
+async fn the_basis_of_a_change_has_what_another_broker_has_just_written() {
+    let (cluster, _broker) = ruled().await;
+    let other = open_member(&cluster, 3);
+    other.cluster_id(Some("c")).await.expect("created");
+    write(&other, vec![added(acl("orders", "User:ann", 3))]).await.expect("written");
+    let following = open_member(&cluster, 2);
+    let mut notices = following.notices().await.expect("notices");
+    told(&mut notices, |security| security.acls.len() == 1).await;
+    let without_notices = open_member(&cluster, 4);
+    for value in [Some(1000.0), None, Some(5.0)] {
+        write(&other, vec![quota("ann", value)]).await.expect("written");
+        for member in [&following, &without_notices] {
+            let now = member.current_security().await.expect("read");
+            assert_eq!((now.client_quotas.values().next().map(|it| it.value), now.acls.len()), (value, 1));
+        }
+        // ACLs that cannot be read do not stop changes of quotas.
+        cluster.outside_write(&[Op::set(ORDERS, "{", None)]).expect("written");
+    }
+}
+
+#[tokio::test]
 async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
     let (cluster, _broker) = ruled().await;
     let member = open_member(&cluster, 2);

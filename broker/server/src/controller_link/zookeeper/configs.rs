@@ -1,6 +1,6 @@
 //! (Incremental)AlterConfigs on a broker that does not rule: decided by the same rules as on the controller, written by itself.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use kedge_controller::{
@@ -11,8 +11,11 @@ use kedge_controller_shell::{
     api::configs::{changes, resource},
     random::OsRandom,
 };
-use kedge_metadata_state::{Delta, Image};
-use kedge_metadata_store::{CommitError, Outcome, Unit};
+use kedge_metadata_state::{
+    BrokerId, Delta, Image,
+    image::{ConfigResource, ConfigResourceType},
+};
+use kedge_metadata_store::{CommitError, EntityConfigs, MemberError, Outcome, Unit};
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
@@ -68,7 +71,8 @@ impl ZooKeeperLink {
         }
         let decide =
             |context: &mut Context<'_>| configs::incremental_alter_configs(context, &asked, request.validate_only);
-        let answers = self.decide_and_write(decide).await.into_iter().chain(refused);
+        let resources = asked.iter().map(|changes| changes.resource.clone()).collect();
+        let answers = self.decide_and_write(resources, decide).await.into_iter().chain(refused);
         let responses = answers.map(|answered| {
             let (error_code, error_message) = code_and_text(answered.result);
             incremental_alter_configs_response::AlterConfigsResourceResponse {
@@ -94,7 +98,8 @@ impl ZooKeeperLink {
             }
         }
         let decide = |context: &mut Context<'_>| configs::alter_configs(context, &asked, request.validate_only);
-        let answers = self.decide_and_write(decide).await.into_iter().chain(refused);
+        let resources = asked.iter().map(|(resource, _)| resource.clone()).collect();
+        let answers = self.decide_and_write(resources, decide).await.into_iter().chain(refused);
         let responses = answers.map(|answered| {
             let (error_code, error_message) = code_and_text(answered.result);
             alter_configs_response::AlterConfigsResourceResponse {
@@ -107,13 +112,39 @@ impl ZooKeeperLink {
         AlterConfigsResponse { responses: responses.collect(), ..Default::default() }
     }
 
-    /// Decides on this broker's image. The write is a read-modify-write of the znode, so a stale image costs nothing but the change
-    /// of a key that somebody else has just changed, as in Kafka.
+    /// This broker's image, with the configs that ZooKeeper now has for these resources. On outdated ones, a change could look as if
+    /// it had been made already, and be acknowledged without a write.
+    async fn image_with_current_configs(&self, mut resources: Vec<ConfigResource>) -> Result<Image, MemberError> {
+        let mut image = Image::clone(&self.config.image.load().image);
+        // The decision rejects the others, whose names need not be valid in a znode's path.
+        resources.retain(|ConfigResource { resource_type, resource_name }| match resource_type {
+            ConfigResourceType::Topic => image.topics.get(resource_name).is_some(),
+            ConfigResourceType::Broker => resource_name.is_empty() || resource_name.parse::<BrokerId>().is_ok(),
+            _ => false,
+        });
+        for EntityConfigs { resource, overrides, .. } in self.config.member.configs(resources).await? {
+            if overrides.is_empty() {
+                image.configs.by_resource.remove(&resource);
+            } else {
+                image.configs.by_resource.insert(resource, Arc::new(overrides.into_iter().collect()));
+            }
+        }
+        Ok(image)
+    }
+
     async fn decide_and_write(
         &self,
+        resources: Vec<ConfigResource>,
         decide: impl FnOnce(&mut Context<'_>) -> Decision<Vec<AlterConfigsResult>>,
     ) -> Vec<Answered> {
-        let image = self.config.image.load().image;
+        let image = match self.image_with_current_configs(resources.clone()).await {
+            Ok(image) => image,
+            Err(error) => {
+                let error = ApiError::new(ErrorCode::REQUEST_TIMED_OUT, error.to_string());
+                let refuse = |it: ConfigResource| refusal(it.resource_type as i8, it.resource_name, error.clone());
+                return resources.into_iter().map(refuse).collect();
+            }
+        };
         let now_ms = self.config.clock.now_ms();
         let decision = decide(&mut Context {
             image: &image,

@@ -1,4 +1,4 @@
-//! What a broker on ZooKeeper decides on its own image and writes itself, whoever rules: ACLs, client quotas and delegation tokens.
+//! What a broker on ZooKeeper decides and writes itself, whichever broker is the controller: ACLs, client quotas and delegation tokens.
 
 use std::sync::Arc;
 
@@ -26,9 +26,14 @@ impl Decider for OwnWrites {
         T: Send + 'static,
         F: FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static,
     {
+        // On an outdated image, a change could look as if it had been made already, and be acknowledged without a write.
+        let security = self.member.current_security().await.map_err(|error| {
+            warn!(%error, "cannot read the ACLs, quotas and tokens from ZooKeeper");
+            ControllerError::Unavailable
+        })?;
         let now_ms = self.clock.now_ms();
         let decision = {
-            let image = self.image.load().image;
+            let image = Image { security: Arc::unwrap_or_clone(security), ..Image::clone(&self.image.load().image) };
             let settings = &self.settings;
             decide(&mut Context {
                 image: &image,

@@ -10,7 +10,7 @@ use kedge_controller_shell::{
 };
 use kedge_metadata_state::{
     Authority, Delta, Dialect, Image, Record, TopicIdPartition, Uuid,
-    image::{BrokerRegistration, ConfigResource, Endpoint, LeaderRecoveryState},
+    image::{BrokerRegistration, ConfigResource, ConfigResourceType, Endpoint, LeaderRecoveryState},
     records::MetadataRecord,
 };
 use kedge_metadata_store::{
@@ -48,14 +48,31 @@ use crate::{
 const LISTENER: &str = "PLAINTEXT";
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A session whose tree nobody else writes.
+/// A session with a tree of its own.
 #[derive(Default)]
 struct FakeMember {
     czxid: i64,
     written: Mutex<Vec<Record>>,
+    /// What the tree has, including what a test has added without a notice.
+    stored: Mutex<Vec<Record>>,
     /// Hears of what is written, as every broker does.
     tell: Mutex<Option<tokio::sync::mpsc::UnboundedSender<Notice>>>,
     log_dir_notices: Mutex<Vec<BrokerId>>,
+}
+
+impl FakeMember {
+    /// The tree's content, and the resources that have ever had configs.
+    fn replay(&self) -> (Image, Vec<ConfigResource>) {
+        let stored = self.stored.lock();
+        let resources = stored.iter().filter_map(|record| match record {
+            Record::Metadata(MetadataRecord::Config(config)) => Some(ConfigResource {
+                resource_type: ConfigResourceType::from_code(config.resource_type)?,
+                resource_name: config.resource_name.clone(),
+            }),
+            _ => None,
+        });
+        (Image::empty(Dialect::ZOOKEEPER).with_records(stored.clone()).unwrap(), resources.collect())
+    }
 }
 
 #[async_trait]
@@ -72,8 +89,17 @@ impl Member for FakeMember {
     async fn security(&self) -> Result<Arc<kedge_metadata_state::image::SecurityImage>, MemberError> {
         Ok(Arc::default())
     }
-    async fn configs(&self, _: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
-        unreachable!("these sources look nothing up")
+    async fn current_security(&self) -> Result<Arc<kedge_metadata_state::image::SecurityImage>, MemberError> {
+        Ok(Arc::new(self.replay().0.security))
+    }
+    async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
+        let (image, _) = self.replay();
+        let read = |resource: ConfigResource| EntityConfigs {
+            overrides: image.configs.by_resource.get(&resource).into_iter().flat_map(|it| (**it).clone()).collect(),
+            resource,
+            read_number: self.stored.lock().len() as u64,
+        };
+        Ok(resources.into_iter().map(read).collect())
     }
     async fn controller(&self) -> Result<kedge_metadata_store::ControllerZnode, MemberError> {
         Ok(kedge_metadata_store::ControllerZnode::default())
@@ -111,19 +137,14 @@ impl Member for FakeMember {
     }
     async fn write(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, kedge_metadata_store::CommitError> {
         let outcomes = units.iter().map(|_| Outcome::Committed(Position(1))).collect();
-        let mut written = self.written.lock();
-        written.extend(units.into_iter().flat_map(|unit| unit.records));
-        let mut stored = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
-        stored.replay_all(&*written).unwrap();
-        let (image, touched) = stored.apply();
-        let read = |resource: &ConfigResource| EntityConfigs {
-            resource: resource.clone(),
-            overrides: image.configs.by_resource.get(resource).into_iter().flat_map(|it| (**it).clone()).collect(),
-            read_number: written.len() as u64,
-        };
+        let records: Vec<Record> = units.into_iter().flat_map(|unit| unit.records).collect();
+        self.written.lock().extend(records.clone());
+        self.stored.lock().extend(records);
+        let (image, resources) = self.replay();
+        let configs = self.configs(resources).await.unwrap();
         if let Some(tell) = &*self.tell.lock() {
-            tell.send(Notice::Configs(touched.configs.iter().map(read).collect())).unwrap();
-            tell.send(Notice::Security(Arc::new(image.security.clone()))).unwrap();
+            tell.send(Notice::Configs(configs)).unwrap();
+            tell.send(Notice::Security(Arc::new(image.security))).unwrap();
         }
         Ok(outcomes)
     }
@@ -538,6 +559,11 @@ async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
     let written = other.member.written.lock().clone();
     let [Record::Metadata(MetadataRecord::Config(record))] = written.as_slice() else { panic!("{written:?}") };
     assert_eq!((record.name.as_str(), record.value.as_deref()), ("retention.ms", None));
+
+    // Another broker sets it again, and this one has not heard of that when it is asked to remove it.
+    other.member.stored.lock().extend_from_within(..1);
+    let answer: AlterConfigsResponse = ask(other, 2, &replace).await.unwrap();
+    assert_eq!((answer.responses[0].error_code, other.member.replay().0.configs.topic("orders")), (0, None));
 }
 
 #[tokio::test]
@@ -552,12 +578,20 @@ async fn whoever_is_asked_writes_quotas() {
         let key = "producer_byte_rate".to_owned();
         let op = alter_client_quotas_request::OpData { key, value: 5.0, remove: false };
         let entry = alter_client_quotas_request::EntryData { entity: vec![entity], ops: vec![op] };
-        let request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
+        let mut request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
         let answer: AlterClientQuotasResponse = ask(broker, 1, &request).await.unwrap();
         assert_eq!(answer.entries[0].error_code, 0);
         let written = std::mem::take(&mut *broker.member.written.lock());
         assert!(matches!(written.as_slice(), [Record::Metadata(MetadataRecord::ClientQuota(_))]), "{written:?}");
         assert!(!broker.image.load().image.security.client_quotas.is_empty(), "what a broker has answered it shows");
+
+        // After the first removal, another broker sets it again, and this one does not hear of that.
+        request.entries[0].ops[0].remove = true;
+        for _ in 0..2 {
+            assert_eq!(ask(broker, 1, &request).await.unwrap().entries[0].error_code, 0);
+            assert!(broker.member.replay().0.security.client_quotas.is_empty());
+            broker.member.stored.lock().extend(written.clone());
+        }
     }
 }
 

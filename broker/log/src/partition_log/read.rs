@@ -213,6 +213,10 @@ impl PartitionLog {
             return Ok(slice);
         }
         let segments = self.segments();
+        // Retention may have removed the offset since the check above. The read must not go on after it.
+        if start_offset < self.log_start_offset() {
+            return self.try_read(start_offset, max_bytes, upper_bound_offset, min_one_batch);
+        }
         let from = segments.partition_point(|segment| segment.base_offset <= start_offset).saturating_sub(1);
         for (index, segment) in segments.iter().enumerate().skip(from) {
             if segment.base_offset >= bound_offset {

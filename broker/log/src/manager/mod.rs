@@ -284,8 +284,9 @@ impl LogManager {
                 }
                 opened => opened?,
             };
-            if log.is_recovering() {
-                let recovery_point = log.recovery_point_to_checkpoint();
+            // Otherwise the next recovery would skip the damage, or the records that replace lost ones.
+            let recovery_point = log.recovery_point_to_checkpoint();
+            if recovery_point < of(&checkpoints.recovery_points) {
                 self.dirs[dir].recovery_points.lower(self.file_system(), &[&topic_partition], recovery_point)?;
             }
             if checkpoints.incomplete_logs.contains(&topic_partition) {

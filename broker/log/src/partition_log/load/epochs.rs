@@ -1,7 +1,7 @@
 //! Rebuilds the leader epochs from the batches that recovery reads, and finds the batches whose epoch is damaged. Pure.
 //!
-//! The checkpoint and the epoch markers *record* the epochs. They outvote one batch, but not two in a row. Where nothing is
-//! recorded, an epoch only has to lie between those of its neighbours.
+//! The checkpoint and the epoch markers *record* the epochs. They outvote a batch only if its neighbours agree with them.
+//! Otherwise, an epoch only has to lie between those of its neighbours.
 
 use std::ops::Range;
 
@@ -30,7 +30,9 @@ pub(super) struct EpochRecovery {
 impl EpochRecovery {
     /// `markers` has the leader epoch and the start offset of each marker, oldest first.
     pub(super) fn new(checkpoint: &LeaderEpochCache, recovery_point: i64, markers: &[(i32, i64)]) -> Self {
-        let checkpoint_end = checkpoint.entries().last().map_or(0, |(_, start)| recovery_point.max(*start));
+        // A log that has lost records and fetched them again can have a recovery point from before the loss.
+        let flushed_end = if markers.is_empty() { recovery_point } else { 0 };
+        let checkpoint_end = checkpoint.entries().last().map_or(0, |(_, start)| flushed_end.max(*start));
         let mut recorded = checkpoint.clone();
         for &(leader_epoch, start_offset) in markers {
             recorded.truncate_from_end(start_offset);
@@ -73,12 +75,13 @@ impl EpochRecovery {
 
     fn correction(&self, batch: BatchEpoch, next: Option<BatchEpoch>) -> Option<i32> {
         let found = batch.leader_epoch;
-        if let Some(recorded) = self.recorded_epoch(batch) {
-            let confirms = |other: BatchEpoch| other.leader_epoch == found && self.recorded_epoch(other) != Some(found);
-            let is_wrong = found != recorded && !self.previous.into_iter().chain(next).any(confirms);
-            return is_wrong.then_some(recorded);
+        let agrees = |other: BatchEpoch| self.recorded_epoch(other).is_none_or(|epoch| epoch == other.leader_epoch);
+        match self.recorded_epoch(batch) {
+            Some(recorded) if recorded == found => return None,
+            Some(recorded) if self.previous.into_iter().chain(next).all(agrees) => return Some(recorded),
+            _ => {}
         }
-        let after = next.map(|next| self.recorded_epoch(next).unwrap_or(next.leader_epoch))?;
+        let after = next.map(|next| self.recorded_epoch(next).unwrap_or(-1).max(next.leader_epoch))?;
         let before = self.previous.map(|it| it.leader_epoch).or_else(|| self.epochs.epoch_of(batch.base_offset - 1));
         let before = before.unwrap_or(after.min(found));
         ((0..=after).contains(&before) && !(before..=after).contains(&found)).then_some(before)

@@ -137,6 +137,31 @@ fn the_number_of_epoch_markers_is_bounded() {
 }
 
 #[test]
+fn a_recovery_point_from_before_a_loss_does_not_change_the_epochs_of_later_batches() {
+    for (last_epoch, has_markers) in [(21, true), (30, true), (30, false)] {
+        let bench = written();
+        let checkpoint = bench.path("d1/recovery-point-offset-checkpoint");
+        let outdated = "0\n1\norders 0 1000\n";
+        fs::write(&checkpoint, outdated).unwrap();
+        let replica = start(&bench);
+        let log = &replica.log;
+        assert_eq!(fs::read_to_string(&checkpoint).unwrap(), format!("0\n1\norders 0 {}\n", log.log_end_offset()));
+        log.set_config(kedge_log::LogConfig::default());
+        for epoch in 5..=last_epoch {
+            log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(epoch)).unwrap();
+        }
+        let expected = (log.leader_epochs(), content(&bench));
+        drop(replica);
+        // Earlier versions did not lower it.
+        fs::write(&checkpoint, outdated).unwrap();
+        if !has_markers {
+            remove_markers(&bench);
+        }
+        assert!((start(&bench).log.leader_epochs(), content(&bench)) == expected, "{last_epoch} {has_markers}");
+    }
+}
+
+#[test]
 fn damage_in_records_that_are_neither_synced_nor_committed_ends_the_log() {
     let bench = crashed();
     fs::remove_file(bench.path("d1/replication-offset-checkpoint")).unwrap();

@@ -168,9 +168,9 @@ pub trait Member: Send + Sync {
     /// denied.
     async fn security(&self) -> Result<Arc<SecurityImage>, MemberError>;
 
-    /// The same, as the basis of a change: it has every change that was announced before the call. It reads only what has changed,
-    /// and keeps the last ACLs if they cannot be read.
-    async fn current_security(&self) -> Result<Arc<SecurityImage>, MemberError>;
+    /// The same, as the basis of a change: it has every change that was announced before the call. It reads only what has changed.
+    /// Without `needs_acls`, it keeps the last ACLs if they cannot be read.
+    async fn current_security(&self, needs_acls: bool) -> Result<Arc<SecurityImage>, MemberError>;
 
     /// The current configs of these topics and brokers. One whose znode cannot be decoded is logged and left out: its configs
     /// stay unknown.
@@ -215,6 +215,8 @@ pub trait Member: Send + Sync {
 
     /// Configs, quotas, SCRAM users, ACLs and tokens: a commit under [`crate::Fence::Member`]. An ACL is removed by the id that the last
     /// notice gave it.
+    ///
+    /// Without units, it only checks that no KRaft controller has taken over, whose changes ZooKeeper may not have yet.
     async fn write(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError>;
 }
 

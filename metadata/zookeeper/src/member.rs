@@ -65,7 +65,7 @@ enum Command {
     ClusterId(Option<String>, oneshot::Sender<Result<Option<String>, MemberError>>),
     Notices(oneshot::Sender<Notices>),
     Security(oneshot::Sender<Result<Arc<SecurityImage>, MemberError>>),
-    CurrentSecurity(oneshot::Sender<Result<Arc<SecurityImage>, MemberError>>),
+    CurrentSecurity(bool, oneshot::Sender<Result<Arc<SecurityImage>, MemberError>>),
     Configs(Vec<ConfigResource>, oneshot::Sender<Result<Vec<EntityConfigs>, MemberError>>),
     Controller(oneshot::Sender<Result<ControllerZnode, MemberError>>),
     /// For what needs nothing of the task but that.
@@ -201,8 +201,8 @@ impl Member for ZooKeeperMember {
         self.ask(Command::Security).await?
     }
 
-    async fn current_security(&self) -> Result<Arc<SecurityImage>, MemberError> {
-        self.ask(Command::CurrentSecurity).await?
+    async fn current_security(&self, needs_acls: bool) -> Result<Arc<SecurityImage>, MemberError> {
+        self.ask(|reply| Command::CurrentSecurity(needs_acls, reply)).await?
     }
 
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
@@ -452,8 +452,8 @@ impl Actor {
                 let read = self.read_security().await.map_err(MemberError::from);
                 let _ = reply.send(read.map(|()| self.security.clone().unwrap_or_default()));
             }
-            Command::CurrentSecurity(reply) => {
-                let _ = reply.send(self.current_security().await.map_err(MemberError::from));
+            Command::CurrentSecurity(needs_acls, reply) => {
+                let _ = reply.send(self.current_security(needs_acls).await.map_err(MemberError::from));
             }
             Command::Configs(resources, reply) => {
                 let read = self.read_configs(resources).await.map_err(MemberError::from);

@@ -83,7 +83,7 @@ pub(super) async fn describe_on_controller(
     let asked = request.clone();
     let describe =
         move |decision: &mut Context<'_>| Decision::unchanged(describe_acls(&context, decision.image, &asked));
-    match controller.run(describe).await {
+    match controller.decide(move |decision, _| describe(decision)).await {
         Ok(response) => response.into(),
         Err(error) => request.refused(error.error_code(), &error.to_string()).into(),
     }
@@ -108,7 +108,7 @@ pub(super) async fn create_acls<D: Decider>(
         ..Default::default()
     });
     let asked: Vec<_> = asked.collect();
-    let results = match decider.run(move |context| acls::create_acls(context, &asked)).await {
+    let results = match decider.for_acls().run(move |context| acls::create_acls(context, &asked)).await {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
     };
@@ -137,7 +137,7 @@ pub(super) async fn delete_acls<D: Decider>(
         permission_type: filter.permission_type,
     });
     let filters: Vec<_> = filters.collect();
-    let results = match decider.run(move |context| acls::delete_acls(context, &filters)).await {
+    let results = match decider.for_acls().run(move |context| acls::delete_acls(context, &filters)).await {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
     };

@@ -1,6 +1,6 @@
 //! IncrementalAlterConfigs (44) and AlterConfigs (33) on the controller.
 
-use kedge_controller::{ApiError, configs};
+use kedge_controller::{ApiError, Context, Decision, configs};
 use kedge_metadata_state::image::{ConfigResource, ConfigResourceType};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -15,7 +15,10 @@ use kedge_protocol::{
 };
 
 use super::outcome;
-use crate::{api::admin::Refusable, runtime::ControllerHandle};
+use crate::{
+    api::admin::Refusable,
+    runtime::{ControllerError, ControllerHandle},
+};
 
 /// The resource a request names, or why it cannot be changed.
 pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<ConfigResource, ApiError> {
@@ -50,8 +53,11 @@ pub(crate) async fn incremental_alter_configs(
         }
     }
     let validate_only = request.validate_only;
-    let decided =
-        controller.decide(move |context, _| configs::incremental_alter_configs(context, &asked, validate_only)).await;
+    let may_write = !validate_only && !asked.is_empty();
+    let decided = decide(&controller, may_write, move |context| {
+        configs::incremental_alter_configs(context, &asked, validate_only)
+    })
+    .await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
@@ -99,7 +105,9 @@ pub(crate) async fn alter_configs(
         }
     }
     let validate_only = request.validate_only;
-    let decided = controller.decide(move |context, _| configs::alter_configs(context, &asked, validate_only)).await;
+    let may_write = !validate_only && !asked.is_empty();
+    let decided =
+        decide(&controller, may_write, move |context| configs::alter_configs(context, &asked, validate_only)).await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
@@ -120,4 +128,13 @@ fn answers(
         (result.resource.resource_type as i8, result.resource.resource_name, error_code, message)
     });
     decided.chain(refused.into_iter().map(|(code, name, error)| (code, name, error.error_code.0, error.message)))
+}
+
+/// A request that only validates, or whose resources were all refused, adds nothing to the metadata log.
+async fn decide<T: Send + 'static>(
+    controller: &ControllerHandle,
+    may_write: bool,
+    mut rule: impl FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static,
+) -> Result<T, ControllerError> {
+    if may_write { controller.change(rule).await } else { controller.decide(move |context, _| rule(context)).await }
 }

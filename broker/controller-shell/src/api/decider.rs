@@ -11,14 +11,19 @@ pub trait Decider: Clone + Send + Sync + 'static {
     where
         T: Send + 'static,
         F: FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static;
+
+    /// A decider whose [`run`](Self::run) fails unless the image has the current ACLs.
+    fn for_acls(self) -> Self {
+        self
+    }
 }
 
 impl Decider for ControllerHandle {
-    fn run<T, F>(&self, mut decide: F) -> impl Future<Output = Result<T, ControllerError>> + Send
+    fn run<T, F>(&self, decide: F) -> impl Future<Output = Result<T, ControllerError>> + Send
     where
         T: Send + 'static,
         F: FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static,
     {
-        self.decide(move |context, _| decide(context))
+        self.change(decide)
     }
 }

@@ -31,8 +31,7 @@ pub(crate) async fn alter_partition_reassignments(
         partitions: topic.partitions.iter().map(|it| (it.partition_index, it.replicas.clone())).collect(),
     });
     let asked = reassignment::AlterPartitionReassignmentsRequest { topics: topics.collect() };
-    let decided =
-        controller.decide(move |context, _| reassignment::alter_partition_reassignments(context, &asked)).await;
+    let decided = controller.change(move |context| reassignment::alter_partition_reassignments(context, &asked)).await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),

@@ -10,7 +10,7 @@ use kedge_metadata_state::{
     Image, Record,
     records::{MetadataRecord, NoOpRecord},
 };
-use kedge_metadata_store::CommitReply;
+use kedge_metadata_store::{CommitReply, Held, MetadataStore};
 use kedge_protocol::ErrorCode;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -160,10 +160,12 @@ where
 /// Lets followers of a still log see that it is alive (KIP-835). Kafka writes one every interval, busy or not; a log that moves
 /// shows it by that.
 pub(super) fn no_op() -> Box<dyn Item> {
-    Box::new(Request::brief(Kind::Membership, |_, _| {
-        let records = vec![Record::Metadata(MetadataRecord::NoOp(NoOpRecord::default()))];
-        Decision { units: vec![DecisionUnit { subject: Subject::Cluster, records }], response: () }
-    }))
+    Box::new(Request::brief(Kind::Membership, |_, _| Decision { units: vec![no_op_unit()], response: () }))
+}
+
+fn no_op_unit() -> DecisionUnit {
+    let records = vec![Record::Metadata(MetadataRecord::NoOp(NoOpRecord::default()))];
+    DecisionUnit { subject: Subject::Cluster, records }
 }
 
 /// The same in passes: as long as it responds true it is decided again, each time on what the pass before left.
@@ -182,6 +184,8 @@ pub struct ControllerHandle {
     active: watch::Receiver<Option<i32>>,
     unclean_elections: Arc<AtomicU64>,
     refused_registrations: Arc<RefusedRegistrations>,
+    /// Only a store with a log can commit a NoOpRecord.
+    has_log: bool,
 }
 
 impl std::fmt::Debug for ControllerHandle {
@@ -196,8 +200,10 @@ impl ControllerHandle {
         control: mpsc::Sender<Control>,
         active: watch::Receiver<Option<i32>>,
         unclean_elections: Arc<AtomicU64>,
+        store: &dyn MetadataStore,
     ) -> ControllerHandle {
-        ControllerHandle { queue, control, active, unclean_elections, refused_registrations: Arc::default() }
+        let has_log = no_op_unit().records.iter().all(|record| store.can_hold(record) != Held::No);
+        ControllerHandle { queue, control, active, unclean_elections, refused_registrations: Arc::default(), has_log }
     }
 
     /// Why brokers that keep trying to register are refused.
@@ -229,6 +235,24 @@ impl ControllerHandle {
         F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
     {
         self.ask(Request::new(Kind::Content, decide)).await
+    }
+
+    /// As [`Self::decide`], for a change that succeeds if it seems to be made already. That may be because this controller has been
+    /// replaced, so the quorum has to commit a NoOpRecord in its place.
+    pub async fn change<T, F>(&self, mut decide: F) -> Result<T, ControllerError>
+    where
+        T: Send + 'static,
+        F: FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static,
+    {
+        let has_log = self.has_log;
+        let decided = self.decide(move |context, _| {
+            let mut decision = decide(context);
+            if decision.is_empty() && has_log {
+                decision.units.push(no_op_unit());
+            }
+            decision
+        });
+        decided.await
     }
 
     /// The image that would be decided upon now.

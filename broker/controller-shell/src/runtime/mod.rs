@@ -143,7 +143,7 @@ pub fn start(config: ControllerConfig) -> ControllerHandle {
     let (control_sender, control) = mpsc::channel(CONTROL_QUEUE_MAX);
     let (active, active_seen) = watch::channel(None);
     let unclean_elections = Arc::<AtomicU64>::default();
-    let handle = ControllerHandle::new(sender, control_sender, active_seen, unclean_elections.clone());
+    let handle = ControllerHandle::new(sender, control_sender, active_seen, unclean_elections.clone(), &*config.store);
     tokio::spawn(Runtime { config, queue, control, active, unclean_elections }.run());
     handle
 }

@@ -606,3 +606,14 @@ async fn a_step_of_the_wall_clock_neither_ends_a_session_nor_prolongs_it() {
         assert_eq!(lines.text().matches(line).count(), 1, "{}", lines.text());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_change_without_records_is_acknowledged_only_if_the_quorum_still_commits() {
+    use kedge_controller::Decision;
+    let world = world_with(Dialect::kraft(MetadataVersion::LATEST), &[1, 2], old_topic(1, &[1, 2], &[1, 2], 1)).await;
+    assert_eq!(world.handle.change(|_| Decision::unchanged(())).await, Ok(()));
+    let next = world.log.entries().len();
+    world.log.state.lock().fail_at_entry = Some(next);
+    assert!(world.handle.image().await.is_ok(), "a read commits nothing");
+    assert_eq!(world.handle.change(|_| Decision::unchanged(())).await, Err(ControllerError::Unknown));
+}

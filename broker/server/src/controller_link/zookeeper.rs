@@ -112,6 +112,7 @@ impl ZooKeeperLinkConfig {
             member: self.member.clone(),
             settings: Arc::new(self.settings.clone()),
             clock: self.clock.clone(),
+            needs_acls: false,
         })
     }
 }
@@ -491,11 +492,9 @@ impl ControllerLink for ZooKeeperLink {
         if self.own_apis.serves_any_version(context.api_key) {
             return serve(&self.own_apis, context, body).await;
         }
-        if self.rules().await {
-            return self.on_own_controller(context, body).await;
-        }
         match context.api_key {
             ApiKey::INCREMENTAL_ALTER_CONFIGS | ApiKey::ALTER_CONFIGS => self.alter_configs(context, body).await,
+            _ if self.rules().await => self.on_own_controller(context, body).await,
             _ => self.forward(context, body).await,
         }
     }

@@ -27,7 +27,7 @@ impl Actor {
     }
 
     /// See [`kedge_metadata_store::Member::current_security`].
-    pub(super) async fn current_security(&mut self) -> Result<Arc<SecurityImage>, ZkError> {
+    pub(super) async fn current_security(&mut self, needs_acls: bool) -> Result<Arc<SecurityImage>, ZkError> {
         let follows_notices = !self.streams.is_empty() && self.pass_due.is_none() && self.security_due.is_none();
         if !follows_notices || self.read_all_changes().await.is_err() {
             let read = self.read_security_in_parts().await;
@@ -35,8 +35,10 @@ impl Actor {
             if !matches!(read, Ok(Ok(()))) {
                 self.security_due.get_or_insert_with(|| Instant::now() + RETRY_PAUSE);
             }
-            // Quotas and tokens do not depend on the ACLs.
-            let _acls = read?;
+            let acls = read?;
+            if needs_acls {
+                acls?;
+            }
         }
         self.security.clone().ok_or_else(|| ZkError::Refused("the ACLs have not been read yet".to_owned()))
     }

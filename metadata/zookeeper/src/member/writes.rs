@@ -30,6 +30,9 @@ const WRITES_MAX: usize = 10;
 
 impl Actor {
     pub(super) async fn write(&mut self, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
+        if units.is_empty() {
+            self.check_no_kraft_controller().await?;
+        }
         let mut outcomes = Vec::with_capacity(units.len());
         for unit in units {
             match self.write_unit(&unit).await {
@@ -44,6 +47,11 @@ impl Actor {
             }
         }
         Ok(outcomes)
+    }
+
+    async fn check_no_kraft_controller(&mut self) -> Result<(), CommitError> {
+        let znode = self.controller().await.map_err(|error| CommitError::Unavailable(error.to_string()))?;
+        if znode.controller_id == znode.broker_id() { Ok(()) } else { Err(CommitError::Fenced) }
     }
 
     /// Read, merged, written at the version read, under a check that no quorum has claimed the cluster.

@@ -166,12 +166,24 @@ async fn the_basis_of_a_change_has_what_another_broker_has_just_written() {
     for value in [Some(1000.0), None, Some(5.0)] {
         write(&other, vec![quota("ann", value)]).await.expect("written");
         for member in [&following, &without_notices] {
-            let now = member.current_security().await.expect("read");
+            let now = member.current_security(false).await.expect("read");
             assert_eq!((now.client_quotas.values().next().map(|it| it.value), now.acls.len()), (value, 1));
         }
         // ACLs that cannot be read do not stop changes of quotas.
         cluster.outside_write(&[Op::set(ORDERS, "{", None)]).expect("written");
     }
+    assert!(without_notices.current_security(true).await.is_err());
+}
+
+#[tokio::test]
+async fn a_change_without_records_is_refused_under_a_kraft_controller() {
+    let (cluster, _broker) = ruled().await;
+    let member = open_member(&cluster, 2);
+    member.cluster_id(Some("c")).await.expect("created");
+    assert!(member.write(Vec::new()).await.is_ok());
+    let claim = r#"{"version":2,"brokerid":3000,"timestamp":"1","kraftControllerEpoch":1}"#;
+    cluster.outside_write(&[Op::set("/controller", claim, None)]).expect("written");
+    assert!(matches!(member.write(Vec::new()).await, Err(kedge_metadata_store::CommitError::Fenced)));
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! (Incremental)AlterConfigs on a broker that does not rule: decided by the same rules as on the controller, written by itself.
+//! (Incremental)AlterConfigs in ZooKeeper mode. Any broker decides them by the controller's rules, and writes them itself.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -158,16 +158,16 @@ impl ZooKeeperLink {
             decision.units.iter().map(|unit| unit.subject.clone()).zip(0..).collect();
         let units: Vec<Unit> =
             decision.units.into_iter().map(|unit| Unit { records: unit.records, at: now_ms }).collect();
-        let written = if units.is_empty() { Ok(Vec::new()) } else { self.config.member.write(units.clone()).await };
+        let written = self.config.member.write(units.clone()).await;
         if written.is_ok() && !units.is_empty() {
             self.hear_of(&image, &units).await;
         }
         let answered = decision.response.into_iter().map(|decided| {
             let place = places.get(&Subject::Config(decided.resource.clone())).copied();
             let result = decided.result.and_then(|()| match (place, &written) {
-                (None, _) => Ok(()),
+                (None, Ok(_)) => Ok(()),
                 (Some(place), Ok(outcomes)) => written_result(outcomes.get(place)),
-                (Some(_), Err(error)) => Err(not_written(error)),
+                (_, Err(error)) => Err(not_written(error)),
             });
             Answered {
                 resource_type: decided.resource.resource_type as i8,

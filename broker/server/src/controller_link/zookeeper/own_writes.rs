@@ -18,6 +18,7 @@ pub(super) struct OwnWrites {
     pub(super) member: Arc<dyn Member>,
     pub(super) settings: Arc<Settings>,
     pub(super) clock: SharedClock,
+    pub(super) needs_acls: bool,
 }
 
 impl Decider for OwnWrites {
@@ -27,7 +28,7 @@ impl Decider for OwnWrites {
         F: FnMut(&mut Context<'_>) -> Decision<T> + Send + 'static,
     {
         // On an outdated image, a change could look as if it had been made already, and be acknowledged without a write.
-        let security = self.member.current_security().await.map_err(|error| {
+        let security = self.member.current_security(self.needs_acls).await.map_err(|error| {
             warn!(%error, "cannot read the ACLs, quotas and tokens from ZooKeeper");
             ControllerError::Unavailable
         })?;
@@ -44,16 +45,18 @@ impl Decider for OwnWrites {
                 random: &mut OsRandom,
             })
         };
-        if !decision.is_empty() {
-            let records: Vec<Record> = decision.records().cloned().collect();
-            let units = decision.units.into_iter().map(|unit| Unit { records: unit.records, at: now_ms });
-            self.write(units.collect()).await?;
-            // Whoever changed them looks for them here next.
-            let mut images = self.image.subscribe();
-            let shown = images.wait_for(|now| records.iter().all(|record| is_shown(&now.image, record)));
-            let _ = timeout(SHOWN_TIMEOUT, shown).await;
-        }
+        let records: Vec<Record> = decision.records().cloned().collect();
+        let units = decision.units.into_iter().map(|unit| Unit { records: unit.records, at: now_ms });
+        self.write(units.collect()).await?;
+        // Whoever changed them looks for them here next.
+        let mut images = self.image.subscribe();
+        let shown = images.wait_for(|now| records.iter().all(|record| is_shown(&now.image, record)));
+        let _ = timeout(SHOWN_TIMEOUT, shown).await;
         Ok(decision.response)
+    }
+
+    fn for_acls(self) -> Self {
+        OwnWrites { needs_acls: true, ..self }
     }
 }
 

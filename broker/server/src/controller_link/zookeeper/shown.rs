@@ -5,16 +5,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kedge_metadata_state::{
     BrokerId, Image, TopicId,
-    image::{ConfigMap, ConfigResource, ConfigResourceType, TopicImage},
+    image::{ConfigMap, ConfigResource, TopicImage},
     records::UserScramCredentialRecord,
 };
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
     ApiKey, Message,
     messages::{
-        AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest,
-        CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest,
-        IncrementalAlterConfigsRequest,
+        AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, CreatePartitionsRequest,
+        CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest,
     },
     wire::{DecodeError, Decoder},
 };
@@ -72,16 +71,6 @@ impl Named {
                 let request = AlterPartitionReassignmentsRequest::decode(api_version, input)?;
                 named.topics = request.topics.into_iter().map(|topic| topic.name).collect();
             }
-            ApiKey::ALTER_CONFIGS => {
-                let resources = AlterConfigsRequest::decode(api_version, input)?.resources;
-                named.configs =
-                    resources.into_iter().filter_map(|it| resource(it.resource_type, it.resource_name)).collect();
-            }
-            ApiKey::INCREMENTAL_ALTER_CONFIGS => {
-                let resources = IncrementalAlterConfigsRequest::decode(api_version, input)?.resources;
-                named.configs =
-                    resources.into_iter().filter_map(|it| resource(it.resource_type, it.resource_name)).collect();
-            }
             ApiKey::ALTER_USER_SCRAM_CREDENTIALS => {
                 let request = AlterUserScramCredentialsRequest::decode(api_version, input)?;
                 let deleted = request.deletions.into_iter().map(|it| (it.name, it.mechanism));
@@ -112,8 +101,4 @@ impl Named {
         let scram = self.scram_users.iter().map(|user| image.security.scram.get(user).cloned());
         Shown { topics: topics.collect(), configs: configs.collect(), scram: scram.collect() }
     }
-}
-
-fn resource(resource_type: i8, resource_name: String) -> Option<ConfigResource> {
-    Some(ConfigResource { resource_type: ConfigResourceType::from_code(resource_type)?, resource_name })
 }

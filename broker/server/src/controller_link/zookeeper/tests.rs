@@ -89,7 +89,7 @@ impl Member for FakeMember {
     async fn security(&self) -> Result<Arc<kedge_metadata_state::image::SecurityImage>, MemberError> {
         Ok(Arc::default())
     }
-    async fn current_security(&self) -> Result<Arc<kedge_metadata_state::image::SecurityImage>, MemberError> {
+    async fn current_security(&self, _: bool) -> Result<Arc<kedge_metadata_state::image::SecurityImage>, MemberError> {
         Ok(Arc::new(self.replay().0.security))
     }
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
@@ -518,11 +518,16 @@ async fn nothing_is_forwarded_to_apache_kafka_or_an_older_kedge() {
 }
 
 #[tokio::test]
-async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
+async fn whoever_is_asked_writes_configs() {
     let cluster = start_cluster().await;
     create_orders(&cluster).await;
-    let other = &cluster.brokers[1 - cluster.ruler];
-    until(other, |image| image.topics.by_name.contains_key("orders")).await;
+    for broker in &cluster.brokers {
+        writes_configs(broker).await;
+    }
+}
+
+async fn writes_configs(broker: &Broker) {
+    until(broker, |image| image.topics.by_name.contains_key("orders")).await;
 
     let change = |name: &str| IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
@@ -536,16 +541,16 @@ async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
         }],
         ..Default::default()
     };
-    let answer: IncrementalAlterConfigsResponse = ask(other, 1, &change("orders")).await.unwrap();
+    let answer: IncrementalAlterConfigsResponse = ask(broker, 1, &change("orders")).await.unwrap();
     assert_eq!(answer.responses[0].error_code, 0);
-    let written = std::mem::take(&mut *other.member.written.lock());
+    let written = std::mem::take(&mut *broker.member.written.lock());
     let [Record::Metadata(MetadataRecord::Config(record))] = written.as_slice() else { panic!("{written:?}") };
     assert_eq!((record.name.as_str(), record.value.as_deref()), ("retention.ms", Some("1000")));
-    let answer: IncrementalAlterConfigsResponse = ask(other, 1, &change("unknown")).await.unwrap();
+    let answer: IncrementalAlterConfigsResponse = ask(broker, 1, &change("unknown")).await.unwrap();
     assert_eq!(answer.responses[0].error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0);
 
     // The change came back as a notice before it was answered, and the old request replaces what is there.
-    assert!(other.image.load().image.configs.topic("orders").is_some(), "what a broker has answered it shows");
+    assert!(broker.image.load().image.configs.topic("orders").is_some(), "what a broker has answered it shows");
     let replace = kedge_protocol::messages::AlterConfigsRequest {
         resources: vec![kedge_protocol::messages::alter_configs_request::AlterConfigsResource {
             resource_type: 2,
@@ -554,16 +559,16 @@ async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
         }],
         ..Default::default()
     };
-    let answer: AlterConfigsResponse = ask(other, 2, &replace).await.unwrap();
+    let answer: AlterConfigsResponse = ask(broker, 2, &replace).await.unwrap();
     assert_eq!(answer.responses[0].error_code, 0);
-    let written = other.member.written.lock().clone();
+    let written = broker.member.written.lock().clone();
     let [Record::Metadata(MetadataRecord::Config(record))] = written.as_slice() else { panic!("{written:?}") };
     assert_eq!((record.name.as_str(), record.value.as_deref()), ("retention.ms", None));
 
     // Another broker sets it again, and this one has not heard of that when it is asked to remove it.
-    other.member.stored.lock().extend_from_within(..1);
-    let answer: AlterConfigsResponse = ask(other, 2, &replace).await.unwrap();
-    assert_eq!((answer.responses[0].error_code, other.member.replay().0.configs.topic("orders")), (0, None));
+    broker.member.stored.lock().extend_from_within(..1);
+    let answer: AlterConfigsResponse = ask(broker, 2, &replace).await.unwrap();
+    assert_eq!((answer.responses[0].error_code, broker.member.replay().0.configs.topic("orders")), (0, None));
 }
 
 #[tokio::test]

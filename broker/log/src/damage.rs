@@ -6,7 +6,9 @@
 
 use std::ops::Range;
 
-const MARKER_SUFFIX: &str = ".damaged";
+use crate::names::SegmentMarker;
+
+pub(crate) const MARKER: SegmentMarker = SegmentMarker(".damaged");
 
 /// Bytes of a segment that are not intact batches, or a place in it where records are missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,14 +28,4 @@ impl Damage {
     pub fn overlaps(&self, offsets: &Range<i64>) -> bool {
         self.offsets.start.max(offsets.start) < self.offsets.end.min(offsets.end)
     }
-}
-
-pub(crate) fn marker_name(base_offset: i64) -> String {
-    format!("{base_offset:020}{MARKER_SUFFIX}")
-}
-
-/// The base offset of the marked segment, if the file is a marker.
-pub(crate) fn parse_marker(file_name: &str) -> Option<i64> {
-    let base_offset = file_name.strip_suffix(MARKER_SUFFIX)?.parse().ok()?;
-    (marker_name(base_offset) == file_name).then_some(base_offset)
 }

@@ -163,6 +163,22 @@ impl FileKind {
     }
 }
 
+/// A kind of empty file that marks a segment. Its name is the segment's base offset and this suffix.
+#[derive(Clone, Copy)]
+pub(crate) struct SegmentMarker(pub(crate) &'static str);
+
+impl SegmentMarker {
+    pub(crate) fn file_name(self, base_offset: i64) -> String {
+        format!("{base_offset:020}{}", self.0)
+    }
+
+    /// The base offset of the marked segment, if the file is such a marker.
+    pub(crate) fn parse(self, file_name: &str) -> Option<i64> {
+        let base_offset = file_name.strip_suffix(self.0)?.parse().ok()?;
+        (self.file_name(base_offset) == file_name).then_some(base_offset)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

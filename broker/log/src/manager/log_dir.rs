@@ -262,10 +262,13 @@ impl KnownCheckpoint {
         topic_partitions: &[&TopicPartition],
         end_offset: i64,
     ) -> Result<()> {
+        self.lower_each(file_system, topic_partitions.iter().map(|name| ((*name).clone(), end_offset)).collect())
+    }
+
+    /// Lowers the entries that are above these offsets, in one write.
+    pub(super) fn lower_each(&self, file_system: &dyn FileSystem, mut lower: Vec<(TopicPartition, i64)>) -> Result<()> {
         let mut written = self.written();
-        let claims_more = |name: &&&TopicPartition| written.get(**name).is_some_and(|claimed| *claimed > end_offset);
-        let lower: Vec<_> =
-            topic_partitions.iter().filter(claims_more).map(|name| ((*name).clone(), end_offset)).collect();
+        lower.retain(|(name, offset)| written.get(name).is_some_and(|claimed| claimed > offset));
         if !lower.is_empty() {
             // If it fails the file still claims them, for whoever tries again.
             let lowered = written.clone().into_iter().chain(lower).collect();

@@ -252,9 +252,12 @@ impl LogManager {
         queue: &Mutex<VecDeque<(TopicPartition, PathBuf, bool)>>,
     ) -> Result<(usize, u64)> {
         let (mut segments_scanned, mut bytes_truncated) = (0, 0);
+        let mut recovery_points = Vec::new();
         loop {
             let next = queue.lock().pop_front();
             let Some((topic_partition, path, is_future)) = next else {
+                // Otherwise the next recovery would skip a log's damage, or the records that replace lost ones.
+                self.dirs[dir].recovery_points.lower_each(self.file_system(), recovery_points)?;
                 return Ok((segments_scanned, bytes_truncated));
             };
             let of = |offsets: &BTreeMap<TopicPartition, i64>| offsets.get(&topic_partition).copied().unwrap_or(0);
@@ -284,11 +287,7 @@ impl LogManager {
                 }
                 opened => opened?,
             };
-            // Otherwise the next recovery would skip the damage, or the records that replace lost ones.
-            let recovery_point = log.recovery_point_to_checkpoint();
-            if recovery_point < of(&checkpoints.recovery_points) {
-                self.dirs[dir].recovery_points.lower(self.file_system(), &[&topic_partition], recovery_point)?;
-            }
+            recovery_points.push((topic_partition.clone(), log.recovery_point_to_checkpoint()));
             if checkpoints.incomplete_logs.contains(&topic_partition) {
                 log.set_may_be_incomplete(true);
             }

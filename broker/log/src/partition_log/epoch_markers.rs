@@ -24,7 +24,7 @@ pub(super) struct EpochMarker {
     pub(super) start_offset: i64,
     pub(super) leader_epoch: i32,
     /// A follower has copied batches from a compacted part of its leader's log.
-    has_gaps: bool,
+    pub(super) has_gaps: bool,
 }
 
 impl EpochMarker {
@@ -83,8 +83,8 @@ impl PartitionLog {
         self.cache.file_system().open(&path, true).map_err(LogError::storage("create", &path))?;
         self.directory_dirty.store(true, Ordering::Release);
         markers.insert(marker);
-        // The checkpoint has the epochs below the recovery point.
-        let unflushed = markers.iter().filter(|marker| marker.start_offset > self.recovery_point()).count();
+        // The last synced batch keeps its marker, because a crash can make it the last one. The checkpoint has the earlier epochs.
+        let unflushed = markers.iter().filter(|marker| marker.start_offset >= self.recovery_point()).count();
         self.keep_last_epoch_markers(markers, MARKERS_MAX.min(unflushed + 1))
     }
 

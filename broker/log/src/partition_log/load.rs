@@ -161,13 +161,13 @@ impl Loader {
     fn load(mut self) -> Result<(PartitionLog, LoadReport)> {
         let mut names = self.names()?;
         self.roll_markers = names.iter().filter_map(|name| RollMarker::parse(name)).collect();
-        self.damaged = names.iter().filter_map(|name| damage::parse_marker(name)).collect();
+        self.damaged = names.iter().filter_map(|name| damage::MARKER.parse(name)).collect();
         // Markers stay until recovery is durable, because this start may be interrupted too.
         names.retain(|name| RollMarker::parse(name).is_none());
         if self.open.is_replica {
             self.epoch_markers = names.iter().filter_map(|name| EpochMarker::parse(name)).collect();
-            self.recovering_from = names.iter().find_map(|name| suspended_recovery::parse_marker(name));
-            names.retain(|name| EpochMarker::parse(name).is_none() && suspended_recovery::parse_marker(name).is_none());
+            self.recovering_from = names.iter().find_map(|name| suspended_recovery::MARKER.parse(name));
+            names.retain(|name| EpochMarker::parse(name).is_none() && suspended_recovery::MARKER.parse(name).is_none());
         }
         if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
             self.finish_interrupted_swaps(names)?;

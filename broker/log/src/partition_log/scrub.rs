@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::PartitionLog;
-use crate::damage::{Damage, marker_name};
+use crate::damage::{Damage, MARKER};
 use crate::error::{LogError, Result};
 use crate::producer_state::EndedTransaction;
 use crate::scrub::{BatchCheck, EpochCheck, IndexCheck, TransactionCheck};
@@ -275,7 +275,7 @@ impl PartitionLog {
         }
         drop(appender);
         self.flush_locked()?;
-        let marker = self.directory.join(&marker_name(segment.base_offset));
+        let marker = self.directory.join(&MARKER.file_name(segment.base_offset));
         self.cache.file_system().open(&marker, true).map_err(LogError::storage("create", &marker))?;
         self.sync_directory()
     }
@@ -285,7 +285,7 @@ impl PartitionLog {
     }
 
     fn remove_marker_file(&self, segment: &Segment) -> Result<()> {
-        self.remove_if_there(&self.directory.join(&marker_name(segment.base_offset)))
+        self.remove_if_there(&self.directory.join(&MARKER.file_name(segment.base_offset)))
     }
 
     /// If that removes all of its damage, the marker goes too. Recovery would otherwise skip what is appended to the segment.
@@ -313,7 +313,7 @@ impl PartitionLog {
         }
         match segment.and_then(|segment| segment.damage()) {
             Some(_) => Ok(()),
-            None => self.remove_if_there(&self.directory.join(&marker_name(base_offset))),
+            None => self.remove_if_there(&self.directory.join(&MARKER.file_name(base_offset))),
         }
     }
 }

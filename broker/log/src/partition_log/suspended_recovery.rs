@@ -12,21 +12,12 @@ use super::append::write_snapshot;
 use super::{PartitionLog, transaction_marker};
 use crate::damage::Damage;
 use crate::error::{LogError, Result};
-use crate::names::FileKind;
+use crate::names::{FileKind, SegmentMarker};
 use crate::producer_state::ProducerState;
 
-const MARKER_SUFFIX: &str = ".recovering.deleted";
+pub(super) const MARKER: SegmentMarker = SegmentMarker(".recovering.deleted");
 /// The value of `PartitionLog::recovering_from` for a log that is recovered.
 pub(super) const NOT_RECOVERING: i64 = i64::MAX;
-
-pub(super) fn marker_name(base_offset: i64) -> String {
-    format!("{base_offset:020}{MARKER_SUFFIX}")
-}
-
-pub(super) fn parse_marker(file_name: &str) -> Option<i64> {
-    let base_offset = file_name.strip_suffix(MARKER_SUFFIX)?.parse().ok()?;
-    (marker_name(base_offset) == file_name).then_some(base_offset)
-}
 
 impl PartitionLog {
     /// Whether recovery waits for a repair. The replica can neither lead nor follow meanwhile.
@@ -105,7 +96,7 @@ impl PartitionLog {
             self.or_offline(segment.sync(true))?;
         }
         self.replace_producers(&mut appender, self.log_end_offset(), producers)?;
-        self.remove_if_there(&self.directory.join(&marker_name(from)))?;
+        self.remove_if_there(&self.directory.join(&MARKER.file_name(from)))?;
         self.sync_directory()?;
         self.recovering_from.store(NOT_RECOVERING, Ordering::Release);
         self.publish_unstable_offset(&appender.producers);

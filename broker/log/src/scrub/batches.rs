@@ -37,18 +37,8 @@ impl IntactBatch {
 pub(crate) struct KnownOffsets {
     /// There is no gap from this offset on.
     pub(crate) consecutive_from: Option<i64>,
-    /// A batch ends here.
+    /// The log once ended here. Compaction may have removed that batch since, so this counts only if no batch follows.
     pub(crate) former_log_end: Option<i64>,
-}
-
-impl KnownOffsets {
-    /// Whether a batch has to begin at `offset`, where the one before it ends.
-    fn puts_at(self, header: &BatchHeader, offset: i64) -> bool {
-        // An old message has only the offset of its last record.
-        let ends_there =
-            !header.is_legacy() && self.former_log_end == Some(offset + i64::from(header.last_offset_delta) + 1);
-        ends_there || self.consecutive_from.is_some_and(|from| offset >= from)
-    }
 }
 
 /// The check of one segment, which can be run in steps.
@@ -138,7 +128,7 @@ impl BatchCheck {
             }
         }
         if self.is_done() {
-            self.confirm(visit);
+            self.confirm_last(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
         }
@@ -152,8 +142,7 @@ impl BatchCheck {
         self.position = batch.end_position();
         if base_offset >= lowest_offset {
             self.confirm(visit);
-            let is_after_gap = base_offset > lowest_offset && self.open_damage.is_none();
-            if is_after_gap && self.known.puts_at(&batch.header, lowest_offset) {
+            if self.is_after_gap(&batch) && self.known.consecutive_from.is_some_and(|from| lowest_offset >= from) {
                 return self.begin_damage(batch.position, &misplaced(base_offset));
             }
             self.unconfirmed = Some(batch);
@@ -181,7 +170,7 @@ impl BatchCheck {
         problem: &BatchError,
         visit: &mut dyn FnMut(&IntactBatch),
     ) -> Result<()> {
-        self.confirm(visit);
+        self.confirm_last(visit);
         self.begin_damage(self.position, problem);
         // The stated length is usually right, and a search could take a batch inside a record's value for a real one.
         if let Ok(header) = self.header_at(scanner, self.position)? {
@@ -211,6 +200,23 @@ impl BatchCheck {
             self.position += 1;
         }
         Ok(())
+    }
+
+    fn is_after_gap(&self, batch: &IntactBatch) -> bool {
+        batch.header.base_offset > self.next_offset && self.open_damage.is_none()
+    }
+
+    /// Judges a batch that no intact one follows. Its offset is raised if it would end at a former log end without the gap before it.
+    fn confirm_last(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
+        let Some(batch) = self.unconfirmed else { return };
+        let end_without_gap = self.next_offset + i64::from(batch.header.last_offset_delta) + 1;
+        // An old message has only the offset of its last record.
+        if self.is_after_gap(&batch) && !batch.header.is_legacy() && self.known.former_log_end == Some(end_without_gap)
+        {
+            self.unconfirmed = None;
+            return self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+        }
+        self.confirm(visit);
     }
 
     fn confirm(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {

@@ -123,12 +123,14 @@ impl Loader {
         let end_offset = next.map(|segment| segment.base_offset);
         // The log has to end in a segment that has lost its end, and it cannot end with damage.
         let limit = end_offset.filter(|_| has_lost_end).unwrap_or(i64::MAX) - 1;
+        let has_copied_gaps = self.epoch_markers.iter().any(|marker| marker.has_gaps);
+        let recovery_point = (!has_copied_gaps).then_some(self.open.recovery_point);
         RecoveryBounds {
             end_offset,
             known: KnownOffsets {
                 // Compaction leaves gaps in the other segments.
                 consecutive_from: epoch_markers::consecutive_from(&self.epoch_markers).filter(|_| later.is_empty()),
-                former_log_end: Some(later.first().map_or(self.open.recovery_point, |next| next.base_offset)),
+                former_log_end: later.last().map(|last| last.base_offset).or(recovery_point),
             },
             repairable_end: self.open.is_replica.then(|| self.open.synced_or_committed_end().min(limit)),
         }
@@ -141,7 +143,7 @@ impl Loader {
         }
         let file_system = self.open.cache.file_system();
         let directory = &self.open.directory;
-        let marker_at = |offset| directory.join(suspended_recovery::marker_name(offset));
+        let marker_at = |offset| directory.join(suspended_recovery::MARKER.file_name(offset));
         let marker = marker_at(base_offset);
         let created = match self.recovering_from.replace(base_offset) {
             Some(later) => file_system.rename(&marker_at(later), &marker),

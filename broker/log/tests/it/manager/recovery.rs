@@ -121,6 +121,48 @@ fn a_gap_that_a_follower_has_copied_is_no_damage() {
 }
 
 #[test]
+fn a_recovery_point_inside_a_gap_is_no_damage() {
+    for (offsets, has_markers) in [(500..501, true), (500..502, false)] {
+        let bench = written();
+        let replica = start(&bench);
+        let recovery_point = replica.log.log_end_offset() + 1;
+        replica.log.set_config(kedge_log::LogConfig::default());
+        for offset in offsets.clone() {
+            let mut records = batch(START_MS, 1, 1, None).to_vec();
+            patch(&mut records, offset, 4);
+            replica.log.append_as_follower(&records.into()).unwrap();
+        }
+        drop(replica);
+        let checkpoint = format!("0\n1\norders 0 {recovery_point}\n");
+        fs::write(bench.path("d1/recovery-point-offset-checkpoint"), checkpoint).unwrap();
+        if !has_markers {
+            remove_markers(&bench);
+        }
+        let log = start(&bench).log;
+        assert_eq!((log.log_end_offset(), log.damage()), (offsets.end, Vec::new()));
+    }
+}
+
+#[test]
+fn the_last_synced_batch_is_still_checked_if_a_later_epoch_is_lost() {
+    let bench = crashed_after(29);
+    let replica = start(&bench);
+    replica.log.set_config(kedge_log::LogConfig::default());
+    replica.log.flush().unwrap();
+    let synced = content(&bench);
+    let (segment, position, _) = batches(&bench).pop().unwrap();
+    replica.log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(9)).unwrap();
+    drop(replica);
+    let (_, lost_from, _) = batches(&bench).pop().unwrap();
+    change(&files(&bench, "log")[segment], |bytes| {
+        bytes.truncate(lost_from);
+        bytes[position + 14] ^= 1;
+    });
+    assert_eq!(start(&bench).log.latest_leader_epoch(), Some(4));
+    assert!(content(&bench) == synced);
+}
+
+#[test]
 fn the_number_of_epoch_markers_is_bounded() {
     let bench = written();
     let replica = start(&bench);

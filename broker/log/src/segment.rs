@@ -417,6 +417,31 @@ impl Segment {
         }
     }
 
+    /// For a read at an offset with which no batch begins. A damaged header may be the reason, and the read would then skip records.
+    pub(crate) fn check_batches_up_to(&self, record_offset: i64) -> Result<()> {
+        let is_before = |entry: &OffsetEntry| self.base_offset + i64::from(entry.relative_offset) < record_offset;
+        let from = self.offset_index.find_last(is_before)?.map_or(0, |entry| u64::from(entry.position));
+        let path = self.log.path();
+        let file = self.log.get()?;
+        let mut scanner = self.scanner(&*file, &path, from);
+        let mut previous: Option<BatchPosition> = None;
+        while let Some((position, header)) = scanner.next()? {
+            if header.base_offset < previous.map_or(self.base_offset, |it| it.header.next_offset()) {
+                return Err(self.misplaced(header.base_offset, position));
+            }
+            if header.last_offset() >= record_offset {
+                break;
+            }
+            previous = Some(BatchPosition { position, header });
+        }
+        // An old message has only the offset of its last record, so nearly every read of compressed ones gets here.
+        let Some(BatchPosition { position, header }) = previous.filter(|it| !it.header.is_legacy()) else {
+            return Ok(());
+        };
+        let checked = self.check(&header, scanner.bytes(position, header.size_bytes())?, self.base_offset);
+        checked.map_err(|source| LogError::Corrupt { path: path.clone(), position, source })
+    }
+
     /// Offset after the last record; the base if there is none.
     pub(crate) fn next_offset(&self) -> Result<i64> {
         let from = match self.offset_index.last()? {

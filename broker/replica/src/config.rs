@@ -45,6 +45,8 @@ pub struct ReplicaConfig {
     pub forwards_produce: bool,
     /// `replica.selector.class` sends consumers to a replica in their rack.
     pub selects_by_rack: bool,
+    /// `kedge.fetch.check.crcs`.
+    pub checks_fetched_crcs: bool,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time_max: Duration,
     /// `replica.fetch.wait.max.ms`.
@@ -109,6 +111,7 @@ impl ReplicaConfig {
             pipelines_without_idempotence: config.kedge_pipeline_without_idempotence_enable,
             forwards_produce: config.kedge_produce_forwarding_enable,
             selects_by_rack: config.replica_selector_class.as_deref() == Some(RACK_AWARE_SELECTOR),
+            checks_fetched_crcs: config.kedge_fetch_check_crcs,
             replica_lag_time_max: ms(config.replica_lag_time_max_ms),
             replica_fetch_wait_max: ms(config.replica_fetch_wait_max_ms.into()),
             replica_fetch_min_bytes: config.replica_fetch_min_bytes,

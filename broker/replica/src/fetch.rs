@@ -2,13 +2,15 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use kedge_log::SliceCheck;
 use kedge_metadata_state::TopicIdPartition;
 use kedge_net::blocking::may_hang;
 use kedge_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, ReplicaMetrics, Source, waiters::Waiter,
+    Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, ReplicaMetrics, Source, partition::run_checks,
+    waiters::Waiter,
 };
 
 /// What holds for a request as a whole.
@@ -115,6 +117,10 @@ impl ReplicaManager {
                 gathered.look_again(self, moved, is_session.then_some(&waiter));
             }
         }
+        if let Reader::Consumer { .. } = params.reader {
+            let check = if self.config().checks_fetched_crcs { SliceCheck::Everything } else { SliceCheck::Headers };
+            may_hang(|| run_checks(gathered.size_bytes, || gathered.check(check)));
+        }
         let metrics = &self.context.metrics;
         let is_follower = matches!(params.reader, Reader::Follower { .. });
         for looked in &gathered.looked {
@@ -171,6 +177,18 @@ impl Gathered<'_> {
         self.size_bytes += read.as_ref().map_or(0, PartitionRead::size_bytes);
         self.available_bytes += read.as_ref().map_or(0, |read| read.available_bytes);
         self.urgent += usize::from(is_urgent(read));
+    }
+
+    /// Removes damaged batches, and those after them. It runs once, because a wait for `min_bytes` reads again after each append.
+    fn check(&mut self, check: SliceCheck) {
+        for Looked { read, partition, .. } in &mut self.looked {
+            if let (Ok(PartitionRead { slice: Some(slice), .. }), Ok(partition)) = (&mut *read, partition)
+                && let Err(code) =
+                    partition.check_slice(slice, self.params.reader, check, ErrorCode::KAFKA_STORAGE_ERROR)
+            {
+                *read = Err(code);
+            }
+        }
     }
 
     /// Registers with every partition. Returns what has come between the first look and this.

@@ -28,7 +28,7 @@ use parking_lot::{Mutex, RwLock};
 use tracing::{info, warn};
 
 pub(crate) use following::FollowPosition;
-pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source};
+pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source, run_checks};
 
 use self::{candidate::Candidate, catch_up::CatchUp, idleness::Idleness};
 use super::{

@@ -1,16 +1,19 @@
 //! Reads: a range of a segment file for a fetch, and offsets by timestamp.
 
+mod check;
+
 use std::path::PathBuf;
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter, BatchView};
+use kedge_protocol::batch::BatchIter;
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
 use crate::files::{RawFile, read_full};
-use crate::scan::BatchScanner;
 use crate::segment::{BatchPosition, Segment};
+
+pub use check::SliceCheck;
 
 /// Most bytes one batch may decompress to when a timestamp is looked up inside it.
 const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
@@ -43,74 +46,10 @@ pub struct FetchSlice {
     is_misplaced: bool,
 }
 
-/// What [`FetchSlice::check`] checks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SliceCheck {
-    /// The order of the offsets, which no CRC covers.
-    Offsets,
-    /// The CRCs too.
-    Everything,
-}
-
 impl FetchSlice {
     /// Whether there is nothing to send.
     pub fn is_empty(&self) -> bool {
         self.size_bytes == 0
-    }
-
-    /// Reads the batches to find damage that no scrub has marked. After an error, the slice has only the batches before the damage.
-    pub fn check(&mut self, check: SliceCheck) -> Result<()> {
-        self.check_with(check, &|_| false)
-    }
-
-    fn check_with(&mut self, check: SliceCheck, has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool) -> Result<()> {
-        let mut intact_end = self.position;
-        let checked = self.find_damage(check, has_wrong_epoch, &mut intact_end);
-        if checked.is_err() {
-            self.size_bytes = self.size_bytes.min((intact_end - self.position) as usize);
-        }
-        checked
-    }
-
-    fn find_damage(
-        &self,
-        check: SliceCheck,
-        has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
-        intact_end: &mut u64,
-    ) -> Result<()> {
-        let corrupt = |position, source| LogError::Corrupt { path: self.path.clone(), position, source };
-        let misplaced = |position, value| corrupt(position, BatchError::InvalidField { field: "baseOffset", value });
-        if self.is_misplaced {
-            return Err(misplaced(self.position, self.offset_limit));
-        }
-        let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
-        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end).with_window(4_096);
-        let end = self.position + self.size_bytes as u64;
-        let (mut previous_position, mut next_offset) = (self.position, self.segment_base_offset);
-        // The header after the slice confirms the offset of its last batch.
-        while let Some((position, header)) = scanner.next()? {
-            if header.base_offset < next_offset {
-                *intact_end = previous_position;
-                return Err(misplaced(position, header.base_offset));
-            }
-            if position + header.size_bytes() as u64 > end {
-                break;
-            }
-            if header.last_offset() >= self.offset_limit {
-                return Err(misplaced(position, header.base_offset));
-            }
-            if has_wrong_epoch(&header) {
-                let value = i64::from(header.partition_leader_epoch);
-                return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
-            }
-            if check == SliceCheck::Everything {
-                let bytes = scanner.bytes(position, header.size_bytes())?;
-                BatchView { header, position: 0, bytes }.validate_crc().map_err(|source| corrupt(position, source))?;
-            }
-            (previous_position, next_offset) = (position, header.next_offset());
-            *intact_end = position + header.size_bytes() as u64;
-        }
-        Ok(())
     }
 
     /// The bytes, read into memory; where `sendfile` cannot be used.
@@ -170,15 +109,6 @@ impl PartitionLog {
         self.settled(|| self.try_read(start_offset, max_bytes, upper_bound_offset, min_one_batch))
     }
 
-    /// [`FetchSlice::check`] for a slice of this log that a follower is to append. The follower takes its leader epochs from the
-    /// batches, so they are checked too.
-    pub fn check_for_follower(&self, slice: &mut FetchSlice, check: SliceCheck) -> Result<()> {
-        let segments = self.peek_segments();
-        let index = segments.binary_search_by_key(&slice.segment_base_offset, |segment| segment.base_offset);
-        let checks_epochs = index.is_ok_and(|index| !segments[index].has_other_epochs.load(Ordering::Acquire));
-        slice.check_with(check, &|header| checks_epochs && self.epochs.read().cache.other_epoch_for(header).is_some())
-    }
-
     fn try_read(
         &self,
         start_offset: i64,
@@ -226,6 +156,9 @@ impl PartitionLog {
             segment.check_undamaged(
                 start_offset..first.map_or(bound_offset, |it| it.header.base_offset.min(bound_offset)),
             )?;
+            if first.is_none_or(|first| first.header.base_offset != start_offset) {
+                segment.check_batches_up_to(start_offset)?;
+            }
             let Some(first) = first else { continue };
             let next_base_offset = segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset);
             slice.position = first.position;

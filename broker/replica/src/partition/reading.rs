@@ -177,16 +177,16 @@ impl Partition {
             Reader::Consumer { read_committed: false } => read_to(high_watermark),
             Reader::Follower { .. } | Reader::Debugger => read_to(follower_end),
         };
+        // Nothing scrubs the log of a removed replica, so its damage never becomes known.
+        let is_removed = matches!(state.role, Role::Idle);
+        let code = if is_removed { ErrorCode::CORRUPT_MESSAGE } else { ErrorCode::KAFKA_STORAGE_ERROR };
         let (mut slice, aborted) = found.map_err(|error| match error {
             // A repair has to know that it need not ask again.
             LogError::KnownDamage { .. } if reader == Reader::Debugger => ErrorCode::CORRUPT_MESSAGE,
-            error => self.failed(&error),
+            error => self.read_failed(&error, code),
         })?;
         if let Some(check) = check_for(reader, leader) {
-            // Nothing scrubs the log of a removed replica, so its damage never becomes known.
-            let is_removed = matches!(state.role, Role::Idle);
-            let code = if is_removed { ErrorCode::CORRUPT_MESSAGE } else { ErrorCode::KAFKA_STORAGE_ERROR };
-            self.check_slice(&mut slice, reader, check, code)?;
+            run_checks(slice.size_bytes, || self.check_slice(&mut slice, reader, check, code))?;
         }
         read.available_bytes = slice.size_bytes;
         if slice.first_batch_incomplete {
@@ -234,26 +234,26 @@ impl Partition {
     }
 
     /// Shortens a slice to the batches before any damage in it. If none is left because of damage, the error is `code`.
-    fn check_slice(
+    pub(crate) fn check_slice(
         &self,
         slice: &mut FetchSlice,
         reader: Reader,
         check: SliceCheck,
         code: ErrorCode,
     ) -> Result<(), ErrorCode> {
-        let is_large = slice.size_bytes > LARGE_SLICE_BYTES;
-        let mut run = || match reader {
+        let checked = match reader {
             Reader::Follower { .. } => self.log().check_for_follower(slice, check),
             _ => slice.check(check),
         };
-        let checked = if is_large { may_block(run) } else { run() };
         let Err(error) = checked else { return Ok(()) };
-        let other_code = self.failed(&error);
-        match error {
-            _ if !slice.is_empty() => Ok(()),
-            LogError::Corrupt { .. } => Err(code),
-            _ => Err(other_code),
-        }
+        let code = self.read_failed(&error, code);
+        if slice.is_empty() { Err(code) } else { Ok(()) }
+    }
+
+    /// As [`Partition::failed`], but damage that no scrub has marked gives `code`.
+    fn read_failed(&self, error: &LogError, code: ErrorCode) -> ErrorCode {
+        let other_code = self.failed(error);
+        if matches!(error, LogError::Corrupt { .. }) { code } else { other_code }
     }
 
     /// None unless the reader is an in-sync follower.
@@ -303,7 +303,13 @@ impl Partition {
     }
 }
 
-/// What has to be checked before a reader gets the records. An in-sync follower reads what has just been written.
+/// Runs the checks of slices that have this size together.
+pub(crate) fn run_checks<R>(size_bytes: usize, checks: impl FnOnce() -> R) -> R {
+    if size_bytes > LARGE_SLICE_BYTES { may_block(checks) } else { checks() }
+}
+
+/// What has to be checked before a broker gets the records. An in-sync follower reads what has just been written. A consumer's records are
+/// checked when its fetch completes.
 fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck> {
     match (reader, leader) {
         (Reader::Debugger, _) => Some(SliceCheck::Everything),
@@ -313,7 +319,7 @@ fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck>
         }
         // It would take a damaged offset for a gap, and skip the records in it.
         (Reader::Follower { broker_id, .. }, Some(leader)) if !leader.isr().contains(&broker_id) => {
-            Some(SliceCheck::Offsets)
+            Some(SliceCheck::Headers)
         }
         _ => None,
     }

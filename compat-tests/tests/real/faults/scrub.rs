@@ -13,6 +13,7 @@ use kedge_harness::{
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchBuilder, BatchIter},
+    wire::Records,
 };
 use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput};
 
@@ -93,6 +94,26 @@ fn a_damaged_leader_is_replaced(cluster: &Cluster) {
     });
 }
 
+/// No scrub is started, so the fetch itself has to find the damage.
+fn a_consumer_gets_only_intact_batches(cluster: &Cluster, bytes: &[u64]) {
+    for &byte in bytes {
+        let topic = &format!("byte-{byte}");
+        create_and_fill(cluster, topic, &[1, 2], 100);
+        let broker = &cluster.brokers[0];
+        let path = segment(&broker.config, topic, 0).unwrap();
+        let intact = fs::read(&path).unwrap();
+        flip(&path, 4, byte);
+        wait_for("all records", || {
+            let response = wire::call(&broker.bootstrap(), 11, &requests::fetch(topic, 0, 0, 1 << 20), SOON).unwrap();
+            let partition = &response.responses.iter().next().unwrap().partitions[0];
+            let Some(Records::Bytes(records)) = &partition.records else { panic!("{partition:?}") };
+            assert_ne!(ErrorCode(partition.error_code), ErrorCode::CORRUPT_MESSAGE, "{topic}");
+            assert!(intact.starts_with(records), "{topic}");
+            records.len() == intact.len()
+        });
+    }
+}
+
 fn a_reassignment_keeps_the_intact_copy(cluster: &mut Cluster) {
     create_and_fill(cluster, "shrinking", &[1, 2], 100);
     let path = segment(&cluster.brokers[1].config, "shrinking", 0).unwrap();
@@ -134,11 +155,21 @@ fn scrubs_and_repairs(name: &str, mode: Mode) {
     // The controller would otherwise give a leadership back before the test has seen it move.
     let properties = Properties::new().with("auto.leader.rebalance.enable", false);
     let properties = properties.with("kedge.scrub.max.bytes.per.second", 4_000_000);
+    // The consumers of the load do not check CRCs, and may reach a damaged batch before the scrub does.
+    let properties = properties.with("kedge.fetch.check.crcs", true);
     let mut cluster = Cluster::start(&site, mode, SHAPE, &properties);
     every_replica_is_repaired(&mut cluster);
+    a_consumer_gets_only_intact_batches(&cluster, &BYTES);
     a_damaged_leader_is_replaced(&cluster);
     a_reassignment_keeps_the_intact_copy(&mut cluster);
     a_single_replica_loses_only_the_damaged_batch(&mut cluster);
+}
+
+#[test]
+fn a_fetch_checks_offsets_and_lengths_by_default() {
+    let site = TestSite::new("scrub_on_fetch").unwrap();
+    let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &Properties::new());
+    a_consumer_gets_only_intact_batches(&cluster, &[6, 7, 10, 11]);
 }
 
 #[test]

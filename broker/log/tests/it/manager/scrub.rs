@@ -467,10 +467,49 @@ fn a_checked_read_stops_before_a_damaged_offset() {
             .log
             .read(batches[0].header.base_offset, batch.position + batch.bytes.len(), i64::MAX, true)
             .unwrap();
-        assert!(slice.check(SliceCheck::Offsets).unwrap_err().corrupt_segment().is_some());
+        assert!(slice.check(SliceCheck::Headers).unwrap_err().corrupt_segment().is_some());
         assert_eq!(slice.size_bytes, batch.position);
         fs::write(path, &intact).unwrap();
     }
+}
+
+#[test]
+fn a_checked_read_neither_returns_nor_skips_a_batch_with_a_flipped_bit_outside_its_crc() {
+    let (bench, other) = (written(), written());
+    let (replica, source) = (start(&bench), start(&other));
+    let path = &files(&bench, "log")[1];
+    let intact = fs::read(path).unwrap();
+    let base_offsets = source.log.segment_base_offsets();
+    for batch in BatchIter::new(&intact).map(Result::unwrap) {
+        for bit in 0..16 * 8 {
+            change(path, |bytes| bytes[batch.position + bit / 8] ^= 1 << (bit % 8));
+            for offset in base_offsets[1]..base_offsets[2] {
+                let what = format!("bit {bit} of offset {}, read at {offset}", batch.header.base_offset);
+                let checked = replica.log.read(offset, 1 << 20, i64::MAX, true).and_then(|mut slice| {
+                    let checked = replica.log.check_for_follower(&mut slice, SliceCheck::Headers);
+                    assert!(read(&source.log, offset).unwrap().starts_with(&slice.read_bytes().unwrap()), "{what}");
+                    checked
+                });
+                if offset < batch.header.next_offset() {
+                    assert_eq!(checked.err().and_then(|it| it.corrupt_segment()), Some(base_offsets[1]), "{what}");
+                }
+            }
+            fs::write(path, &intact).unwrap();
+            // A read may have rebuilt the index from the damaged batches.
+            scrub(&replica.log);
+        }
+    }
+}
+
+#[test]
+fn a_read_inside_a_batch_does_not_skip_it_if_its_last_offset_is_lowered() {
+    let bench = written();
+    let replica = start(&bench);
+    let path = &files(&bench, "log")[1];
+    let intact = fs::read(path).unwrap();
+    let batch = BatchIter::new(&intact).map(Result::unwrap).find(|it| it.header.last_offset_delta == 1).unwrap();
+    change(path, |bytes| bytes[batch.position + 26] ^= 1);
+    assert!(read(&replica.log, batch.header.last_offset()).unwrap_err().corrupt_segment().is_some());
 }
 
 #[test]

@@ -1,0 +1,110 @@
+//! Finds the damage in a slice that no scrub has marked yet.
+
+use std::num::NonZeroU64;
+use std::sync::atomic::Ordering;
+
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
+use rustix::fs::{Advice, fadvise};
+
+use super::{FetchSlice, PartitionLog};
+use crate::error::{LogError, Result};
+use crate::scan::BatchScanner;
+use crate::segment::BatchPosition;
+
+const WINDOW_BYTES: usize = 32 << 10;
+/// For smaller batches, one read of a whole window costs less than a read of each header.
+const LARGE_BATCH_BYTES: usize = 4 << 10;
+
+/// What [`FetchSlice::check`] checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SliceCheck {
+    /// The offsets and lengths. No CRC covers them, so the receiver cannot check them.
+    Headers,
+    /// The CRCs too.
+    Everything,
+}
+
+impl PartitionLog {
+    /// [`FetchSlice::check`] for a slice of this log that a follower is to append. The follower takes its leader epochs from the
+    /// batches, so they are checked too.
+    pub fn check_for_follower(&self, slice: &mut FetchSlice, check: SliceCheck) -> Result<()> {
+        let segments = self.peek_segments();
+        let index = segments.binary_search_by_key(&slice.segment_base_offset, |segment| segment.base_offset);
+        let checks_epochs = index.is_ok_and(|index| !segments[index].has_other_epochs.load(Ordering::Acquire));
+        slice.check_with(check, &|header| checks_epochs && self.epochs.read().cache.other_epoch_for(header).is_some())
+    }
+}
+
+impl FetchSlice {
+    /// Checks the batches, except for their leader epochs. After an error, the slice has only the batches before the damage.
+    pub fn check(&mut self, check: SliceCheck) -> Result<()> {
+        self.check_with(check, &|_| false)
+    }
+
+    fn check_with(&mut self, check: SliceCheck, has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool) -> Result<()> {
+        let mut intact_end = self.position;
+        let checked = self.find_damage(check, has_wrong_epoch, &mut intact_end);
+        if checked.is_err() {
+            self.size_bytes = self.size_bytes.min((intact_end - self.position) as usize);
+        }
+        checked
+    }
+
+    fn find_damage(
+        &self,
+        check: SliceCheck,
+        has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
+        intact_end: &mut u64,
+    ) -> Result<()> {
+        let corrupt = |position, source| LogError::Corrupt { path: self.path.clone(), position, source };
+        let misplaced = |position, value| corrupt(position, BatchError::InvalidField { field: "baseOffset", value });
+        if self.is_misplaced {
+            return Err(misplaced(self.position, self.offset_limit));
+        }
+        let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
+        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
+            // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
+            let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
+        }
+        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end).with_window(0);
+        let end = self.position + self.size_bytes as u64;
+        let mut previous: Option<BatchPosition> = None;
+        // Each header confirms the offset and the length of the batch before it, so the one after the slice is read too.
+        while let Some((position, header)) = scanner.next()? {
+            if header.base_offset < previous.map_or(self.segment_base_offset, |it| it.header.next_offset()) {
+                *intact_end = previous.map_or(position, |it| it.position);
+                return Err(misplaced(position, header.base_offset));
+            }
+            // After a damaged length, random bytes can pass for the header of an old message.
+            if let Some(previous) = previous.filter(|it| it.header.magic != header.magic) {
+                self.check_crc(&mut scanner, previous)?;
+            }
+            *intact_end = position;
+            let batch_end = position + header.size_bytes() as u64;
+            if batch_end > end {
+                break;
+            }
+            if header.last_offset() >= self.offset_limit {
+                return Err(misplaced(position, header.base_offset));
+            }
+            if has_wrong_epoch(&header) {
+                let value = i64::from(header.partition_leader_epoch);
+                return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
+            }
+            scanner = scanner.with_window(if header.size_bytes() < LARGE_BATCH_BYTES { WINDOW_BYTES } else { 0 });
+            if check == SliceCheck::Everything {
+                self.check_crc(&mut scanner, BatchPosition { position, header })?;
+                *intact_end = batch_end;
+            }
+            previous = Some(BatchPosition { position, header });
+        }
+        Ok(())
+    }
+
+    fn check_crc(&self, scanner: &mut BatchScanner<'_>, batch: BatchPosition) -> Result<()> {
+        let BatchPosition { position, header } = batch;
+        let bytes = scanner.bytes(position, header.size_bytes())?;
+        let checked = BatchView { header, position: 0, bytes }.validate_crc();
+        checked.map_err(|source| LogError::Corrupt { path: self.path.clone(), position, source })
+    }
+}

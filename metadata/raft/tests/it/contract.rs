@@ -93,6 +93,8 @@ impl Harness for Quorum {
     }
 
     async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        // A voter that began with an empty directory gives no vote until it has caught up once, and both others are needed.
+        self.cluster.converge().await;
         self.cluster.network.isolate(active_controller);
         let next = self.cluster.leader_but(&[active_controller]).await;
         self.cluster.network.heal();

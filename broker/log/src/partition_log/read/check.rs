@@ -69,6 +69,7 @@ impl FetchSlice {
         let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end).with_window(0);
         let end = self.position + self.size_bytes as u64;
         let mut previous: Option<BatchPosition> = None;
+        let mut small_bytes = 0;
         // Each header confirms the offset and the length of the batch before it, so the one after the slice is read too.
         while let Some((position, header)) = scanner.next()? {
             if header.base_offset < previous.map_or(self.segment_base_offset, |it| it.header.next_offset()) {
@@ -91,7 +92,9 @@ impl FetchSlice {
                 let value = i64::from(header.partition_leader_epoch);
                 return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
             }
-            scanner = scanner.with_window(if header.size_bytes() < LARGE_BATCH_BYTES { WINDOW_BYTES } else { 0 });
+            // The window grows with a run of small batches, so that a single one does not have its large neighbours read.
+            small_bytes = if header.size_bytes() < LARGE_BATCH_BYTES { small_bytes + header.size_bytes() } else { 0 };
+            scanner = scanner.with_window(small_bytes.saturating_sub(header.size_bytes()).min(WINDOW_BYTES));
             if check == SliceCheck::Everything {
                 self.check_crc(&mut scanner, BatchPosition { position, header })?;
                 *intact_end = batch_end;

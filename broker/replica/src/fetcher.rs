@@ -69,6 +69,8 @@ const INTERRUPT_GRACE: Duration = Duration::from_millis(20);
 /// For how long fetches are then left alone. The next one has to connect and to name everything: if it was cut short as well, and the
 /// one after it, nothing would be replicated while topics are created.
 const INTERRUPT_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the leader may hold a fetch during that time. A failover adds its partitions in several steps.
+const SHORT_FETCH_WAIT: Duration = Duration::from_millis(50);
 /// The longest pause of a partition whose log directory is full. Each try downloads records that it may have to drop.
 const DISK_FULL_BACKOFF: Duration = Duration::from_secs(5);
 /// Bytes of records that take milliseconds to check and write.
@@ -270,10 +272,14 @@ impl Fetcher {
                 wait(&mut changes, next_change).await;
                 continue;
             }
-            let interrupted = self.interrupted(&mut changes, now >= interruptible_from);
+            let is_interruptible = now >= interruptible_from;
+            let interrupted = self.interrupted(&mut changes, is_interruptible);
+            // A partition that is added, or whose backoff ends, is not replicated until this fetch has returned.
+            let wanted_back = if is_interruptible { next_change } else { Some(now) };
+            let max_wait = wanted_back.map_or(Duration::MAX, |at| (at - now).max(SHORT_FETCH_WAIT));
             // A response that was too much, for the network or for us, would be so again.
             let max_bytes = (self.response_max_bytes() >> failures.min(30)).max(1);
-            match self.fetch(&mut connection, &mut session, round, max_bytes, interrupted).await {
+            match self.fetch(&mut connection, &mut session, round, max_bytes, max_wait, interrupted).await {
                 Ok(size_bytes) => {
                     failures = 0;
                     if self.hand_over.is_some() && size_bytes > 0 {
@@ -350,6 +356,7 @@ impl Fetcher {
         session: &mut FollowerSession<Asked>,
         round: Changes,
         max_bytes: i32,
+        max_wait: Duration,
         interrupted: impl Future<Output = ()>,
     ) -> Result<usize, ClientError> {
         if connection.is_none() {
@@ -364,7 +371,9 @@ impl Fetcher {
         if session.is_new() && asked.named.is_empty() {
             return Ok(0);
         }
-        let request = FetchRequest { max_bytes, ..self.fetch_request(to_leader, session, broker_epoch, asked) };
+        let max_wait_ms = max_wait.min(self.shared.config.replica_fetch_wait_max).as_millis() as i32;
+        let request =
+            FetchRequest { max_bytes, max_wait_ms, ..self.fetch_request(to_leader, session, broker_epoch, asked) };
         let timeout = self.shared.config.replica_fetch_wait_max + self.shared.config.replica_socket_timeout;
         let response = {
             let call = to_leader.connection.call(to_leader.fetch_version, &request, timeout);
@@ -435,12 +444,7 @@ impl Fetcher {
             };
             topics.last_mut().expect("just pushed").partitions.push(partition);
         }
-        let mut request = FetchRequest {
-            max_wait_ms: config.replica_fetch_wait_max.as_millis() as i32,
-            min_bytes: config.replica_fetch_min_bytes,
-            topics,
-            ..Default::default()
-        };
+        let mut request = FetchRequest { min_bytes: config.replica_fetch_min_bytes, topics, ..Default::default() };
         if has_session {
             (request.session_id, request.session_epoch) = (asked.session_id, asked.session_epoch);
             let of_topics = asked.forgotten.chunk_by(|left, right| left.topic_id == right.topic_id);

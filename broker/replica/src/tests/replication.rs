@@ -315,3 +315,24 @@ async fn records_are_deleted_when_every_living_replica_has_done_so() {
     assert_eq!(deleted, Ok(3), "a broker that is dead is not waited for");
     pair.brokers[0].manager.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partition_that_is_added_or_ends_a_backoff_does_not_wait_for_an_idle_fetch() {
+    let start = |broker_id| {
+        TestBroker::start_with(ReplicaConfig {
+            replica_fetch_wait_max: 2 * TIMEOUT,
+            ..ReplicaConfig::for_test(broker_id)
+        })
+    };
+    let pair = pair_started_by(start).await;
+    let led = |partition_id| with_replicas(&[1, 2], state(id(partition_id), 1, 1, &[1, 2], 1));
+    // The follower hears of partition 1 before its leader does.
+    pair.learn(0, &led(0));
+    pair.brokers[1].learn([led(0), led(1)]);
+    until(|| pair.fetches.borrow().len() >= 2).await;
+    for partition_id in 1..5 {
+        pair.learn_both(&led(partition_id));
+        let leader = &pair.brokers[0].manager;
+        leader.append(id(partition_id), batch(&["value"]), -1, AppendOrigin::Client, TIMEOUT).await.unwrap();
+    }
+}

@@ -307,11 +307,12 @@ impl PartitionLog {
             // A failed append may have left bytes; here recovery would cut, and remove every later segment.
             active.log.set_len(active.size_bytes())?;
             active.seal()?;
-            if self.recovery_point() >= self.log_end_offset() {
-                // Recovery would not look at it again, so its indexes have to be durable too.
+            // Recovery would not look at it again, so its indexes and the snapshot after it have to be durable too.
+            let is_flushed = self.recovery_point() >= self.log_end_offset();
+            if is_flushed {
                 active.sync(true)?;
             }
-            self.write_producer_snapshot(appender, base_offset, false)?;
+            self.write_producer_snapshot(appender, base_offset, is_flushed)?;
             self.create_roll_marker(&active)?;
         }
         let segment = Arc::new(Segment::create(&self.cache, &self.directory, base_offset)?);

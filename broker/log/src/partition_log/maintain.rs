@@ -46,7 +46,8 @@ impl PartitionLog {
     pub(super) fn flush_locked(&self) -> Result<()> {
         self.check_online()?;
         let log_end_offset = self.log_end_offset();
-        let flushed = self.sync_segments(false).and_then(|()| self.write_leader_epochs()).and_then(|()| {
+        let synced = self.sync_segments(false).and_then(|()| self.sync_producer_snapshots());
+        let flushed = synced.and_then(|()| self.write_leader_epochs()).and_then(|()| {
             if self.directory_dirty.swap(false, Ordering::AcqRel) { self.sync_directory() } else { Ok(()) }
         });
         if flushed.as_ref().is_err_and(LogError::is_out_of_descriptors) {
@@ -136,6 +137,21 @@ impl PartitionLog {
             segment.sync(with_active_indexes || index + 1 < segments.len())?;
         }
         self.remove_roll_markers(|marker| covered.contains(marker))
+    }
+
+    /// Syncs the snapshots that the recovery point is about to pass, as Kafka does after a roll. Without them, recovery would need the
+    /// earlier segments, and damage there would keep the log from opening.
+    fn sync_producer_snapshots(&self) -> Result<()> {
+        let recovery_point = self.recovery_point();
+        for segment in self.segments()[1..].iter().rev().take_while(|segment| segment.base_offset >= recovery_point) {
+            let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(segment.base_offset));
+            match self.cache.file_system().open(&path, false) {
+                // A suspended recovery writes none.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                opened => opened.and_then(|file| file.sync()).map_err(LogError::storage("sync", &path))?,
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn sync_directory(&self) -> Result<()> {

@@ -68,6 +68,9 @@ impl Loader {
         self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
         let segments: Vec<Arc<Segment>> = self.segments.range(scan_from..).map(|(_, it)| it.clone()).collect();
         let mut producers = self.producers_at(scan_from)?;
+        if !self.snapshots.contains(&scan_from) && self.segments.range(..scan_from).next().is_some() {
+            self.write_snapshot_at(scan_from, &producers)?;
+        }
         let markers = Vec::from_iter(self.epoch_markers.iter().map(|it| (it.leader_epoch, it.start_offset)));
         let mut epochs = EpochRecovery::new(&self.epochs, self.open.recovery_point, &markers);
         let mut next_offset = scan_from;
@@ -110,7 +113,8 @@ impl Loader {
     /// Without it, the next recovery would read the earlier segments again.
     fn write_snapshot_at(&mut self, base_offset: i64, producers: &ProducerState) -> Result<()> {
         let path = self.open.directory.join(FileKind::ProducerSnapshot.file_name(base_offset));
-        write_snapshot(self.open.cache.file_system(), &path, producers, false)?;
+        // The next flush syncs the later ones.
+        write_snapshot(self.open.cache.file_system(), &path, producers, base_offset <= self.open.recovery_point)?;
         self.snapshots.insert(base_offset);
         self.outdated_snapshots.remove(&base_offset);
         Ok(())

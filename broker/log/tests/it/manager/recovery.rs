@@ -1,8 +1,15 @@
 //! Recovery meets damage that no scrub has found.
 
-use std::fs;
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use kedge_log::LogError;
+use kedge_log::{
+    LogError,
+    faulty_files::{Faults, FaultyFileSystem, Operation},
+};
 use kedge_protocol::batch::{BatchIter, patch};
 
 use super::scrub::{Replica, answers, change, content, damage_one_batch, files, repair, start, write, written};
@@ -311,4 +318,53 @@ fn recovery_saves_the_committed_records_that_it_cuts() {
     change(&segments[0], |bytes| bytes[65..].fill(0));
     assert_eq!(start(&bench).log.log_end_offset(), 0);
     assert!(files_with_extension(&bench.path("d1"), "log").len() >= segments.len() - 1);
+}
+
+#[derive(Default)]
+struct SyncedFiles(parking_lot::Mutex<Vec<PathBuf>>);
+
+impl Faults for SyncedFiles {
+    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
+        self.0.lock().extend((operation == Operation::Sync).then(|| path.to_owned()));
+        Ok(())
+    }
+}
+
+fn assert_opens_with_torn_sealed_segments(bench: &Bench, log_end_offset: i64) {
+    for path in files(bench, "log").split_last().unwrap().1 {
+        change(path, |bytes| bytes[..61].fill(0));
+    }
+    assert_eq!(start(bench).log.log_end_offset(), log_end_offset);
+}
+
+#[test]
+fn recovery_after_a_power_loss_does_not_need_the_segments_before_the_recovery_point() {
+    for rolls_after_flush in [false, true] {
+        let bench = Bench::fast();
+        let synced = Arc::new(SyncedFiles::default());
+        let file_system = Arc::new(FaultyFileSystem { faults: synced.clone(), page_cache: Arc::default() });
+        let (manager, _) = bench.try_open_on(file_system, bench.config(&["d1"])).unwrap();
+        let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+        write(&log, 1, 40);
+        log.flush().unwrap();
+        if rolls_after_flush {
+            log.roll().unwrap();
+        }
+        assert!(manager.checkpoint_recovery_points().is_empty());
+        let log_end_offset = log.log_end_offset();
+        drop((log, manager));
+        for path in files(&bench, "snapshot").iter().filter(|path| !synced.0.lock().contains(path)) {
+            change(path, Vec::clear);
+        }
+        assert_opens_with_torn_sealed_segments(&bench, log_end_offset);
+    }
+}
+
+#[test]
+fn recovery_replaces_the_producer_snapshot_from_which_it_should_have_begun() {
+    let bench = written();
+    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    files(&bench, "snapshot").iter().for_each(|path| change(path, Vec::clear));
+    let log_end_offset = start(&bench).log.log_end_offset();
+    assert_opens_with_torn_sealed_segments(&bench, log_end_offset);
 }

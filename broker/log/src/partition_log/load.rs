@@ -26,6 +26,7 @@ use crate::leader_epochs::LeaderEpochCache;
 use crate::names::{FileKind, TopicPartition};
 use crate::producer_state::ProducerState;
 use crate::reserve::{Reserve, Writer};
+use crate::scrub::{BatchCheck, KnownOffsets};
 use crate::segment::Segment;
 use crate::transaction_index;
 
@@ -235,7 +236,9 @@ impl Loader {
             span_end = span_end.max(self.swap_next_offset(*base_offset, original)?);
         }
         for name in self.names()? {
-            if let Some((_, base_offset)) = FileKind::parse(&name)
+            // The snapshots stay valid, and recovery may begin at one.
+            if let Some((kind, base_offset)) = FileKind::parse(&name)
+                && kind != FileKind::ProducerSnapshot
                 && (span_start..span_end).contains(&base_offset)
             {
                 self.remove(&name)?;
@@ -352,12 +355,20 @@ impl Loader {
     /// Whether a segment is empty and starts inside the one opened before it. Earlier versions left such files when a roll failed.
     fn is_left_by_failed_roll(&self, segment: &Segment) -> Result<bool> {
         let previous = self.segments.values().next_back().filter(|_| segment.size_bytes() == 0);
-        let Some(previous) = previous else { return Ok(false) };
+        // Damage does not prove an overlap, so the segment stays.
+        let Some(previous) = previous.filter(|it| !self.damaged.contains(&it.base_offset)) else { return Ok(false) };
         match previous.find(segment.base_offset) {
-            // Damage does not prove an overlap, so the segment stays.
-            Err(LogError::Corrupt { .. }) => Ok(false),
-            found => Ok(found?.is_some()),
+            Ok(Some(_)) => {}
+            Ok(None) | Err(LogError::Corrupt { .. }) => return Ok(false),
+            Err(error) => return Err(error),
         }
+        let known = KnownOffsets { former_log_end: Some(segment.base_offset), ..KnownOffsets::default() };
+        let mut check = BatchCheck::for_recovery(previous.base_offset..i64::MAX, previous.size_bytes(), known);
+        let mut overlaps = false;
+        check.step(&*previous.log.get()?, &previous.log.path(), u64::MAX, &mut |batch| {
+            overlaps |= batch.header.last_offset() >= segment.base_offset;
+        })?;
+        Ok(overlaps)
     }
 
     fn has_plausible_transactions(&self, base_offset: i64, kinds: &BTreeSet<FileKind>) -> Result<bool> {

@@ -143,10 +143,10 @@ impl PartitionLog {
     /// earlier segments, and damage there would keep the log from opening.
     fn sync_producer_snapshots(&self) -> Result<()> {
         let recovery_point = self.recovery_point();
-        for segment in self.segments()[1..].iter().rev().take_while(|segment| segment.base_offset >= recovery_point) {
+        for segment in self.segments().iter().rev().take_while(|segment| segment.base_offset >= recovery_point) {
             let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(segment.base_offset));
             match self.cache.file_system().open(&path, false) {
-                // A suspended recovery writes none.
+                // A new log has none, and a suspended recovery writes none.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 opened => opened.and_then(|file| file.sync()).map_err(LogError::storage("sync", &path))?,
             }

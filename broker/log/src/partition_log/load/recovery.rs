@@ -68,9 +68,6 @@ impl Loader {
         self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
         let segments: Vec<Arc<Segment>> = self.segments.range(scan_from..).map(|(_, it)| it.clone()).collect();
         let mut producers = self.producers_at(scan_from)?;
-        if !self.snapshots.contains(&scan_from) && self.segments.range(..scan_from).next().is_some() {
-            self.write_snapshot_at(scan_from, &producers)?;
-        }
         let markers = Vec::from_iter(self.epoch_markers.iter().map(|it| (it.leader_epoch, it.start_offset)));
         let mut epochs = EpochRecovery::new(&self.epochs, self.open.recovery_point, &markers);
         let mut next_offset = scan_from;

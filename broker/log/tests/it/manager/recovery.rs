@@ -330,13 +330,6 @@ impl Faults for SyncedFiles {
     }
 }
 
-fn assert_opens_with_torn_sealed_segments(bench: &Bench, log_end_offset: i64) {
-    for path in files(bench, "log").split_last().unwrap().1 {
-        change(path, |bytes| bytes[..61].fill(0));
-    }
-    assert_eq!(start(bench).log.log_end_offset(), log_end_offset);
-}
-
 #[test]
 fn recovery_after_a_power_loss_does_not_need_the_segments_before_the_recovery_point() {
     for rolls_after_flush in [false, true] {
@@ -356,15 +349,26 @@ fn recovery_after_a_power_loss_does_not_need_the_segments_before_the_recovery_po
         for path in files(&bench, "snapshot").iter().filter(|path| !synced.0.lock().contains(path)) {
             change(path, Vec::clear);
         }
-        assert_opens_with_torn_sealed_segments(&bench, log_end_offset);
+        for path in files(&bench, "log").split_last().unwrap().1 {
+            change(path, |bytes| bytes[..61].fill(0));
+        }
+        assert_eq!(start(&bench).log.log_end_offset(), log_end_offset);
     }
 }
 
 #[test]
-fn recovery_replaces_the_producer_snapshot_from_which_it_should_have_begun() {
-    let bench = written();
-    fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
-    files(&bench, "snapshot").iter().for_each(|path| change(path, Vec::clear));
-    let log_end_offset = start(&bench).log.log_end_offset();
-    assert_opens_with_torn_sealed_segments(&bench, log_end_offset);
+fn a_raised_offset_before_an_empty_segment_is_not_taken_for_a_failed_roll() {
+    for is_scrubbed in [false, true] {
+        let bench = written();
+        let replica = start(&bench);
+        let log_end_offset = replica.log.log_end_offset();
+        replica.log.roll().unwrap();
+        let (segment, position, _) = batches(&bench).pop().unwrap();
+        change(&files(&bench, "log")[segment], |bytes| bytes[position + 6] ^= 1);
+        if is_scrubbed {
+            crate::support::scrub(&replica.log);
+        }
+        drop(replica);
+        assert_eq!(start(&bench).log.log_end_offset(), log_end_offset);
+    }
 }

@@ -1,6 +1,7 @@
 //! Opening a partition's directory: leftovers, recovery after a crash, leader epochs and producers (Kafka's `LogLoader`).
 
 mod epochs;
+mod producers;
 mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,6 @@ use kedge_protocol::{AtomicMonotonicTime, Uuid};
 use parking_lot::{Mutex, RwLock};
 
 use super::epoch_markers::EpochMarker;
-use super::producers::replay_producers;
 use super::roll_markers::RollMarker;
 use super::suspended_recovery::{self, NOT_RECOVERING};
 use super::{Appender, LeaderEpochs, PartitionLog};
@@ -306,6 +306,8 @@ impl Loader {
         let synced_end = last_marked.and_then(|marked| base_offsets.range(marked..).nth(1));
         self.open.recovery_point = self.open.recovery_point.max(synced_end.copied().unwrap_or(0));
         let mut scan_from = self.first_unrecovered(&base_offsets);
+        // The rebuild of an index can take the overlap of a failed roll for damage, so only the markers count.
+        let marked = self.damaged.clone();
         for (base_offset, kinds) in files {
             if kinds.contains(&FileKind::ProducerSnapshot) {
                 self.snapshots.insert(base_offset);
@@ -319,7 +321,7 @@ impl Loader {
             }
             let segment = Arc::new(Segment::open(&self.open.cache, &self.directory, base_offset)?);
             // The later segments are checked by recovery, after those before them, which may be torn.
-            if scan_from.is_none_or(|from| base_offset <= from) && self.is_left_by_failed_roll(&segment)? {
+            if scan_from.is_none_or(|from| base_offset <= from) && self.is_left_by_failed_roll(&segment, &marked)? {
                 tracing::warn!(
                     "{} is empty and overlaps the previous segment: removing it",
                     segment.log.path().display()
@@ -353,10 +355,10 @@ impl Loader {
     }
 
     /// Whether a segment is empty and starts inside the one opened before it. Earlier versions left such files when a roll failed.
-    fn is_left_by_failed_roll(&self, segment: &Segment) -> Result<bool> {
+    fn is_left_by_failed_roll(&self, segment: &Segment, marked: &BTreeSet<i64>) -> Result<bool> {
         let previous = self.segments.values().next_back().filter(|_| segment.size_bytes() == 0);
         // Damage does not prove an overlap, so the segment stays.
-        let Some(previous) = previous.filter(|it| !self.damaged.contains(&it.base_offset)) else { return Ok(false) };
+        let Some(previous) = previous.filter(|it| !marked.contains(&it.base_offset)) else { return Ok(false) };
         match previous.find(segment.base_offset) {
             Ok(Some(_)) => {}
             Ok(None) | Err(LogError::Corrupt { .. }) => return Ok(false),
@@ -435,7 +437,7 @@ impl Loader {
     fn load_producers(&mut self, log_start_offset: i64, log_end_offset: i64) -> Result<ProducerState> {
         let mut state = match self.producers.take() {
             Some(recovered) => recovered,
-            None => self.producers_at(log_end_offset)?,
+            None => self.producers_or_suspend(log_end_offset)?,
         };
         state.expire(self.open.cache.clock().now_ms(), self.open.producer_expiration_ms);
         state.truncate_from_start(log_start_offset);
@@ -452,31 +454,6 @@ impl Loader {
         for offset in std::mem::replace(&mut self.outdated_snapshots, waiting) {
             self.remove(&FileKind::ProducerSnapshot.file_name(offset))?;
         }
-        Ok(state)
-    }
-
-    /// Producers at `end_offset`, where a segment begins or the log ends: the newest good snapshot, then the batches after it.
-    fn producers_at(&mut self, end_offset: i64) -> Result<ProducerState> {
-        let now_ms = self.open.cache.clock().now_ms();
-        let mut state = ProducerState::new(self.open.log_start_offset.max(0));
-        for offset in self.snapshots.range(..=end_offset).rev().copied().collect::<Vec<_>>() {
-            let name = FileKind::ProducerSnapshot.file_name(offset);
-            let path = self.open.directory.join(&name);
-            let bytes = self.open.cache.file_system().read(&path).map_err(LogError::storage("read", &path))?;
-            match ProducerState::from_snapshot(&bytes, offset) {
-                Ok(loaded) => {
-                    state = loaded;
-                    break;
-                }
-                Err(what) => {
-                    tracing::warn!("{}: {what}; trying an older producer snapshot", path.display());
-                    self.remove(&name)?;
-                    self.snapshots.remove(&offset);
-                }
-            }
-        }
-        state.expire(now_ms, self.open.producer_expiration_ms);
-        replay_producers(&mut state, self.segments.values(), end_offset)?;
         Ok(state)
     }
 

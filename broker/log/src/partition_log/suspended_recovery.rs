@@ -4,6 +4,9 @@
 //! append, has no stable offsets and writes no producer snapshot until [`PartitionLog::finish_recovery`] has computed them again.
 //!
 //! The empty file `<base offset>.recovering.deleted` makes the next start recover from the same segment.
+//!
+//! If the producer snapshot of that offset is lost, recovery also waits for the earlier records from which it is rebuilt. It never gives
+//! those up, because that could remove most of the log.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -34,8 +37,8 @@ impl PartitionLog {
         self.recovery_point().min(self.recovering_from())
     }
 
-    /// Whether recovery waits for the repair of this damage.
-    pub fn recovery_waits_for(&self, damage: &Damage) -> bool {
+    /// Whether recovery waits for the repair of this damage, and may truncate the log there instead.
+    pub fn recovery_may_give_up(&self, damage: &Damage) -> bool {
         damage.segment_base_offset >= self.recovering_from()
     }
 
@@ -65,25 +68,27 @@ impl PartitionLog {
         let _flush = self.flush_lock();
         let mut appender = self.appender();
         self.check_online()?;
-        if self.damage().iter().any(|damage| self.recovery_waits_for(damage)) {
+        let from = self.recovering_from();
+        // Without a snapshot at that offset, the earlier records are needed too.
+        let needed_from = appender.snapshots.range(..=from).next_back().copied().unwrap_or(0);
+        if self.damage().iter().any(|damage| damage.segment_base_offset >= from || damage.offsets.end > needed_from) {
             return Ok(());
         }
         // A scrub that is under way has read the old transaction indexes.
         self.disruptions.fetch_add(1, Ordering::AcqRel);
-        let from = self.recovering_from();
         let segments = self.segments();
-        let segments = &segments[segments.partition_point(|segment| segment.base_offset < from)..];
         // What is still damaged lies below the log start offset.
-        if segments.iter().any(|segment| segment.damage().is_some()) {
+        if segments.iter().any(|segment| segment.check_undamaged(needed_from..i64::MAX).is_err()) {
             self.remove_snapshots_below_start(&mut appender)?;
         }
+        let segments = &segments[segments.partition_point(|segment| segment.base_offset < from)..];
         let start_offset = if appender.snapshots.contains(&from) { from } else { from.max(self.log_start_offset()) };
         let mut producers = match start_offset > from {
             true => ProducerState::new(start_offset),
             false => self.producers_before(&appender, from)?,
         };
         for segment in segments {
-            if segment.base_offset > start_offset {
+            if segment.base_offset > start_offset || (segment.base_offset == start_offset && needed_from < from) {
                 let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(segment.base_offset));
                 write_snapshot(self.cache.file_system(), &path, &producers, true)?;
                 appender.snapshots.insert(segment.base_offset);

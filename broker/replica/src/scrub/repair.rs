@@ -112,7 +112,7 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
             let waited = state.failing_since.map_or(Duration::ZERO, |since| since.elapsed());
             let is_overdue =
                 !error.is_passing() && partition.recovery_timeout().is_some_and(|timeout| waited >= timeout);
-            if log.recovery_waits_for(part) && (error.ends_recovery() || is_overdue) {
+            if log.recovery_may_give_up(part) && (error.ends_recovery() || is_overdue) {
                 let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
                 errors.extend(given_up.err().map(RepairError::Write));
             }

@@ -20,7 +20,8 @@ impl Loader {
         // A cut in the middle of the synced log would leave a gap that readers pass without an error.
         let path = segment.log.path();
         let mut check = BatchCheck::new(segment.base_offset..end_offset, segment.size_bytes());
-        check.step(&*segment.log.get()?, &path, u64::MAX, &mut |_| ())?;
+        let mut has_markers = false;
+        check.step(&*segment.log.get()?, &path, u64::MAX, &mut |batch| has_markers |= batch.marker.is_some())?;
         if let Some(first) = check.damage().first() {
             if !has_transactions {
                 return Err(LogError::KnownDamage { path, offsets: first.offsets.clone() });
@@ -28,7 +29,9 @@ impl Loader {
             self.damaged.insert(segment.base_offset);
             return Ok(());
         }
-        let mut producers = self.producers_at(segment.base_offset)?;
+        // Only the transaction index depends on earlier segments.
+        let mut producers =
+            if has_markers { self.producers_at(segment.base_offset)? } else { ProducerState::default() };
         let bounds =
             RecoveryBounds { end_offset: Some(end_offset), known: KnownOffsets::default(), repairable_end: None };
         segment.recover(&self.open.config, bounds, &mut producers, |_| ())?;
@@ -67,7 +70,7 @@ impl Loader {
         // They describe a log that may have been cut.
         self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
         let segments: Vec<Arc<Segment>> = self.segments.range(scan_from..).map(|(_, it)| it.clone()).collect();
-        let mut producers = self.producers_at(scan_from)?;
+        let mut producers = self.producers_or_suspend(scan_from)?;
         let markers = Vec::from_iter(self.epoch_markers.iter().map(|it| (it.leader_epoch, it.start_offset)));
         let mut epochs = EpochRecovery::new(&self.epochs, self.open.recovery_point, &markers);
         let mut next_offset = scan_from;
@@ -95,6 +98,7 @@ impl Loader {
                 segment.recover(&self.open.config, self.bounds(later, has_lost_end), &mut producers, note)?;
             self.report.segments_scanned += 1;
             if segment.damage().is_some() {
+                self.damaged.insert(segment_base_offset);
                 self.suspend_at(segment_base_offset)?;
             }
             next_offset = recovered.next_offset;
@@ -108,7 +112,7 @@ impl Loader {
     }
 
     /// Without it, the next recovery would read the earlier segments again.
-    fn write_snapshot_at(&mut self, base_offset: i64, producers: &ProducerState) -> Result<()> {
+    pub(super) fn write_snapshot_at(&mut self, base_offset: i64, producers: &ProducerState) -> Result<()> {
         let path = self.open.directory.join(FileKind::ProducerSnapshot.file_name(base_offset));
         // The next flush syncs the later ones.
         write_snapshot(self.open.cache.file_system(), &path, producers, base_offset <= self.open.recovery_point)?;
@@ -137,8 +141,7 @@ impl Loader {
         }
     }
 
-    fn suspend_at(&mut self, base_offset: i64) -> Result<()> {
-        self.damaged.insert(base_offset);
+    pub(super) fn suspend_at(&mut self, base_offset: i64) -> Result<()> {
         if self.recovering_from.is_some_and(|from| from <= base_offset) {
             return Ok(());
         }

@@ -71,11 +71,11 @@ fn a_truncation_into_a_damaged_segment_changes_nothing() {
 #[test]
 fn a_log_that_cannot_be_opened_is_kept_as_it_is_and_the_others_are_served() {
     let unreadable_topic_id = |directory: &Path| zero_from(&directory.join("partition.metadata"), 0);
-    let unreadable_producers = |directory: &Path| {
-        files_with_extension(directory, "snapshot").iter().for_each(|path| std::fs::remove_file(path).unwrap());
+    let unreadable_epochs = |directory: &Path| {
+        std::fs::remove_file(directory.join("leader-epoch-checkpoint")).unwrap();
         zero_from(&directory.join("00000000000000000000.log"), 100);
     };
-    for damage in [unreadable_topic_id, unreadable_producers] {
+    for damage in [unreadable_topic_id, unreadable_epochs] {
         let bench = stopped_cleanly(&["d1"]);
         let directory = bench.path("d1/orders-0");
         let intact = files_in(&directory);

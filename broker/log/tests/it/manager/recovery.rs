@@ -235,13 +235,20 @@ fn a_shutdown_leaves_a_suspended_recovery_to_whichever_program_starts_next() {
 
 #[test]
 fn a_crash_at_any_point_of_a_suspended_recovery_loses_nothing() {
-    let other = crashed();
-    let source = start(&other);
+    crash_at_every_point(&crashed(), 30, || {
+        let bench = crashed();
+        change(&files(&bench, "log")[1], |bytes| bytes[100..400].fill(0));
+        bench
+    });
+}
+
+/// Interrupts the start and the repair of a `damaged` log after each number of changes to its files.
+fn crash_at_every_point(other: &Bench, changes_min: i64, damaged: impl Fn() -> Bench) {
+    let source = start(other);
     let complete = |replica: &Replica| repair(replica, &source.log).and_then(|()| replica.log.finish_recovery());
     for changes in 0.. {
         println!("after {changes} changes");
-        let bench = crashed();
-        change(&files(&bench, "log")[1], |bytes| bytes[100..400].fill(0));
+        let bench = damaged();
         let file_system = crate::support::fault_file_system();
         file_system.faults.die_after(changes);
         if let Ok((manager, _)) = bench.try_open_on(file_system.clone(), bench.config(&["d1"]))
@@ -252,10 +259,10 @@ fn a_crash_at_any_point_of_a_suspended_recovery_loses_nothing() {
         }
         let replica = start(&bench);
         complete(&replica).unwrap();
-        assert!(content(&bench) == content(&other));
+        assert!(content(&bench) == content(other));
         assert_same(&replica, &source);
         if !file_system.faults.never_fail() {
-            assert!(changes > 30);
+            assert!(changes > changes_min);
             break;
         }
     }
@@ -371,4 +378,52 @@ fn a_raised_offset_before_an_empty_segment_is_not_taken_for_a_failed_roll() {
         drop(replica);
         assert_eq!(start(&bench).log.log_end_offset(), log_end_offset);
     }
+}
+
+/// The log of [`written`], with a flipped bit in its second segment, and without the snapshots that would spare a start that segment.
+fn without_snapshots(is_clean: bool, byte: usize) -> Bench {
+    let bench = written();
+    change(&files(&bench, "log")[1], |bytes| bytes[byte] ^= 0x40);
+    files(&bench, "snapshot").iter().for_each(|path| fs::remove_file(path).unwrap());
+    if !is_clean {
+        fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    }
+    bench
+}
+
+#[test]
+fn a_snapshot_that_has_to_be_rebuilt_from_a_damaged_segment_waits_for_its_repair() {
+    let other = written();
+    let source = start(&other);
+    // The length, and the producer ID.
+    for (is_clean, byte, restarts) in [(true, 8, 0), (true, 50, 2), (false, 8, 2), (false, 50, 0)] {
+        println!("{is_clean} {byte} {restarts}");
+        let bench = without_snapshots(is_clean, byte);
+        (0..restarts).for_each(|_| assert!(start(&bench).manager.shutdown_clean(-1).is_empty()));
+        let replica = start(&bench);
+        let log = &replica.log;
+        log.finish_recovery().unwrap();
+        assert!(log.is_recovering() && !log.recovery_may_give_up(&log.damage()[0]));
+        repair(&replica, &source.log).unwrap();
+        log.finish_recovery().unwrap();
+        assert!(content(&bench) == content(&other));
+        assert_same(&replica, &source);
+        assert_scrub_finds_nothing(log);
+    }
+}
+
+#[test]
+fn a_crash_at_any_point_of_the_wait_for_an_old_segment_loses_nothing() {
+    for is_clean in [true, false] {
+        crash_at_every_point(&written(), 15, || without_snapshots(is_clean, 8));
+    }
+}
+
+#[test]
+fn a_missing_index_does_not_hide_a_failed_roll() {
+    let bench = written();
+    let (_, _, last_offset) = batches(&bench).pop().unwrap();
+    fs::remove_file(files(&bench, "index").pop().unwrap()).unwrap();
+    fs::File::create_new(bench.path(&format!("d1/orders-0/{last_offset:020}.log"))).unwrap();
+    assert_same(&start(&bench), &start(&written()));
 }

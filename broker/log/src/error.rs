@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use kedge_protocol::batch::{BatchError, ProduceError};
 use kedge_protocol::{ErrorCode, Uuid};
 
-use crate::files::is_out_of_descriptors;
+use crate::files::{is_bad_sector, is_out_of_descriptors};
 use crate::names::FileKind;
 use crate::producer_state::ProducerStateError;
 
@@ -230,9 +230,17 @@ impl LogError {
         matches!(self, LogError::Corrupt { .. } | LogError::KnownDamage { .. } | LogError::InvalidFile { .. })
     }
 
-    /// The base offset of the segment in which this error has met damage that no scrub has marked yet.
+    /// The base offset of the segment in which this error has met damage that no scrub has marked yet. That includes a bad sector.
     pub fn corrupt_segment(&self) -> Option<i64> {
-        let LogError::Corrupt { path, .. } = self else { return None };
+        let path = match self {
+            LogError::Corrupt { path, .. } => path,
+            LogError::Storage { operation: "read", path, source }
+                if is_bad_sector(source) && path.extension()? == "log" =>
+            {
+                path
+            }
+            _ => return None,
+        };
         FileKind::parse(path.file_name()?.to_str()?).map(|(_, base_offset)| base_offset)
     }
 

@@ -635,10 +635,14 @@ pub(crate) fn read_full(file: &dyn RawFile, buffer: &mut [u8], position: u64) ->
     Ok(filled)
 }
 
+/// Whether a read has failed as it does for a sector that the disk cannot read.
+pub(crate) fn is_bad_sector(error: &io::Error) -> bool {
+    rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::IO)
+}
+
 /// Fills `buffer`. Blocks that the disk cannot read, and bytes after the end of the file, are zeros.
 pub(crate) fn read_or_zero(file: &dyn RawFile, buffer: &mut [u8], position: u64) -> io::Result<usize> {
     const BLOCK_BYTES: u64 = 4_096;
-    let is_bad_sector = |error: &io::Error| rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::IO);
     let end = position + buffer.len() as u64;
     match read_full(file, buffer, position) {
         Ok(count) => buffer[count..].fill(0),

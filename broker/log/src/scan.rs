@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use kedge_protocol::batch::{BatchError, BatchHeader, HEADER_SIZE_BYTES};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, HEADER_SIZE_BYTES};
 
 use crate::damage::Damage;
 use crate::error::{LogError, Result};
@@ -94,6 +94,13 @@ impl<'a> BatchScanner<'a> {
                 Ok(Some((position, header, bytes)))
             }
         }
+    }
+
+    /// Reads the whole batch at `position`, and checks its CRC.
+    pub(crate) fn check_crc(&mut self, position: u64, header: BatchHeader) -> Result<()> {
+        let bytes = self.bytes(position, header.size_bytes())?;
+        let checked = BatchView { header, position: 0, bytes }.validate_crc();
+        checked.map_err(|source| self.corrupt(position, source))
     }
 
     /// Where a read from `position` has to stop. A damaged part may have sectors that cannot be read.

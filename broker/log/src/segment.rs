@@ -435,11 +435,7 @@ impl Segment {
             previous = Some(BatchPosition { position, header });
         }
         // An old message has only the offset of its last record, so nearly every read of compressed ones gets here.
-        let Some(BatchPosition { position, header }) = previous.filter(|it| !it.header.is_legacy()) else {
-            return Ok(());
-        };
-        let checked = self.check(&header, scanner.bytes(position, header.size_bytes())?, self.base_offset);
-        checked.map_err(|source| LogError::Corrupt { path: path.clone(), position, source })
+        previous.filter(|it| !it.header.is_legacy()).map_or(Ok(()), |it| scanner.check_crc(it.position, it.header))
     }
 
     /// Offset after the last record; the base if there is none.

@@ -6,7 +6,7 @@ use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice, LogError, SliceChe
 use kedge_metadata_state::BrokerId;
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::{Partition, Role};
 use crate::{
@@ -250,10 +250,14 @@ impl Partition {
         if slice.is_empty() { Err(code) } else { Ok(()) }
     }
 
-    /// As [`Partition::failed`], but damage that no scrub has marked gives `code`.
+    /// As [`Partition::failed`], but damage that no scrub has marked gives `code`, and a bad sector leaves the directory online.
     fn read_failed(&self, error: &LogError, code: ErrorCode) -> ErrorCode {
-        let other_code = self.failed(error);
-        if matches!(error, LogError::Corrupt { .. }) { code } else { other_code }
+        if error.corrupt_segment().is_none() {
+            return self.failed(error);
+        }
+        warn!(partition = self.name(), %error, "a fetch has met damaged records. A scrub will locate them");
+        self.suspect_damage(error);
+        code
     }
 
     /// None unless the reader is an in-sync follower.

@@ -115,11 +115,11 @@ pub(super) async fn forwarding_pair() -> Pair {
     pair_of(KEDGE, TestBroker::start_forwarding).await
 }
 
-pub(super) async fn pair_started_by(start: fn(BrokerId) -> TestBroker) -> Pair {
+pub(super) async fn pair_started_by(start: impl Fn(BrokerId) -> TestBroker) -> Pair {
     pair_of(KEDGE, start).await
 }
 
-async fn pair_of(manner: Manner, start: fn(BrokerId) -> TestBroker) -> Pair {
+async fn pair_of(manner: Manner, start: impl Fn(BrokerId) -> TestBroker) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
     let brokers = [1, 2].map(|broker_id| {

@@ -1,8 +1,15 @@
 //! Two brokers that repair each other's logs, over real sockets.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs, io,
+    ops::Range,
+    path::{Path, PathBuf},
+};
 
-use kedge_log::{CleanerMemory, LogConfig, PartitionLog};
+use kedge_log::{
+    CleanerMemory, LogConfig, PartitionLog,
+    faulty_files::{Faults, FaultyFileSystem, Operation},
+};
 use kedge_net::{
     rights::SCRUB_API,
     scrub_api::{Action, ReplicaStatus, ScrubRequest},
@@ -10,7 +17,7 @@ use kedge_net::{
 use kedge_protocol::batch::BatchIter;
 
 use super::{
-    replication::{Pair, TIMEOUT, apache_pair, led_by, pair, until},
+    replication::{Pair, TIMEOUT, apache_pair, led_by, pair, pair_started_by, until},
     *,
 };
 use crate::{AppendOrigin, PartitionFetch, Reader, Source, api::scrub::scrub};
@@ -331,4 +338,39 @@ async fn a_follower_that_catches_up_does_not_copy_a_damaged_leader_epoch() {
     until(|| log(&pair, 1).log_end_offset() == RECORDS).await;
     assert_eq!(log(&pair, 1).leader_epochs(), [(1, 0)]);
     assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
+}
+
+/// The file that cannot be read, until a repair replaces it.
+#[derive(Default)]
+struct BadSector(parking_lot::Mutex<Option<PathBuf>>);
+
+impl Faults for BadSector {
+    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
+        self.0.lock().take_if(|bad| operation == Operation::Rename && bad == path);
+        Ok(())
+    }
+
+    fn has_bad_sector(&self, path: &Path, _positions: Range<u64>) -> bool {
+        self.0.lock().as_deref() == Some(path)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bad_sector_that_a_consumer_meets_is_repaired_and_its_directory_stays_online() {
+    let faults = Arc::new(BadSector::default());
+    let start = |broker_id| {
+        let file_system = Arc::new(FaultyFileSystem { faults: faults.clone(), page_cache: Arc::default() });
+        TestBroker::start_in(
+            tempfile::tempdir().unwrap(),
+            &[""],
+            ReplicaConfig::for_test(broker_id),
+            kraft(),
+            file_system,
+        )
+    };
+    let pair = filled(pair_started_by(start).await).await;
+    *faults.0.lock() = segments(&log(&pair, 0)).pop();
+    assert_eq!(consume(&pair, 0, 0), Err(ErrorCode::KAFKA_STORAGE_ERROR));
+    until(|| consume(&pair, 0, 0) == Ok(RECORDS as usize)).await;
+    assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::sync::atomic::Ordering;
 
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
+use kedge_protocol::batch::{BatchError, BatchHeader};
 use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
@@ -78,7 +78,7 @@ impl FetchSlice {
             }
             // After a damaged length, random bytes can pass for the header of an old message.
             if let Some(previous) = previous.filter(|it| it.header.magic != header.magic) {
-                self.check_crc(&mut scanner, previous)?;
+                scanner.check_crc(previous.position, previous.header)?;
             }
             *intact_end = position;
             let batch_end = position + header.size_bytes() as u64;
@@ -96,18 +96,11 @@ impl FetchSlice {
             small_bytes = if header.size_bytes() < LARGE_BATCH_BYTES { small_bytes + header.size_bytes() } else { 0 };
             scanner = scanner.with_window(small_bytes.saturating_sub(header.size_bytes()).min(WINDOW_BYTES));
             if check == SliceCheck::Everything {
-                self.check_crc(&mut scanner, BatchPosition { position, header })?;
+                scanner.check_crc(position, header)?;
                 *intact_end = batch_end;
             }
             previous = Some(BatchPosition { position, header });
         }
         Ok(())
-    }
-
-    fn check_crc(&self, scanner: &mut BatchScanner<'_>, batch: BatchPosition) -> Result<()> {
-        let BatchPosition { position, header } = batch;
-        let bytes = scanner.bytes(position, header.size_bytes())?;
-        let checked = BatchView { header, position: 0, bytes }.validate_crc();
-        checked.map_err(|source| LogError::Corrupt { path: self.path.clone(), position, source })
     }
 }

@@ -94,9 +94,11 @@ def produce(bootstrap, topics, name, rate):
             # A client that does not ask for versions stands for one of before 0.10.2, which has none.
             "enable.idempotence": acks == "all" and settings.get("api.version.request", True),
             "acks": acks,
-            # With more, a leader that moves lets it take an out-of-order answer for a broken sequence, raise its epoch and send
-            # again what was written (confluentinc/librdkafka#4953).
+            # With more, it is far more likely to raise its epoch after a leader change between Apache Kafka brokers, and to
+            # send again what was written (confluentinc/librdkafka#4953).
             "max.in.flight.requests.per.connection": 1,
+            # It logs why the producer raises its epoch, which can duplicate records.
+            "debug": "eos",
             "linger.ms": 5,
             "sticky.partitioning.linger.ms": 50,
             "delivery.timeout.ms": 120000,

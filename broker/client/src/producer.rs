@@ -301,8 +301,10 @@ impl Producer {
                 None if self.settings.acks == 0 => (ErrorCode::NONE, -1, None),
                 None => return Err(Error::Produce(format!("The response lacks {}-{}.", self.topic, batch.partition))),
             };
-            let follows_failure = code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-                && self.failed.iter().any(|failed| failed.partition == batch.partition);
+            // A Kedge broker answers with the second error while it expects the retry of an earlier batch.
+            let follows_failure =
+                matches!(code, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER | ErrorCode::NOT_ENOUGH_REPLICAS)
+                    && self.failed.iter().any(|failed| failed.partition == batch.partition);
             if matches!(code, ErrorCode::NONE | ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
                 self.accumulator.acknowledged(&batch);
                 self.counts.batches += 1;

@@ -1,7 +1,7 @@
-//! Batches that a full disk rejected, of producers that the log does not know. Pure.
+//! Batches that got a retriable error, of producers that the log does not know. Pure.
 //!
 //! A log takes any sequence from such a producer. Without this, a later batch could be appended before the rejected one is sent again,
-//! which would then be out of order for good.
+//! which would then be out of order for good. librdkafka would even report it as delivered.
 
 use std::collections::BTreeMap;
 
@@ -37,10 +37,10 @@ impl RejectedBatches {
         })
     }
 
-    /// A batch that [`RejectedBatches::admit`] let pass was not appended.
+    /// A batch was not appended.
     pub(crate) fn rejected(&mut self, header: &BatchHeader, now_ms: i64) {
         let is_outdated = |known: &Rejected| header.producer_epoch < known.producer_epoch;
-        if !self.by_producer.get(&header.producer_id).is_some_and(is_outdated) {
+        if self.admit(header).is_ok() && !self.by_producer.get(&header.producer_id).is_some_and(is_outdated) {
             let BatchHeader { producer_epoch, base_sequence, .. } = *header;
             self.by_producer.insert(header.producer_id, Rejected { producer_epoch, base_sequence, at_ms: now_ms });
         }

@@ -67,6 +67,7 @@ mod relay;
 mod roles;
 mod scrub;
 mod scrubber;
+mod sequence_gaps;
 mod sweep;
 mod throttle;
 mod tiered;

@@ -36,6 +36,7 @@ use super::{
     idle_mark::IdleMark,
     leader::{LeaderState, Proposal, ProposalOutcome},
     metrics::{ReplicaMetrics, TopicMetrics},
+    sequence_gaps::SequenceGaps,
     throttle::IsThrottled,
     waiters::Waiters,
 };
@@ -170,6 +171,7 @@ pub struct Partition {
     retained_from: AtomicI64,
     /// By follower.
     idle_marks: Mutex<Vec<(BrokerId, IdleMark)>>,
+    pub(super) sequence_gaps: Mutex<SequenceGaps>,
     /// Woken when the log end or the role moves.
     pub(crate) log_end_moved: Waiters,
     /// Woken when high watermark, ISR, role or the log start of a replica move.
@@ -203,6 +205,7 @@ impl Partition {
             context,
             state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0, last_led: None }),
             has_missed_switch: AtomicBool::new(false),
+            sequence_gaps: Mutex::default(),
             idle_marks: Mutex::default(),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),

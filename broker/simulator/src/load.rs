@@ -235,6 +235,10 @@ pub(crate) fn produce_request(
 pub(crate) fn base_offset(response: Option<ProduceResponse>) -> Result<i64, Option<ErrorCode>> {
     let partition = response.and_then(|response| response.responses.into_iter().next()?.partition_responses.pop());
     let partition = partition.ok_or(None)?;
+    // The broker may give this a retriable error code, which must not hide a wrong producer state from the checks.
+    if partition.error_message.is_some_and(|message| message.contains("wrote sequence")) {
+        return Err(Some(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER));
+    }
     code(partition.error_code).map(|()| partition.base_offset).map_err(Some)
 }
 

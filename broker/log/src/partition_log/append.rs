@@ -161,11 +161,12 @@ impl PartitionLog {
         now_ms: i64,
     ) -> Result<()> {
         appender.rejected_batches.admit(header)?;
-        self.check_space(Writer::Producer, size_bytes).inspect_err(|_| {
-            if header.has_producer_id() && !appender.producers.producers().contains_key(&header.producer_id) {
-                appender.rejected_batches.rejected(header, now_ms);
-            }
-        })
+        self.check_space(Writer::Producer, size_bytes).inspect_err(|_| appender.note_rejected(header, now_ms))
+    }
+
+    /// Keeps a producer's later batches behind one that the caller rejects with a retriable error.
+    pub fn note_rejected(&self, header: &BatchHeader) {
+        self.appender().note_rejected(header, self.cache.clock().now_ms());
     }
 
     /// Appends batches that carry their offsets and leader epochs already: what a follower fetched, or a derived metadata log.
@@ -189,6 +190,10 @@ impl PartitionLog {
                     last_offset: header.last_offset(),
                     log_end_offset: expected_offset,
                 });
+            }
+            if header.base_offset > expected_offset {
+                // They may be among the records that compaction has removed.
+                appender.rejected_batches = Default::default();
             }
             expected_offset = header.next_offset();
         }
@@ -345,6 +350,14 @@ impl PartitionLog {
             self.await_flush();
         }
         if self.log_end_offset() - self.recovery_point() >= config.flush_messages { self.flush() } else { Ok(()) }
+    }
+}
+
+impl Appender {
+    fn note_rejected(&mut self, header: &BatchHeader, now_ms: i64) {
+        if header.has_producer_id() && !self.producers.producers().contains_key(&header.producer_id) {
+            self.rejected_batches.rejected(header, now_ms);
+        }
     }
 }
 

@@ -140,7 +140,7 @@ impl PartitionLog {
     }
 
     /// Syncs the snapshots that the recovery point is about to pass, as Kafka does after a roll. Without them, recovery would need the
-    /// earlier segments, and damage there would keep the log from opening.
+    /// earlier segments, and damage there would suspend it.
     fn sync_producer_snapshots(&self) -> Result<()> {
         let recovery_point = self.recovery_point();
         for segment in self.segments().iter().rev().take_while(|segment| segment.base_offset >= recovery_point) {
@@ -391,6 +391,8 @@ impl PartitionLog {
         drop(epochs);
         self.write_leader_epochs()?;
         appender.producers = ProducerState::new(start_offset);
+        // They may be among the records that this log skips.
+        appender.rejected_batches = Default::default();
         self.publish_unstable_offset(&appender.producers);
         Ok(())
     }

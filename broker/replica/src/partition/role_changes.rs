@@ -85,6 +85,10 @@ impl Partition {
         self.log().assign_leader_epoch(image.leader_epoch);
         let log_end_offset = self.log().log_end_offset();
         let now_ms = self.context.now_ms();
+        // The first leader of a new partition gets no retries from an earlier one.
+        if image.leader_epoch > 0 || log_end_offset > 0 {
+            self.sequence_gaps.lock().interrupt(now_ms);
+        }
         let leader = match &state.role {
             Role::Leader(before) => before.reelected(image, log_end_offset, now_ms),
             _ => LeaderState::new(self.context.broker_id, image, log_end_offset, now_ms),

@@ -11,6 +11,7 @@ mod recovery;
 mod relay;
 mod replication;
 mod scrub;
+mod sequence_gaps;
 mod storage;
 
 use std::{

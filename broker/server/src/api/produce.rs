@@ -197,7 +197,12 @@ async fn append_in_transaction(
     for ((id, records), header) in entries.into_iter().zip(headers) {
         match header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered")) {
             Ok(guard) => broker.replicas.append_to(&mut appends, id, records, guard),
-            Err(error) => appends.refuse(unverified(error, context.api_version)),
+            Err(error) => {
+                if error == ErrorCode::NOT_LEADER_OR_FOLLOWER {
+                    broker.replicas.note_rejected(id, &records);
+                }
+                appends.refuse(unverified(error, context.api_version));
+            }
         }
     }
     appends

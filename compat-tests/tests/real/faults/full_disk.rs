@@ -5,12 +5,13 @@ use kedge_harness::{
     cluster::{ask_each, node_id, short_sessions},
     combined_configs,
     disk::disk_or_skip,
+    load::client_source,
     requests,
     topics::{all_in_sync, create_in_sync, describe},
     wait_for, wire,
 };
 use kedge_protocol::{ErrorCode, batch::BatchBuilder, messages::FindCoordinatorRequest};
-use kedge_real_parts::{KedgeProcess, TestSite};
+use kedge_real_parts::{KedgeProcess, ManagedProcess, Python, TestSite};
 
 const TOPIC: &str = "orders";
 /// Of disks of 1 GiB, so that the test writes little.
@@ -73,6 +74,11 @@ fn a_full_disk_rejects_records_until_retention_has_made_room() {
             .ok()
     });
 
+    // With a new epoch, librdkafka would write the unacknowledged batches of its other partitions twice.
+    let command = Python::command(&client_source("burst.py"), [&bootstrap, "created-while-full", "100"]).unwrap();
+    let mut burst = ManagedProcess::spawn(&site, "burst", command).unwrap();
+    wait_for("rejected batches", || burst.log_lines(&["rejected"]).unwrap().len() >= 10);
+
     let alter = [
         "configs",
         "--bootstrap-server",
@@ -85,4 +91,5 @@ fn a_full_disk_rejects_records_until_retention_has_made_room() {
     ];
     KedgeProcess::run(&site, alter, SOON).unwrap().success().unwrap();
     assert_eq!(wait_for("room for a record", || produce(&nodes)), accepted);
+    burst.wait_for_log_line(&["delivered"], SOON).unwrap();
 }

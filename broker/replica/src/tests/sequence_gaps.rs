@@ -1,0 +1,67 @@
+//! Batches of an idempotent producer that arrive out of order.
+
+use super::*;
+use crate::AppendOrigin;
+
+const RETRY: Result<i64, ErrorCode> = Err(ErrorCode::NOT_ENOUGH_REPLICAS);
+const OUT_OF_ORDER: Result<i64, ErrorCode> = Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
+
+fn led_in(epoch: i32) -> Record {
+    with_replicas(&[1, 2], state(id(0), 1, epoch, &[1], epoch))
+}
+
+async fn send(broker: &TestBroker, sequence: i32) -> Result<i64, ErrorCode> {
+    let mut builder = BatchBuilder::new(0).producer(77, 0, sequence);
+    builder.append(1_700_000_000_000, None, Some(b"v"), &[]);
+    let appended = broker.manager.append(id(0), builder.build(), -1, AppendOrigin::Client, Duration::ZERO).await;
+    appended.map(|appended| appended.base_offset)
+}
+
+async fn leader_with_one_batch() -> TestBroker {
+    let broker = TestBroker::start(1).with_cluster([0; 3]);
+    broker.learn([led_in(0)]);
+    assert_eq!([send(&broker, 0).await, send(&broker, 2).await], [Ok(0), OUT_OF_ORDER]);
+    broker
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_overtakes_another_after_a_leader_change_is_retried() {
+    let broker = leader_with_one_batch().await;
+    broker.learn([led_in(1)]);
+    for (sequence, expected) in [(2, RETRY), (3, RETRY), (0, Ok(0)), (1, Ok(1)), (2, Ok(2)), (3, Ok(3))] {
+        assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
+    }
+    for (waited_ms, sequence, expected) in
+        [(0, 9, RETRY), (999, 9, RETRY), (1, 9, OUT_OF_ORDER), (600_000, 10, OUT_OF_ORDER)]
+    {
+        broker.clock.advance(waited_ms);
+        assert_eq!(send(&broker, sequence).await, expected, "{waited_ms}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_batches_behind_a_rejected_one_are_retried_each_time() {
+    let broker = leader_with_one_batch().await;
+    for _ in 0..2 {
+        broker.learn([config(2, TOPIC_NAME, "min.insync.replicas", "2")]);
+        assert_eq!(send(&broker, 1).await, RETRY);
+        broker.learn([config(2, TOPIC_NAME, "min.insync.replicas", "1")]);
+        assert_eq!(send(&broker, 2).await, RETRY);
+        broker.clock.advance(5_000);
+    }
+    assert_eq!([send(&broker, 1).await, send(&broker, 2).await], [Ok(1), Ok(2)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_batch_of_a_producer_is_not_overtaken_after_a_rejection() {
+    for (leader, rejection) in [(1, RETRY), (-1, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER))] {
+        let broker = TestBroker::start(1).with_cluster([0; 3]);
+        let first = with_replicas(&[1, 2], state(id(0), leader, 0, &[1], 0));
+        broker.learn([config(2, TOPIC_NAME, "min.insync.replicas", "2"), first]);
+        assert_eq!([send(&broker, 0).await, send(&broker, 1).await], [rejection; 2]);
+        broker.learn([config(2, TOPIC_NAME, "min.insync.replicas", "1"), led_in(1)]);
+        for (sequence, expected) in [(2, RETRY), (1, RETRY), (0, Ok(0)), (1, Ok(1))] {
+            assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
+        }
+    }
+}

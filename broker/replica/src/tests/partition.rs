@@ -332,6 +332,8 @@ async fn idempotent_producers_get_the_original_offset() {
     assert_eq!(produced(3, 0).await, Ok(0));
     assert_eq!(produced(3, 1).await, Ok(1));
     assert_eq!(produced(3, 0).await, Ok(0), "sent again");
+    assert_eq!(produced(3, 5).await, Err(ErrorCode::NOT_ENOUGH_REPLICAS), "the leader has just changed");
+    broker.clock.advance(1_000);
     assert_eq!(produced(3, 5).await, Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER));
     assert_eq!(produced(2, 2).await, Err(ErrorCode::INVALID_PRODUCER_EPOCH));
     assert_eq!((broker.log_end_offset(), count(&metrics(&broker).duplicate_batches)), (2, 1));

@@ -29,7 +29,8 @@ class ProducerLog(logging.Handler):
 
 def main(bootstrap: str, topic: str, count: int) -> None:
     log = ProducerLog()
-    logger = logging.Logger("librdkafka")
+    logger = logging.getLogger("librdkafka")
+    logger.setLevel(logging.DEBUG)
     logger.addHandler(log)
     settings = {"enable.idempotence": True, "batch.num.messages": 1, "debug": "eos,msg", "logger": logger}
     producer = confluent_kafka.Producer(settings | {"bootstrap.servers": bootstrap})

@@ -52,7 +52,7 @@ pub(crate) async fn handle(
     let image = broker.image.load().image;
     let view = View::new(&image, &context);
     let mut response = MetadataResponse {
-        brokers: view.brokers(),
+        brokers: view.brokers(broker.broker_id),
         cluster_id: Some(broker.cluster_id.clone()),
         controller_id: controller_id(&broker, &image, &context.listener_name),
         ..Default::default()
@@ -177,9 +177,12 @@ impl<'a> View<'a> {
         View { image, context, reachable }
     }
 
-    fn brokers(&self) -> Vec<MetadataResponseBroker> {
-        let alive = self.image.cluster.brokers.values().filter(|broker| !broker.fenced);
-        alive
+    /// If every broker is fenced, this one lists itself. librdkafka would otherwise forget all addresses, and not connect again.
+    fn brokers(&self, own_id: BrokerId) -> Vec<MetadataResponseBroker> {
+        let is_listed =
+            |broker: &BrokerRegistration| !broker.fenced || (self.reachable.is_empty() && broker.broker_id == own_id);
+        let listed = self.image.cluster.brokers.values().filter(|broker| is_listed(broker));
+        listed
             .filter_map(|broker| {
                 let endpoint = broker.listener(&self.context.listener_name)?;
                 Some(MetadataResponseBroker {

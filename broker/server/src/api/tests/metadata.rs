@@ -9,6 +9,15 @@ use kedge_protocol::messages::{DescribeClusterRequest, MetadataRequest, metadata
 use super::*;
 
 impl TestNode {
+    fn fence(&self, broker_id: BrokerId) {
+        let published = self.services.image.load();
+        let mut image = Image::clone(&published.image);
+        let known = image.cluster.brokers.get(&broker_id).unwrap();
+        let fenced = BrokerRegistration { fenced: true, ..BrokerRegistration::clone(known) };
+        image.cluster.brokers.insert(broker_id, fenced.into());
+        self.services.image.store(Published { image: Arc::new(image), ..published });
+    }
+
     /// The controller that Metadata and DescribeCluster name.
     async fn named_controller(&self) -> BrokerId {
         let metadata = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
@@ -35,13 +44,19 @@ async fn under_a_quorum_the_controller_is_a_live_broker() {
     let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
     assert_eq!(node.named_controller().await, 1);
     for (broker_id, named) in [(1, 2), (2, -1)] {
-        let published = node.services.image.load();
-        let mut image = Image::clone(&published.image);
-        let known = image.cluster.brokers.get(&broker_id).unwrap();
-        let fenced = BrokerRegistration { fenced: true, ..BrokerRegistration::clone(known) };
-        image.cluster.brokers.insert(broker_id, fenced.into());
-        node.services.image.store(Published { image: Arc::new(image), ..published });
+        node.fence(broker_id);
         assert_eq!(node.named_controller().await, named);
+    }
+}
+
+#[tokio::test]
+async fn a_fenced_broker_lists_itself_only_if_all_are_fenced() {
+    let node = TestNode::kraft().await;
+    for (fenced_id, listed_id) in [(1, 2), (2, 1)] {
+        node.fence(fenced_id);
+        let response = node.ask(12, &MetadataRequest { topics: None, ..Default::default() }).await.expect("served");
+        assert_eq!(Vec::from_iter(response.brokers.iter().map(|it| it.node_id)), [listed_id]);
+        assert!(response.topics.iter().flat_map(|topic| &topic.partitions).all(|it| it.leader_id != 1));
     }
 }
 

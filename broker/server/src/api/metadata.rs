@@ -51,8 +51,11 @@ pub(crate) async fn handle(
 ) -> Answer<MetadataResponse> {
     let image = broker.image.load().image;
     let view = View::new(&image, &context);
+    let asked_topics = request.topics.filter(|topics| context.api_version > 0 || !topics.is_empty());
+    // After a response with topics but no brokers, librdkafka forgets all addresses and does not connect again.
+    let lists_itself = view.reachable.is_empty() && asked_topics.as_ref().is_none_or(|topics| !topics.is_empty());
     let mut response = MetadataResponse {
-        brokers: view.brokers(broker.broker_id),
+        brokers: view.brokers(lists_itself.then_some(broker.broker_id)),
         cluster_id: Some(broker.cluster_id.clone()),
         controller_id: controller_id(&broker, &image, &context.listener_name),
         ..Default::default()
@@ -60,7 +63,7 @@ pub(crate) async fn handle(
     let is_same_for_all = context.authorizer.allows_all()
         && !request.include_cluster_authorized_operations
         && !request.include_topic_authorized_operations;
-    match request.topics.filter(|topics| context.api_version > 0 || !topics.is_empty()) {
+    match asked_topics {
         None if is_same_for_all => {
             let asked = (context.listener_name.clone(), context.api_version, response.controller_id);
             let encoded = broker.all_topics.answer(&image, asked, || {
@@ -177,12 +180,9 @@ impl<'a> View<'a> {
         View { image, context, reachable }
     }
 
-    /// If every broker is fenced, this one lists itself. librdkafka would otherwise forget all addresses, and not connect again.
-    fn brokers(&self, own_id: BrokerId) -> Vec<MetadataResponseBroker> {
-        let is_listed =
-            |broker: &BrokerRegistration| !broker.fenced || (self.reachable.is_empty() && broker.broker_id == own_id);
-        let listed = self.image.cluster.brokers.values().filter(|broker| is_listed(broker));
-        listed
+    fn brokers(&self, even_if_fenced: Option<BrokerId>) -> Vec<MetadataResponseBroker> {
+        let all = self.image.cluster.brokers.values();
+        all.filter(|broker| !broker.fenced || Some(broker.broker_id) == even_if_fenced)
             .filter_map(|broker| {
                 let endpoint = broker.listener(&self.context.listener_name)?;
                 Some(MetadataResponseBroker {

@@ -58,6 +58,8 @@ async fn a_fenced_broker_lists_itself_only_if_all_are_fenced() {
         assert_eq!(Vec::from_iter(response.brokers.iter().map(|it| it.node_id)), [listed_id]);
         assert!(response.topics.iter().flat_map(|topic| &topic.partitions).all(|it| it.leader_id != 1));
     }
+    let no_topics = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
+    assert_eq!(node.ask(12, &no_topics).await.expect("served").brokers, []);
 }
 
 /// One missing topic withheld the answer for all until the controller had created it, and that by the controller's own file.

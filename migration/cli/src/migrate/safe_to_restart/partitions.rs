@@ -64,7 +64,10 @@ impl Cluster {
     pub(super) async fn read_broker(mut self, node_id: BrokerId) -> Result<Option<Broker>, ToolError> {
         let all = metadata(&mut self.peer, None).await?;
         let mut addresses = addresses(&all);
-        if addresses.is_empty() {
+        // If all brokers are fenced, Kedge lists itself, except in a response without topics.
+        let is_fenced =
+            addresses.len() == 1 && metadata(&mut self.peer, Some(BTreeSet::new())).await?.brokers != all.brokers;
+        if addresses.is_empty() || is_fenced {
             return Err(ToolError(format!("{} has no metadata yet", self.address)));
         }
         let mut partitions = partitions_of(&all, node_id);

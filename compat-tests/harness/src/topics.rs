@@ -204,7 +204,7 @@ pub fn lose_a_log_dir(bootstrap: &str, topic: &str, broker_id: i32, log_dir: &Pa
     assert!((1..all.len()).contains(&lost), "{lost} of {} partitions are in {}", all.len(), log_dir.display());
     // The next high watermark checkpoint fails, in Apache Kafka and in Kedge, because a directory has the name of its temporary file.
     let obstacle = log_dir.join("replication-offset-checkpoint.tmp");
-    std::fs::create_dir(&obstacle).unwrap();
+    wait_for("the end of a checkpoint that is being written", || std::fs::create_dir(&obstacle));
     wait_for_partitions(bootstrap, topic, "the lost replicas are out, the others are in", SOON, |line| {
         if is_there(line.partition) {
             line.leader.is_some_and(|leader| leader != broker_id) && !line.isr.contains(&broker_id)

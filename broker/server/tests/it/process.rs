@@ -395,7 +395,8 @@ fn a_node_goes_on_without_one_disk_and_ends_without_any() {
     let (node, address) = start();
     assert!(produce(&address, "orders", 1, 60_000));
     // The next checkpoint of high watermarks, within 5 s, finds no place.
-    fs::create_dir(dir.path().join("data/replication-offset-checkpoint.tmp")).unwrap();
+    poll(|| fs::create_dir(dir.path().join("data/replication-offset-checkpoint.tmp")).ok())
+        .expect("a checkpoint that is being written ends");
     assert_eq!(node.exit_code(), Some(1));
     let text = fs::read_to_string(&log).unwrap();
     assert!(text.contains("Shutdown broker because all log dirs have failed"), "{text}");

@@ -1,5 +1,6 @@
 //! Crashes, lost power, damaged disks and failed links.
 
+mod all_fenced;
 mod chaos;
 mod controller_failover;
 mod damaged_logs;

@@ -68,7 +68,7 @@ impl Cluster {
         let is_fenced =
             addresses.len() == 1 && metadata(&mut self.peer, Some(BTreeSet::new())).await?.brokers != all.brokers;
         if addresses.is_empty() || is_fenced {
-            return Err(ToolError(format!("{} has no metadata yet", self.address)));
+            return Err(ToolError(format!("{} has no metadata yet, or all brokers are fenced", self.address)));
         }
         let mut partitions = partitions_of(&all, node_id);
         // Metadata omits a live broker that lacks the listener of the request. A dead one stays in an ISR only as its last member.

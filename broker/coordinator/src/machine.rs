@@ -65,10 +65,8 @@ impl Marker {
     /// As it stands in a log.
     pub fn batch(&self, wall_ms: i64) -> Bytes {
         let mut batch = in_transaction(self.producer).control();
-        // EndTxnMarker, version 0.
-        let [a, b, c, d] = self.coordinator_epoch.to_be_bytes();
         let control_type = if self.is_commit { ControlType::Commit } else { ControlType::Abort };
-        batch.append_control(wall_ms, control_type, &[0, 0, a, b, c, d]);
+        batch.append_transaction_marker(wall_ms, control_type, self.coordinator_epoch);
         batch.build()
     }
 }

@@ -234,6 +234,7 @@ impl LogError {
     pub fn corrupt_segment(&self) -> Option<i64> {
         let path = match self {
             LogError::Corrupt { path, .. } => path,
+            LogError::NotSaved(cause) => return cause.corrupt_segment(),
             LogError::Storage { operation: "read", path, source }
                 if is_bad_sector(source) && path.extension()? == "log" =>
             {

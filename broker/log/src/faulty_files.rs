@@ -69,6 +69,31 @@ pub trait Faults: Send + Sync + 'static {
     }
 }
 
+/// A part of one file that cannot be read, until a repair replaces the file.
+#[derive(Debug, Default)]
+pub struct BadSectors(Mutex<Option<(PathBuf, Range<u64>)>>);
+
+impl BadSectors {
+    /// Makes these bytes unreadable.
+    pub fn set(&self, path: &Path, positions: Range<u64>) {
+        *self.0.lock() = Some((path.to_owned(), positions));
+    }
+}
+
+impl Faults for BadSectors {
+    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
+        // The new file of that name is on other sectors.
+        self.0.lock().take_if(|(bad_path, _)| operation == Operation::Rename && bad_path == path);
+        Ok(())
+    }
+
+    fn has_bad_sector(&self, path: &Path, positions: Range<u64>) -> bool {
+        let bad = self.0.lock();
+        bad.as_ref()
+            .is_some_and(|(bad_path, bad)| bad_path == path && positions.start < bad.end && positions.end > bad.start)
+    }
+}
+
 /// How much of each file was synced. It outlives a process, as the page cache does.
 #[derive(Default)]
 pub struct PageCache {

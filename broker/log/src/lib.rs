@@ -56,7 +56,6 @@ mod meta_properties;
 mod names;
 mod partition_log;
 mod producer_state;
-mod rejected_batches;
 mod reserve;
 mod scan;
 mod scrub;
@@ -89,6 +88,7 @@ pub use producer_state::{
     ProducerStateError,
 };
 pub use reserve::{DiskSpace, Reserve};
+pub use scrub::LostMarkers;
 pub use truncated::TruncatedRetention;
 pub use verifications::Guard;
 pub use volume::Volume;

@@ -247,6 +247,11 @@ impl ProducerState {
         self.producers.get(&producer_id).is_some_and(|entry| entry.current_txn_start_offset.is_some())
     }
 
+    /// The first offset and the producer ID of each open transaction.
+    pub(crate) fn open_transactions(&self) -> impl Iterator<Item = (i64, i64)> {
+        self.ongoing.iter().map(|(first_offset, producer_id)| (*first_offset, *producer_id))
+    }
+
     /// First offset that a read_committed reader may not see: of an open transaction, or of one whose end is not replicated yet.
     pub fn first_unstable_offset(&self) -> Option<i64> {
         let ongoing = self.ongoing.keys().next();

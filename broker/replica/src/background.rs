@@ -77,6 +77,7 @@ impl ReplicaManager {
         let lacks_descriptors = |manager: &ReplicaManager| !manager.context.without_descriptors().is_empty();
         tasks.push(self.every_if(HOST_AGAIN_INTERVAL, lacks_descriptors, ReplicaManager::host_again));
         tasks.push(self.every(self.config.replica_lag_time_max / 2, |manager| {
+            manager.rejected_batches.write().expire(manager.context.now_ms());
             for partition in manager.not_idle() {
                 partition.shrink_isr_if_lagging();
             }
@@ -201,7 +202,7 @@ impl ReplicaManager {
         self.suspect_damage(topic_partition, problem);
         let _roles = self.lock_roles();
         let hit = self.online().into_iter().find(|partition| partition.log().topic_partition() == topic_partition);
-        if let (true, Some(partition)) = (problem.is_storage(), hit) {
+        if let Some(partition) = hit.filter(|partition| partition.is_disk_failure(problem)) {
             self.storage_failed(&partition);
         }
     }

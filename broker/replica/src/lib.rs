@@ -15,6 +15,7 @@
 //! - `watchdog`: keeps a log directory that hangs from stopping the others.
 //! - `last_replica`: syncs a partition to disk when only one in-sync replica is left.
 //! - `produce`, `fetch`: handle a request that covers many partitions, including its waiting.
+//! - `retries`: keeps a producer's later batches behind one that it has to retry.
 //! - `relay`: forwards produced records to a partition's leader on another broker.
 //! - `transactions`: the partition operations that transactions need.
 //! - `delete_records`: advances the log start offset on all replicas.
@@ -64,10 +65,10 @@ mod pipelining;
 mod produce;
 mod protocol;
 mod relay;
+mod retries;
 mod roles;
 mod scrub;
 mod scrubber;
-mod sequence_gaps;
 mod sweep;
 mod throttle;
 mod tiered;
@@ -153,6 +154,7 @@ pub struct ReplicaManager {
     hosted: HostedPartitions,
     fetchers: Arc<Fetchers>,
     relay: relay::Relay,
+    rejected_batches: RwLock<retries::RejectedBatches>,
     directory_moves: Arc<DirectoryMoves>,
     /// Incremental fetch sessions of consumers and followers.
     fetch_sessions: Mutex<FetchSessions>,
@@ -220,6 +222,7 @@ impl ReplicaManager {
             hosted: HostedPartitions::default(),
             fetchers,
             relay: relay::Relay::new(leaders),
+            rejected_batches: RwLock::default(),
             directory_moves: Arc::default(),
             has_image: AtomicBool::new(false),
             has_hosted: AtomicBool::new(false),

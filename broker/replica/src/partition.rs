@@ -36,7 +36,7 @@ use super::{
     idle_mark::IdleMark,
     leader::{LeaderState, Proposal, ProposalOutcome},
     metrics::{ReplicaMetrics, TopicMetrics},
-    sequence_gaps::SequenceGaps,
+    retries::SequenceGaps,
     throttle::IsThrottled,
     waiters::Waiters,
 };
@@ -533,11 +533,16 @@ impl Partition {
             warn!(partition = self.name(), %error, "log operation failed");
         }
         self.suspect_damage(error);
-        if error.is_storage() {
+        if self.is_disk_failure(error) {
             // Not here: callers hold the partition's lock.
             self.context.failed_logs.push(self.id);
         }
         code
+    }
+
+    /// Whether the log directory has to go offline. A bad sector is repaired instead, unless it has left a change half done.
+    pub(crate) fn is_disk_failure(&self, error: &LogError) -> bool {
+        error.is_storage() && (error.corrupt_segment().is_none() || self.log().is_offline())
     }
 
     /// Has a segment scrubbed soon if the error has met damage in it.

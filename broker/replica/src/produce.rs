@@ -6,10 +6,7 @@ use bytes::Bytes;
 use kedge_log::{Guard, LogError};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_net::blocking::may_hang;
-use kedge_protocol::{
-    ErrorCode,
-    batch::{BatchHeader, RecordFault},
-};
+use kedge_protocol::{ErrorCode, batch::RecordFault};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -186,9 +183,14 @@ impl ReplicaManager {
         zstd_allowed: bool,
     ) -> Result<(Arc<Partition>, LeaderAppend), ProduceFailure> {
         let metrics = &self.context.metrics;
-        let partition = self.find(id).inspect_err(|code| metrics.all_topics.appended(Err(*code)))?;
-        let appended =
-            may_hang(|| partition.append_as_leader(records, guard, required_acks, origin.into(), zstd_allowed));
+        let partition = self.find(id).inspect_err(|code| {
+            metrics.all_topics.appended(Err(*code));
+            self.note_rejected(id, records, *code);
+        })?;
+        let appended = may_hang(|| {
+            self.check_not_overtaking(&partition, records).map_err(AppendFailure::Refused)?;
+            partition.append_as_leader(records, guard, required_acks, origin.into(), zstd_allowed)
+        });
         let counted = match &appended {
             Ok(append) => Ok((append.new_records_count(), append.info.size_bytes)),
             Err(failure) => Err(failure.error_code()),
@@ -206,35 +208,13 @@ impl ReplicaManager {
                 match &failure {
                     AppendFailure::Log(error) if error.is_storage() => drop(partition.failed(error)),
                     AppendFailure::Log(error) => partition.suspect_damage(error),
-                    AppendFailure::Refused(_) if origin == AppendOrigin::Client => self.note_rejected(id, records),
                     AppendFailure::Refused(_) => {}
                 }
+                self.note_rejected(id, records, failure.error_code());
                 let code = self.code_for_producer(&partition, records, failure.error_code());
                 Err(ProduceFailure { code, ..failure.into() })
             }
         }
-    }
-
-    /// Notes that a client has to send this batch again, so that its later ones do not overtake it.
-    pub fn note_rejected(&self, id: TopicIdPartition, records: &[u8]) {
-        let Ok(partition) = self.find(id) else { return };
-        let Some(header) = BatchHeader::parse(records).ok().filter(BatchHeader::has_producer_id) else { return };
-        partition.sequence_gaps.lock().interrupt(self.context.now_ms());
-        if !partition.is_stalled() {
-            may_hang(|| partition.log().note_rejected(&header));
-        }
-    }
-
-    /// Makes the error for a batch retriable if it may only have overtaken one that the producer is about to send again.
-    fn code_for_producer(&self, partition: &Partition, records: &[u8], code: ErrorCode) -> ErrorCode {
-        let now = self.context.now_ms();
-        let mut gaps = partition.sequence_gaps.lock();
-        if code == ErrorCode::KAFKA_STORAGE_ERROR {
-            gaps.interrupt(now);
-        }
-        let is_early = code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-            && BatchHeader::parse(records).is_ok_and(|header| gaps.allows_retry(&header, now));
-        if is_early { ErrorCode::NOT_ENOUGH_REPLICAS } else { code }
     }
 }
 

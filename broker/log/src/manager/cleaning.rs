@@ -15,8 +15,8 @@ use crate::partition_log::PartitionLog;
 
 /// A look at all logs lines up another one for every so many that there are: what a cleaning costs does not grow with their number.
 const LOOKS_PER_CLEANING: usize = 100;
-/// How long a log is not cleaned after its output did not fit on the disk. It stays the filthiest, and the others need their turn.
-const DISK_FULL_PAUSE_MS: i64 = 300_000;
+/// How long a log is not cleaned after a full disk or a bad sector. It stays the filthiest, and the others need their turn.
+const RETRY_PAUSE_MS: i64 = 300_000;
 
 /// What `/metrics` shows of the cleaner.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -168,10 +168,10 @@ impl LogManager {
         Some((topic_partition, cleaned))
     }
 
-    /// Stops cleaning a log that has failed: for a while if the disk is full, and for good if the reason will not go away.
+    /// Stops cleaning a log that has failed: for a while if the disk is full or has a bad sector, and for good if the reason will not go away.
     fn leave_alone(&self, topic_partition: &TopicPartition, error: &LogError) {
-        if error.is_disk_full() {
-            let until = self.clock.monotonic_now() + DISK_FULL_PAUSE_MS;
+        if error.is_disk_full() || (error.is_storage() && error.corrupt_segment().is_some()) {
+            let until = self.clock.monotonic_now() + RETRY_PAUSE_MS;
             self.cleaning.state().paused_until.insert(topic_partition.clone(), until);
         } else if !error.is_storage() && !error.is_out_of_descriptors() {
             self.cleaning.state().uncleanable.insert(topic_partition.clone());

@@ -11,6 +11,7 @@ use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::names::TopicPartition;
 use crate::partition_log::{PartitionLog, RepairScope, Rewrite, VerifiedBatches};
+use crate::scrub::LostMarkers;
 
 /// It has the format of an offset checkpoint, with times instead of offsets. Apache Kafka ignores it.
 const SCRUB_CHECKPOINT: &str = "kedge-scrub-checkpoint";
@@ -70,6 +71,17 @@ impl Repair<'_> {
     /// Writes the next batches.
     pub fn push(&mut self, batches: &VerifiedBatches) -> Result<()> {
         self.rewrite.push(batches).map_err(|error| self.rewrite.explain(error))
+    }
+
+    /// Announces, before the first batch, that damaged records of the segment will be left out. `lost_markers` are those that an
+    /// earlier pass has found. They are written among the batches.
+    pub fn accept_loss(&mut self, lost_markers: LostMarkers) -> Result<()> {
+        self.rewrite.accept_loss(lost_markers).map_err(|error| self.rewrite.explain(error))
+    }
+
+    /// Ends a pass that [accepts a loss](Repair::accept_loss), and returns the transaction markers that the new segment still lacks.
+    pub fn lost_markers(&mut self) -> Result<LostMarkers> {
+        self.rewrite.lost_markers().map_err(|error| self.rewrite.explain(error))
     }
 
     /// Replaces the old segments. With `saves`, they are kept like truncated records, and their new paths are returned.

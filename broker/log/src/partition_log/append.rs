@@ -116,12 +116,8 @@ impl PartitionLog {
         if let Some(guard) = guard.filter(|_| !appender.producers.is_open(produced.header.producer_id)) {
             appender.verifications.admit(&produced.header, guard)?;
         }
-        match origin {
-            AppendOrigin::Client => {
-                self.check_space_for_client(&mut appender, &produced.header, records.len(), now_ms)?
-            }
-            _ => self.check_space(Writer::Coordinator, records.len())?,
-        }
+        let writer = if origin == AppendOrigin::Client { Writer::Producer } else { Writer::Coordinator };
+        self.check_space(writer, records.len())?;
 
         let base_offset = self.log_end_offset();
         let (head, body) = records.split_at(HEADER_SIZE_BYTES);
@@ -135,7 +131,6 @@ impl PartitionLog {
         self.write_set(&mut appender, config, &[&head, body], &[header], now_ms)?;
         self.note_leader_epoch(leader_epoch, base_offset);
         appender.verifications.appended(&header);
-        appender.rejected_batches.appended(&header);
         let aborted = appender.producers.apply(&header, marker);
         self.add_aborted(aborted)?;
         self.publish(&appender, header.next_offset());
@@ -150,23 +145,6 @@ impl PartitionLog {
             size_bytes: records.len(),
             is_duplicate: false,
         })
-    }
-
-    /// Rejects a client's batch if the disk is full, and keeps the producer's later batches behind it.
-    fn check_space_for_client(
-        &self,
-        appender: &mut Appender,
-        header: &BatchHeader,
-        size_bytes: usize,
-        now_ms: i64,
-    ) -> Result<()> {
-        appender.rejected_batches.admit(header)?;
-        self.check_space(Writer::Producer, size_bytes).inspect_err(|_| appender.note_rejected(header, now_ms))
-    }
-
-    /// Keeps a producer's later batches behind one that the caller rejects with a retriable error.
-    pub fn note_rejected(&self, header: &BatchHeader) {
-        self.appender().note_rejected(header, self.cache.clock().now_ms());
     }
 
     /// Appends batches that carry their offsets and leader epochs already: what a follower fetched, or a derived metadata log.
@@ -191,10 +169,6 @@ impl PartitionLog {
                     log_end_offset: expected_offset,
                 });
             }
-            if header.base_offset > expected_offset {
-                // They may be among the records that compaction has removed.
-                appender.rejected_batches = Default::default();
-            }
             expected_offset = header.next_offset();
         }
         let mut position = 0;
@@ -211,7 +185,6 @@ impl PartitionLog {
                     false => self.note_leader_epoch(header.partition_leader_epoch, header.base_offset),
                 }
                 appender.verifications.appended(header);
-                appender.rejected_batches.appended(header);
                 let aborted = appender.producers.apply(header, transaction_marker(header, batch));
                 self.add_aborted(aborted)?;
             }
@@ -350,14 +323,6 @@ impl PartitionLog {
             self.await_flush();
         }
         if self.log_end_offset() - self.recovery_point() >= config.flush_messages { self.flush() } else { Ok(()) }
-    }
-}
-
-impl Appender {
-    fn note_rejected(&mut self, header: &BatchHeader, now_ms: i64) {
-        if header.has_producer_id() && !self.producers.producers().contains_key(&header.producer_id) {
-            self.rejected_batches.rejected(header, now_ms);
-        }
     }
 }
 

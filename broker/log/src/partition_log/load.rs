@@ -503,7 +503,6 @@ impl Loader {
             epochs_file: Mutex::default(),
             appender: Mutex::new(Appender {
                 verifications: Default::default(),
-                rejected_batches: Default::default(),
                 epoch_markers: self.open.is_replica.then_some(self.epoch_markers),
                 producers,
                 snapshots: self.snapshots,

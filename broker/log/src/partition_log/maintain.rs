@@ -192,7 +192,7 @@ impl PartitionLog {
                     Ok(timestamp_ms) if now_ms - timestamp_ms > config.retention_ms => {}
                     Ok(_) => break,
                     // The segments before a damaged one still go. The next pass reports the damage.
-                    Err(LogError::Corrupt { .. }) if expired > 0 => break,
+                    Err(error) if error.corrupt_segment().is_some() && expired > 0 => break,
                     Err(error) => return Err(error),
                 }
             }
@@ -272,7 +272,7 @@ impl PartitionLog {
         let producers = match self.producers_before(&appender, end_offset) {
             // The end of the recovery computes the state.
             Err(LogError::KnownDamage { .. }) if self.is_recovering() => ProducerState::new(end_offset),
-            Err(problem) if problem.is_damage() => return Err(problem),
+            Err(problem) if problem.is_damage() || problem.corrupt_segment().is_some() => return Err(problem),
             read => self.or_offline(read)?,
         };
         // A segment that is deleted can be saved without a copy, so the first one is not merely emptied.
@@ -391,8 +391,6 @@ impl PartitionLog {
         drop(epochs);
         self.write_leader_epochs()?;
         appender.producers = ProducerState::new(start_offset);
-        // They may be among the records that this log skips.
-        appender.rejected_batches = Default::default();
         self.publish_unstable_offset(&appender.producers);
         Ok(())
     }
@@ -471,7 +469,6 @@ impl PartitionLog {
         let mut appender = self.appender();
         appender.producers.expire(now_ms, self.producer_expiration_ms);
         appender.verifications.expire(now_ms, self.producer_expiration_ms);
-        appender.rejected_batches.expire(now_ms, self.producer_expiration_ms);
     }
 
     /// Writes the topic id into `partition.metadata`, or checks it. [`LogError::InconsistentTopicId`] if another one is there.

@@ -41,7 +41,6 @@ use crate::files::{DirPath, FileCache};
 use crate::leader_epochs::{EpochEndOffset, LeaderEpochCache};
 use crate::names::TopicPartition;
 use crate::producer_state::{ProducerEntry, ProducerState, transaction_marker};
-use crate::rejected_batches::RejectedBatches;
 use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
 use crate::verifications::{Guard, Verifications};
@@ -106,7 +105,6 @@ struct LeaderEpochs {
 struct Appender {
     producers: ProducerState,
     verifications: Verifications,
-    rejected_batches: RejectedBatches,
     /// None for a log that has no use for them.
     epoch_markers: Option<BTreeSet<epoch_markers::EpochMarker>>,
     /// Offsets of the `.snapshot` files.
@@ -310,6 +308,11 @@ impl PartitionLog {
     pub fn producers(&self) -> Vec<(i64, ProducerEntry)> {
         let appender = self.appender();
         appender.producers.producers().iter().map(|(producer_id, entry)| (*producer_id, entry.clone())).collect()
+    }
+
+    /// Whether the log checks this producer's sequences. It accepts any sequence from an unknown one.
+    pub fn knows_producer(&self, producer_id: i64) -> bool {
+        self.appender().producers.producers().contains_key(&producer_id)
     }
 
     /// Leave for a batch of a transaction that begins with `sequence`, for [`PartitionLog::append_checked`].

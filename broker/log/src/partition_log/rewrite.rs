@@ -16,6 +16,7 @@ use crate::error::{LogError, Result};
 use crate::names::FileKind;
 use crate::producer_state::{EndedTransaction, ProducerState};
 use crate::reserve::Writer;
+use crate::scrub::{LostMarkers, MarkerCheck};
 use crate::segment::{Segment, SegmentWriter};
 
 const BUFFER_BYTES: usize = 1 << 20;
@@ -127,6 +128,10 @@ pub(crate) struct Rewrite {
     producers: ProducerState,
     /// The entries for the transaction indexes, by the offset of their marker.
     aborted: BTreeMap<i64, EndedTransaction>,
+    /// None unless damaged records are left out.
+    marker_check: Option<MarkerCheck>,
+    /// Those that are still to be written.
+    lost_markers: LostMarkers,
 }
 
 impl Rewrite {
@@ -153,7 +158,11 @@ impl Rewrite {
         let first = &segments[chosen.start];
         // The stored entries also know of batches that are lost or compacted away, but not of those that come back.
         let (producers, stored) = match scope {
-            RepairScope::Segment(_) => (log.snapshot_at(first.base_offset)?, first.transaction_index.entries()?),
+            // The snapshot does not know which transactions have ended in the batches below the log start offset.
+            RepairScope::Segment(_) => (
+                log.snapshot_at(first.base_offset)?.filter(|_| first.base_offset >= log.log_start_offset()),
+                first.transaction_index.entries()?,
+            ),
             RepairScope::WholeLog => {
                 log.check_space(Writer::Copy, log.size_bytes() as usize)?;
                 (None, Vec::new())
@@ -170,6 +179,8 @@ impl Rewrite {
             writer: None,
             producers: producers.unwrap_or_default(),
             aborted: stored.into_iter().map(|entry| (entry.last_offset, entry)).collect(),
+            marker_check: None,
+            lost_markers: LostMarkers::default(),
             sources: segments[chosen].to_vec(),
             log,
         })
@@ -183,7 +194,41 @@ impl Rewrite {
     pub(crate) fn push(&mut self, batches: &VerifiedBatches) -> Result<()> {
         self.log.check_space(Writer::Cleaner, batches.size_bytes())?;
         for batch in BatchIter::of_any_format(&batches.bytes) {
-            self.push_batch(&batch.map_err(LogError::ReplicatedBatch)?)?;
+            let batch = batch.map_err(LogError::ReplicatedBatch)?;
+            self.push_markers_before(batch.header.base_offset)?;
+            self.push_batch(&batch)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn accept_loss(&mut self, lost_markers: LostMarkers) -> Result<()> {
+        let start_offset = self.offsets().start;
+        let knows_producers =
+            start_offset <= self.log.log_start_offset() || self.producers.end_offset() == start_offset;
+        self.lost_markers = lost_markers;
+        self.marker_check = Some(MarkerCheck::new(
+            self.offsets(),
+            self.log.damage().into_iter().map(|part| part.offsets).collect(),
+            self.aborted.values().copied(),
+            knows_producers.then_some(&self.producers),
+            self.log.snapshot_at(self.end_offset)?,
+        ));
+        Ok(())
+    }
+
+    pub(crate) fn lost_markers(&mut self) -> Result<LostMarkers> {
+        self.push_markers_before(self.end_offset)?;
+        Ok(self.marker_check.take().map(|check| check.finish(&self.producers)).unwrap_or_default())
+    }
+
+    fn push_markers_before(&mut self, end_offset: i64) -> Result<()> {
+        while let Some(first) = self.lost_markers.by_offset.first_entry().filter(|first| *first.key() < end_offset) {
+            let (offset, marker) = first.remove_entry();
+            // Another replica may have restored and sent it meanwhile.
+            if offset >= self.next_offset {
+                let bytes = marker.batch(offset, self.log.leader_epoch_of(offset).unwrap_or(-1));
+                self.push_batch(&BatchIter::new(&bytes).flatten().next().expect("a marker is one batch"))?;
+            }
         }
         Ok(())
     }
@@ -208,7 +253,11 @@ impl Rewrite {
             self.begin_segment(self.next_offset.max(lowest_base_offset))?;
         }
         self.writer.as_mut().expect("a segment has begun").push(header, batch.bytes)?;
-        if let Some(entry) = self.producers.apply(header, transaction_marker(header, batch.bytes)) {
+        let marker = transaction_marker(header, batch.bytes);
+        if let Some(check) = &mut self.marker_check {
+            check.note(header, marker, &self.producers);
+        }
+        if let Some(entry) = self.producers.apply(header, marker) {
             self.aborted.entry(entry.last_offset).or_insert(entry);
         }
         // Otherwise it would remember every transaction as not replicated.

@@ -139,6 +139,13 @@ impl BatchBuilder {
         self.append(timestamp_ms, Some(&control_type.key_bytes()), Some(value), &[]);
     }
 
+    /// Appends the control record that ends a transaction: Kafka's `EndTxnMarker`, version 0.
+    pub fn append_transaction_marker(&mut self, timestamp_ms: i64, control_type: ControlType, coordinator_epoch: i32) {
+        let mut value = [0; 6];
+        value[2..].copy_from_slice(&coordinator_epoch.to_be_bytes());
+        self.append_control(timestamp_ms, control_type, &value);
+    }
+
     /// Number of records so far.
     pub fn records_count(&self) -> i32 {
         self.records_count

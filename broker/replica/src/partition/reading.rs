@@ -250,7 +250,7 @@ impl Partition {
         if slice.is_empty() { Err(code) } else { Ok(()) }
     }
 
-    /// As [`Partition::failed`], but damage that no scrub has marked gives `code`, and a bad sector leaves the directory online.
+    /// As [`Partition::failed`], but damage that no scrub has marked gives `code`.
     fn read_failed(&self, error: &LogError, code: ErrorCode) -> ErrorCode {
         if error.corrupt_segment().is_none() {
             return self.failed(error);

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::{Damage, LogError, PartitionLog, Repair, RepairScope, VerifiedBatches};
+use kedge_log::{Damage, LogError, LostMarkers, PartitionLog, Repair, RepairScope, VerifiedBatches};
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::may_block;
@@ -189,9 +189,10 @@ impl<'a> Repairer<'a> {
         let loses_records = plans.iter().any(|plan| matches!(plan, Plan::AcceptLoss));
         let source =
             plans.iter().find_map(|plan| if let Plan::CopyLog { source } = plan { Some(*source) } else { None });
-        let saved_in = match source.filter(|_| !loses_records) {
+        let saved_in = match source {
+            _ if loses_records => self.commit(self.remove_parts(parts, &plans).await?, true)?,
             Some(source) => self.commit(self.copy_log(source).await?, true)?,
-            None => self.commit(self.replace_parts(parts, &plans).await?, loses_records)?,
+            None => self.commit(self.replace_parts(parts, &plans, None).await?, false)?,
         };
         let partition = self.partition.name();
         let offsets: Vec<&Range<i64>> = parts.iter().map(|part| &part.offsets).collect();
@@ -210,8 +211,10 @@ impl<'a> Repairer<'a> {
     }
 
     async fn plan(&self, part: &Damage) -> Result<Plan, RepairError> {
+        // Recovery has rebuilt such a segment's transaction index, which no longer tells which markers are lost.
+        let is_accepted = self.accepted.contains(part) && !self.log.recovery_may_give_up(part);
         match self.plan_without_loss(part).await {
-            Err(error) if error.is_final() && (self.accepted.contains(part) || has_bug(PlantedBug::RepairGivesUp)) => {
+            Err(error) if error.is_final() && (is_accepted || has_bug(PlantedBug::RepairGivesUp)) => {
                 Ok(Plan::AcceptLoss)
             }
             planned => planned,
@@ -249,9 +252,41 @@ impl<'a> Repairer<'a> {
         part.offsets.start.max(self.log.log_start_offset())..part.offsets.end
     }
 
-    /// Writes one segment again: its own intact batches, and the other replicas' in between.
-    async fn replace_parts(&self, parts: &[Damage], plans: &[Plan]) -> Result<Repair<'a>, RepairError> {
+    /// Writes one segment without the records that no replica has. If transaction markers were among them, a second pass restores those.
+    async fn remove_parts(&self, parts: &[Damage], plans: &[Plan]) -> Result<Repair<'a>, RepairError> {
+        let partition = self.partition.name();
+        let mut repair = self.replace_parts(parts, plans, Some(LostMarkers::default())).await?;
+        let mut lost = may_block(|| repair.lost_markers())?;
+        if !lost.offsets().is_empty() {
+            info!(partition, offsets = ?lost.offsets(), "restoring transaction markers that were among the damaged records");
+            may_block(|| drop(repair));
+            repair = self.replace_parts(parts, plans, Some(lost)).await?;
+            lost = may_block(|| repair.lost_markers())?;
+        }
+        if !lost.offsets().is_empty() {
+            return Err(RepairError::PeerChanged);
+        }
+        if lost.is_uncertain {
+            warn!(
+                partition,
+                "cannot tell whether commit markers are lost, because a producer snapshot or a transaction index may be \
+                 missing. See \"Damaged records\" in docs/troubleshooting.md"
+            );
+        }
+        Ok(repair)
+    }
+
+    /// Writes one segment again: its own intact batches, and the other replicas' in between. `lost_markers` is None unless records are lost.
+    async fn replace_parts(
+        &self,
+        parts: &[Damage],
+        plans: &[Plan],
+        lost_markers: Option<LostMarkers>,
+    ) -> Result<Repair<'a>, RepairError> {
         let mut repair = self.begin(RepairScope::Segment(parts[0].segment_base_offset))?;
+        if let Some(lost_markers) = lost_markers {
+            may_block(|| repair.accept_loss(lost_markers))?;
+        }
         let mut rest = repair.offsets();
         for (part, plan) in parts.iter().zip(plans) {
             self.copy_own(&mut repair, rest.start..part.offsets.start).await?;

@@ -10,8 +10,8 @@ mod partition;
 mod recovery;
 mod relay;
 mod replication;
+mod retries;
 mod scrub;
-mod sequence_gaps;
 mod storage;
 
 use std::{

@@ -1,20 +1,16 @@
 //! Two brokers that repair each other's logs, over real sockets.
 
-use std::{
-    fs, io,
-    ops::Range,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use kedge_log::{
     CleanerMemory, LogConfig, PartitionLog,
-    faulty_files::{Faults, FaultyFileSystem, Operation},
+    faulty_files::{BadSectors, FaultyFileSystem},
 };
 use kedge_net::{
     rights::SCRUB_API,
     scrub_api::{Action, ReplicaStatus, ScrubRequest},
 };
-use kedge_protocol::batch::BatchIter;
+use kedge_protocol::batch::{BatchIter, ControlType};
 
 use super::{
     replication::{Pair, TIMEOUT, apache_pair, led_by, pair, pair_started_by, until},
@@ -340,24 +336,9 @@ async fn a_follower_that_catches_up_does_not_copy_a_damaged_leader_epoch() {
     assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
 }
 
-/// The file that cannot be read, until a repair replaces it.
-#[derive(Default)]
-struct BadSector(parking_lot::Mutex<Option<PathBuf>>);
-
-impl Faults for BadSector {
-    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
-        self.0.lock().take_if(|bad| operation == Operation::Rename && bad == path);
-        Ok(())
-    }
-
-    fn has_bad_sector(&self, path: &Path, _positions: Range<u64>) -> bool {
-        self.0.lock().as_deref() == Some(path)
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bad_sector_that_a_consumer_meets_is_repaired_and_its_directory_stays_online() {
-    let faults = Arc::new(BadSector::default());
+async fn a_bad_sector_that_a_reader_meets_is_repaired_and_its_directory_stays_online() {
+    let faults = Arc::new(BadSectors::default());
     let start = |broker_id| {
         let file_system = Arc::new(FaultyFileSystem { faults: faults.clone(), page_cache: Arc::default() });
         TestBroker::start_in(
@@ -369,8 +350,37 @@ async fn a_bad_sector_that_a_consumer_meets_is_repaired_and_its_directory_stays_
         )
     };
     let pair = filled(pair_started_by(start).await).await;
-    *faults.0.lock() = segments(&log(&pair, 0)).pop();
+    faults.set(&segments(&log(&pair, 0))[0], 0..u64::MAX);
     assert_eq!(consume(&pair, 0, 0), Err(ErrorCode::KAFKA_STORAGE_ERROR));
     until(|| consume(&pair, 0, 0) == Ok(RECORDS as usize)).await;
     assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
+
+    faults.set(&segments(&log(&pair, 0))[0], 0..u64::MAX);
+    let error = log(&pair, 0).offset_for_timestamp(0).unwrap_err();
+    assert_eq!(pair.brokers[0].manager.find(id(0)).unwrap().failed(&error), ErrorCode::KAFKA_STORAGE_ERROR);
+    until(|| log(&pair, 0).offset_for_timestamp(0).is_ok()).await;
+    assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS + 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transaction_markers_that_no_replica_has_are_written_again() {
+    let pair = filled(pair().await).await;
+    for outcome in [ControlType::Commit, ControlType::Abort, ControlType::Commit] {
+        let in_transaction = || BatchBuilder::new(0).producer(7, 3, -1).transactional();
+        let mut records = in_transaction();
+        records.append(1, None, Some(b"value"), &[]);
+        let mut marker = in_transaction().control();
+        marker.append_transaction_marker(1, outcome, 0);
+        for batch in [records, marker] {
+            pair.brokers[0].manager.append(id(0), batch.build(), -1, AppendOrigin::Coordinator, TIMEOUT).await.unwrap();
+        }
+    }
+    let intact = content(&log(&pair, 0));
+    for index in [0, 1] {
+        [1, 3, 5].into_iter().for_each(|step| flip(&log(&pair, index), RECORDS + step, IN_VALUE));
+    }
+    assert!(run_scrub(&pair, &[0, 1], Action::Repair).await.iter().all(Option::is_some));
+    assert_eq!(run_scrub(&pair, &[0], Action::AcceptLoss).await, [None]);
+    until(|| log(&pair, 1).damage().is_empty()).await;
+    assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
 }

@@ -74,6 +74,9 @@ pub(crate) async fn handle(
                 Some(code) => Err(code),
                 None => admit(&image, &context, acks, &topic.name, data.index),
             };
+            if admitted == Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
+                broker.replicas.note_unknown_partition(&topic.name, data.index, &records);
+            }
             let admitted = admitted.and_then(|id| {
                 entries.push((id, as_batch(records, context.api_version, &mut room_bytes)?));
                 Ok(id)
@@ -198,9 +201,7 @@ async fn append_in_transaction(
         match header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered")) {
             Ok(guard) => broker.replicas.append_to(&mut appends, id, records, guard),
             Err(error) => {
-                if error == ErrorCode::NOT_LEADER_OR_FOLLOWER {
-                    broker.replicas.note_rejected(id, &records);
-                }
+                broker.replicas.note_rejected(id, &records, error);
                 appends.refuse(unverified(error, context.api_version));
             }
         }

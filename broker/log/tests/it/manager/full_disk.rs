@@ -133,18 +133,6 @@ fn the_last_measurement_stands_while_the_disk_cannot_be_measured() {
 }
 
 #[test]
-fn a_later_batch_does_not_overtake_the_rejected_first_batch_of_a_producer() {
-    let case = Case::new(None);
-    let log = case.log("orders", LogConfig::default());
-    let send = |sequence| log.append_as_leader(&batch(START_MS, 1, 10, Some((7, 0, sequence))), of_client(0));
-    case.leave(RESERVE_BYTES);
-    assert!(send(0).unwrap_err().is_disk_full());
-    case.leave(2 * RESERVE_BYTES);
-    assert_eq!(send(1).unwrap_err().error_code(), kedge_protocol::ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
-    assert_eq!([0, 1].map(|sequence| send(sequence).unwrap().first_offset), [0, 1]);
-}
-
-#[test]
 fn a_new_partition_avoids_a_full_log_directory() {
     let case = Case::open(&["a", "b"], None).unwrap();
     case.leave(RESERVE_BYTES / 2);

@@ -6,6 +6,7 @@ mod damage;
 mod descriptors;
 mod full_disk;
 mod futures;
+mod lost_markers;
 mod lost_records;
 mod old_kafka;
 mod recovery;

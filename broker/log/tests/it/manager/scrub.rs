@@ -1,12 +1,12 @@
 //! Scrub and repair of one log, with an intact copy of it as the other replica.
 
-use std::{fs, io, ops::Range, path::Path, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, ops::Range, path::Path, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use kedge_log::{
     AppendOptions, AppendOrigin, CleanerMemory, Findings, LogConfig, LogError, LogManager, PartitionLog, RepairScope,
     SliceCheck,
-    faulty_files::{Faults, FaultyFileSystem, Operation},
+    faulty_files::{BadSectors, FaultyFileSystem},
 };
 use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType};
 
@@ -217,21 +217,6 @@ fn a_lost_segment_is_a_gap_that_another_replica_can_fill() {
     assert_eq!(answers(&replica.log), answers(&source.log));
 }
 
-/// Fails every read that touches the second block of one file.
-struct BadSector(parking_lot::Mutex<Option<PathBuf>>);
-
-impl Faults for BadSector {
-    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
-        // The new file of that name is on other sectors.
-        self.0.lock().take_if(|bad| operation == Operation::Rename && bad == path);
-        Ok(())
-    }
-
-    fn has_bad_sector(&self, path: &Path, positions: Range<u64>) -> bool {
-        self.0.lock().as_deref() == Some(path) && positions.start < 8_192 && positions.end > 4_096
-    }
-}
-
 #[test]
 fn a_sector_that_cannot_be_read_is_damage_and_not_a_failed_disk() {
     let [bench, other] = [Bench::fast(), Bench::fast()].map(|bench| {
@@ -242,7 +227,8 @@ fn a_sector_that_cannot_be_read_is_damage_and_not_a_failed_disk() {
         bench
     });
     let source = start(&other);
-    let faults = Arc::new(BadSector(Some(files(&bench, "log")[0].clone()).into()));
+    let faults = Arc::new(BadSectors::default());
+    faults.set(&files(&bench, "log")[0], 4_096..8_192);
     let file_system = Arc::new(FaultyFileSystem { faults, page_cache: Arc::default() });
     let (manager, _) = bench.try_open_on(file_system, bench.config(&["d1"])).unwrap();
     configure_all(&manager, &manager.defaults());

@@ -68,3 +68,17 @@ async fn only_a_request_that_is_appended_here_waits_in_the_pipeline() {
     assert!(matches!(begin(-1, 2, &[0, 1]).await, (Progress::Deferred(_), 2)), "broker 2 leads orders-1");
     assert!(matches!(begin(-1, 9, &[0]).await, (Progress::Done(_), 2)), "it is refused");
 }
+
+#[tokio::test]
+async fn a_first_batch_is_not_overtaken_if_it_came_before_the_metadata_of_its_topic() {
+    let node = TestNode::kraft().await;
+    let published = node.services.image.load();
+    let without_topics = Image { topics: Default::default(), ..Image::clone(&published.image) };
+    node.services.image.store(Published { image: Arc::new(without_topics), stamp: published.stamp });
+    drop(node.begin_produce(1, 0, &[0]).await.finished().await);
+    node.services.image.store(published);
+    for (sequence, log_end_offset) in [(1, 0), (0, 1), (1, 2)] {
+        drop(node.begin_produce(1, sequence, &[0]).await.finished().await);
+        assert_eq!(node.log_end_offset(), log_end_offset, "after sequence {sequence}");
+    }
+}

@@ -1,4 +1,4 @@
-//! Decides when a batch that is out of order gets a retriable error (`docs/decisions/0034-out-of-order-batches.md`). Pure.
+//! Decides when a batch that is out of order gets a retriable error. Pure.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +24,18 @@ impl SequenceGaps {
     /// Producers have to send batches again, so their later ones can arrive first.
     pub(crate) fn interrupt(&mut self, now: MonotonicTime) {
         *self = SequenceGaps { interrupted_at: Some(now), batches: BTreeMap::new() };
+    }
+
+    /// The same for one producer. The others still learn of a permanent gap in time.
+    pub(crate) fn interrupt_producer(&mut self, producer_id: i64, now: MonotonicTime) {
+        self.interrupted_at = Some(now);
+        if self.batches.len() >= BATCHES_MAX {
+            self.batches.clear();
+        }
+        let of_producer = (producer_id, i16::MIN, i32::MIN)..=(producer_id, i16::MAX, i32::MAX);
+        while let Some((&batch, _)) = self.batches.range(of_producer.clone()).next() {
+            self.batches.remove(&batch);
+        }
     }
 
     /// Whether a batch that is out of order should just be retried.

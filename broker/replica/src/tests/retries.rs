@@ -1,5 +1,16 @@
 //! Batches of an idempotent producer that arrive out of order.
 
+use std::{
+    io,
+    path::Path,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use kedge_log::{
+    DiskSpace,
+    faulty_files::{Faults, FaultyFileSystem, Operation},
+};
+
 use super::*;
 use crate::AppendOrigin;
 
@@ -63,5 +74,52 @@ async fn the_first_batch_of_a_producer_is_not_overtaken_after_a_rejection() {
         for (sequence, expected) in [(2, RETRY), (1, RETRY), (0, Ok(0)), (1, Ok(1))] {
             assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_was_rejected_before_its_log_existed_is_awaited_for_a_minute() {
+    for (waited_ms, expected) in [(29_999, RETRY), (30_000, Ok(0))] {
+        let broker = TestBroker::start(1).with_cluster([0; 3]);
+        broker.learn([with_replicas(&[2], state(id(0), 2, 0, &[2], 0))]);
+        assert_eq!(send(&broker, 0).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+        broker.learn([led_in(1)]);
+        broker.clock.advance(30_000);
+        assert_eq!(send(&broker, 1).await, RETRY);
+        broker.clock.advance(waited_ms);
+        assert_eq!(send(&broker, 1).await, expected);
+    }
+}
+
+#[derive(Default)]
+struct Disk {
+    is_full: AtomicBool,
+}
+
+impl Faults for Disk {
+    fn before(&self, _: Operation, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn space(&self, _: &Path) -> Option<DiskSpace> {
+        let usable_bytes = if self.is_full.load(Ordering::Relaxed) { 0 } else { 1 << 40 };
+        Some(DiskSpace { total_bytes: 1 << 40, usable_bytes })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_batch_that_met_a_full_disk_is_not_overtaken() {
+    let disk = Arc::new(Disk::default());
+    let file_system = Arc::new(FaultyFileSystem { faults: disk.clone(), page_cache: Arc::default() });
+    let broker =
+        TestBroker::start_in(tempfile::tempdir().unwrap(), &[""], ReplicaConfig::for_test(1), kraft(), file_system);
+    let broker = broker.with_cluster([0; 3]);
+    broker.learn([led_in(0)]);
+    for (is_full, sequence, expected) in
+        [(true, 0, Err(ErrorCode::KAFKA_STORAGE_ERROR)), (false, 1, RETRY), (false, 0, Ok(0)), (false, 1, Ok(1))]
+    {
+        disk.is_full.store(is_full, Ordering::Relaxed);
+        broker.clock.advance(1_000);
+        assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
     }
 }

@@ -1,0 +1,73 @@
+//! Keeps an idempotent producer's later batches behind one that it has to retry (`docs/decisions/0034-out-of-order-batches.md`).
+//!
+//! - `sequence_gaps` is for producers that the log knows. The log rejects their later batches, and only the error code changes.
+//! - `rejected_batches` is for the others, whose later batches the log would accept.
+
+mod rejected_batches;
+mod sequence_gaps;
+
+use kedge_metadata_state::TopicIdPartition;
+use kedge_protocol::{ErrorCode, batch::BatchHeader};
+
+use self::rejected_batches::ProducerPartition;
+pub(crate) use self::{rejected_batches::RejectedBatches, sequence_gaps::SequenceGaps};
+use crate::{Partition, ReplicaManager};
+
+/// Every client retries it, and it means that nothing was written.
+const RETRY: ErrorCode = ErrorCode::NOT_ENOUGH_REPLICAS;
+
+impl ReplicaManager {
+    /// Notes that a batch was not appended. If the producer retries after `code`, its later batches must not overtake this one.
+    pub fn note_rejected(&self, id: TopicIdPartition, records: &[u8], code: ErrorCode) {
+        let Some(header) = sequenced_header(records).filter(|_| code.is_retriable()) else { return };
+        let now = self.context.now_ms();
+        let key = ProducerPartition::new(id.topic_id, id.partition_id, &header);
+        self.rejected_batches.write().insert(key, header.base_sequence, now);
+        if let Ok(partition) = self.find(id) {
+            partition.sequence_gaps.lock().interrupt_producer(header.producer_id, now);
+        }
+    }
+
+    /// The same for a partition that this broker does not know. The client may have heard of a new one first.
+    pub fn note_unknown_partition(&self, topic_name: &str, partition_id: i32, records: &[u8]) {
+        let Some(header) = sequenced_header(records) else { return };
+        let key = ProducerPartition::new(topic_name, partition_id, &header);
+        self.rejected_batches.write().insert(key, header.base_sequence, self.context.now_ms());
+    }
+
+    /// Fails if the log would accept this batch before an earlier one that was rejected.
+    pub(crate) fn check_not_overtaking(&self, partition: &Partition, records: &[u8]) -> Result<(), ErrorCode> {
+        if self.rejected_batches.read().is_empty() {
+            return Ok(());
+        }
+        let Some(header) = sequenced_header(records) else { return Ok(()) };
+        let TopicIdPartition { topic_id, partition_id } = partition.id();
+        let by_id = ProducerPartition::new(topic_id, partition_id, &header);
+        let by_name = ProducerPartition::new(partition.topic_name(), partition_id, &header);
+        for key in [by_id, by_name] {
+            let earliest = self.rejected_batches.read().earliest(key, self.context.now_ms());
+            if earliest.is_none_or(|earliest| header.base_sequence <= earliest) {
+                continue;
+            }
+            if !partition.with_leader(-1, |log, _, _| Ok(log.knows_producer(header.producer_id)))? {
+                return Err(RETRY);
+            }
+            self.rejected_batches.write().remove(key);
+        }
+        Ok(())
+    }
+
+    /// Makes the error for a batch retriable if it may only have overtaken one that the producer is about to send again.
+    pub(crate) fn code_for_producer(&self, partition: &Partition, records: &[u8], code: ErrorCode) -> ErrorCode {
+        let allows_retry =
+            |header: BatchHeader| partition.sequence_gaps.lock().allows_retry(&header, self.context.now_ms());
+        let is_early =
+            code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER && sequenced_header(records).is_some_and(allows_retry);
+        if is_early { RETRY } else { code }
+    }
+}
+
+/// None for the batches of coordinators, and of producers that are not idempotent.
+fn sequenced_header(records: &[u8]) -> Option<BatchHeader> {
+    BatchHeader::parse(records).ok().filter(|header| header.has_producer_id() && header.base_sequence >= 0)
+}

@@ -24,6 +24,15 @@ pub struct Damage {
 }
 
 impl Damage {
+    /// Its first and last offset for a message, as `kedge scrub` shows them.
+    pub fn describe_offsets(&self) -> String {
+        match self.offsets.end - self.offsets.start {
+            ..=0 => format!("none, before {}", self.offsets.start),
+            1 => self.offsets.start.to_string(),
+            _ => format!("{} to {}", self.offsets.start, self.offsets.end - 1),
+        }
+    }
+
     /// Whether one of these offsets may be in the damaged part.
     pub fn overlaps(&self, offsets: &Range<i64>) -> bool {
         self.offsets.start.max(offsets.start) < self.offsets.end.min(offsets.end)

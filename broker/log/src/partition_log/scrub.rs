@@ -259,7 +259,7 @@ impl PartitionLog {
         let known = segment.damage();
         if let Some(first) = damage.iter().find(|found| known.as_ref().is_none_or(|known| !known.contains(found))) {
             tracing::error!(
-                offsets = ?first.offsets,
+                offsets = first.describe_offsets(),
                 damaged_parts = damage.len(),
                 "{} is damaged at byte {}: {}. This replica does not serve these records until it is repaired",
                 segment.log.path().display(),

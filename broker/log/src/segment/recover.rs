@@ -96,7 +96,7 @@ impl Segment {
         }
         if let Some(first) = damage.first() {
             tracing::error!(
-                offsets = ?first.offsets,
+                offsets = first.describe_offsets(),
                 damaged_parts = damage.len(),
                 "{} is damaged at byte {}: {}. This replica neither leads nor follows until it is repaired",
                 path.display(),

@@ -160,7 +160,7 @@ impl Partition {
                 leader = image.leader,
                 log_ends = ?candidate.log_ends,
                 brokers = ?candidate.awaited,
-                "an unclean election has ended the wait for these brokers. Records that only they have are lost"
+                "an unclean election has ended the wait for these brokers. If only they have some records, those are lost"
             );
         } else if image.leader != self.context.broker_id && candidate.log_ends.contains_key(&image.leader) {
             info!(

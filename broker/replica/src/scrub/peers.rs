@@ -52,7 +52,7 @@ pub(super) struct NoCopy {
 }
 
 fn reasons(misses: &[(BrokerId, Miss)]) -> String {
-    let mut text = if misses.is_empty() { ", because there is none".to_owned() } else { String::new() };
+    let mut text = if misses.is_empty() { "; the partition has only this replica".to_owned() } else { String::new() };
     for (broker_id, miss) in misses {
         // Writing to a string cannot fail.
         let _ = write!(text, "; broker {broker_id} {miss}");

@@ -195,7 +195,7 @@ impl<'a> Repairer<'a> {
             None => self.commit(self.replace_parts(parts, &plans, None).await?, false)?,
         };
         let partition = self.partition.name();
-        let offsets: Vec<&Range<i64>> = parts.iter().map(|part| &part.offsets).collect();
+        let offsets: Vec<String> = parts.iter().map(Damage::describe_offsets).collect();
         if loses_records {
             warn!(
                 partition,

@@ -1,4 +1,4 @@
-# Prometheus alert rules for a migration from ZooKeeper to KRaft. Add this file to rule_files, and scrape every Kedge node.
+# Prometheus alert rules for a migration from ZooKeeper to KRaft, and for disks. Add this file to rule_files, and scrape every Kedge node.
 # The rules assume one Prometheus job for each Kafka cluster.
 groups:
   - name: kedge-migration
@@ -93,3 +93,49 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader."
           description: "Start the brokers that hold their last in-sync replicas."
+  - name: kedge-storage
+    rules:
+      - alert: KedgeLogDirectoryAlmostFull
+        expr: kedge_log_directory_usable_bytes < 2 * kedge_log_directory_reserve_bytes
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.logDirectory }} rejects records, or is about to."
+          description: "Free some space, or lower the retention. Writes resume by themselves."
+      - alert: KedgeLogDirectoryStalled
+        expr: kedge_log_directory_stalled > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.logDirectory }} does not respond."
+          description: "Its partitions are not served. The directory goes offline after kedge.log.dir.io.timeout.ms."
+      - alert: KedgeLogDirectoryOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} log directories are offline."
+          description: "Repair or replace the disk, and restart the broker."
+      - alert: KedgeDamagedReplicas
+        expr: kedge_log_damaged_replicas > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} replicas have damaged records that are not repaired."
+          description: "kedge scrub --describe shows what the repair waits for."
+      - alert: KedgeCommittedRecordsTruncated
+        expr: kedge_server_truncations_below_high_watermark_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The broker has truncated committed records since it started."
+          description: "Its log names the files in which it has saved them. Read them with kedge dump-log."
+      - alert: KedgePartitionsUnderMinIsr
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions reject records with acks=all."
+          description: "Start the stopped brokers. Begin with those that kedge_server_partitions_waiting_for_broker names."

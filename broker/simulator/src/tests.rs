@@ -72,12 +72,9 @@ fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
     for is_on_zookeeper in [false, true] {
         let how = How { has_data_loss: true, has_partitions: true, is_on_zookeeper, ..How::default() };
         all_end_well(how, 0..seed_count(SHORT_SEEDS, SEEDS), &waypoints);
+        let how = How { has_data_loss: true, has_transactions: true, is_on_zookeeper, ..How::default() };
+        all_end_well(how, 0..seed_count(4, SEEDS / 2), &[]);
     }
-    all_end_well(
-        How { has_data_loss: true, has_transactions: true, ..How::default() },
-        0..seed_count(4, SEEDS / 2),
-        &[],
-    );
 }
 
 #[test]

@@ -89,6 +89,22 @@ fn damage_after_a_clean_shutdown_in_dual() {
     nothing_is_lost("lost_tail_dual", Mode::Dual, damage_logs);
 }
 
+#[cfg(feature = "long")]
+#[test]
+fn a_damaged_topic_id_in_kraft_mode() {
+    nothing_is_lost("lost_topic_id", Mode::KRaft, |cluster| {
+        let broker = &mut cluster.brokers[0];
+        broker.stop();
+        for partition in 0..PARTITIONS {
+            let path = segment(&broker.config, TOPIC, partition).unwrap().with_file_name("partition.metadata");
+            let mut bytes = fs::read(&path).unwrap();
+            let in_topic_id = bytes.len() - 10;
+            bytes[in_topic_id] = if bytes[in_topic_id] == b'B' { b'C' } else { b'B' };
+            fs::write(&path, bytes).unwrap();
+        }
+    });
+}
+
 #[test]
 fn after_an_unclean_election_the_followers_keep_the_lost_records() {
     let (mut cluster, mut load) = with_one_broker_left("lost_disk_unclean", Mode::KRaft);

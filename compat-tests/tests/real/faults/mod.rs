@@ -16,6 +16,8 @@ mod long_disk_faults;
 mod long_lost_replica;
 #[cfg(feature = "long")]
 mod long_network_faults;
+#[cfg(feature = "long")]
+mod long_repair_with_apache;
 mod lost_replica;
 mod n_minus_one;
 mod one_identity;

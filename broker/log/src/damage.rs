@@ -24,7 +24,7 @@ pub struct Damage {
 }
 
 impl Damage {
-    /// Its first and last offset for a message, as `kedge scrub` shows them.
+    /// Its first and last offset, for a message.
     pub fn describe_offsets(&self) -> String {
         match self.offsets.end - self.offsets.start {
             ..=0 => format!("none, before {}", self.offsets.start),

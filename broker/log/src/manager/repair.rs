@@ -76,7 +76,8 @@ impl Repair<'_> {
     /// Announces, before the first batch, that damaged records of the segment will be left out. `lost_markers` are those that an
     /// earlier pass has found. They are written among the batches.
     pub fn accept_loss(&mut self, lost_markers: LostMarkers) -> Result<()> {
-        self.rewrite.accept_loss(lost_markers).map_err(|error| self.rewrite.explain(error))
+        let cleaned_to = self.manager.dirs[self.placed.dir].cleaned_offset(self.placed.log.topic_partition());
+        self.rewrite.accept_loss(lost_markers, cleaned_to).map_err(|error| self.rewrite.explain(error))
     }
 
     /// Ends a pass that [accepts a loss](Repair::accept_loss), and returns the transaction markers that the new segment still lacks.

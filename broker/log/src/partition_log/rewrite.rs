@@ -201,7 +201,8 @@ impl Rewrite {
         Ok(())
     }
 
-    pub(crate) fn accept_loss(&mut self, lost_markers: LostMarkers) -> Result<()> {
+    /// `cleaned_to` is the offset up to which the cleaner has compacted the log.
+    pub(crate) fn accept_loss(&mut self, lost_markers: LostMarkers, cleaned_to: Option<i64>) -> Result<()> {
         let start_offset = self.offsets().start;
         let knows_producers =
             start_offset <= self.log.log_start_offset() || self.producers.end_offset() == start_offset;
@@ -212,13 +213,16 @@ impl Rewrite {
             self.aborted.values().copied(),
             knows_producers.then_some(&self.producers),
             self.log.snapshot_at(self.end_offset)?,
+            cleaned_to.is_some_and(|cleaned_to| cleaned_to > start_offset),
         ));
         Ok(())
     }
 
     pub(crate) fn lost_markers(&mut self) -> Result<LostMarkers> {
         self.push_markers_before(self.end_offset)?;
-        Ok(self.marker_check.take().map(|check| check.finish(&self.producers)).unwrap_or_default())
+        let mut lost = self.marker_check.take().map(|check| check.finish(&self.producers)).unwrap_or_default();
+        lost.is_uncertain |= self.lost_markers.is_uncertain;
+        Ok(lost)
     }
 
     fn push_markers_before(&mut self, end_offset: i64) -> Result<()> {

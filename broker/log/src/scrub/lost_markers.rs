@@ -18,7 +18,7 @@ use crate::producer_state::{EndTransaction, EndedTransaction, ProducerState};
 #[derive(Debug, Default)]
 pub struct LostMarkers {
     pub(crate) by_offset: BTreeMap<i64, LostMarker>,
-    /// Whether more commit markers may be lost, because a producer snapshot or entries of the transaction index are missing too.
+    /// Whether more commit markers may be lost, for example because a producer snapshot is missing too.
     pub is_uncertain: bool,
 }
 
@@ -40,6 +40,17 @@ pub(crate) struct LostMarker {
 }
 
 impl LostMarker {
+    fn new(control_type: ControlType, producer_id: i64, producers: &ProducerState) -> LostMarker {
+        let known = producers.producers().get(&producer_id);
+        LostMarker {
+            control_type,
+            producer_id,
+            producer_epoch: known.map_or(0, |known| known.producer_epoch),
+            coordinator_epoch: known.map_or(0, |known| known.coordinator_epoch.max(0)),
+            timestamp_ms: known.map_or(-1, |known| known.last_timestamp_ms),
+        }
+    }
+
     pub(crate) fn batch(&self, offset: i64, leader_epoch: i32) -> Bytes {
         let mut batch = BatchBuilder::new(offset)
             .partition_leader_epoch(leader_epoch)
@@ -60,6 +71,7 @@ enum Event {
 
 /// The check of one segment. It is shown the batches that remain, in order.
 pub(crate) struct MarkerCheck {
+    start_offset: i64,
     /// The offsets from the end of the last batch to the end of the segment.
     remaining: Range<i64>,
     damaged: Vec<Range<i64>>,
@@ -70,6 +82,11 @@ pub(crate) struct MarkerCheck {
     /// For each producer with an open transaction, the offset after its last batch.
     open: BTreeMap<i64, i64>,
     producers_after: Option<ProducerState>,
+    /// Compaction removes aborted records together with their entries, so an abort marker without an entry is then normal.
+    is_compacted: bool,
+    /// The commits of transactions without a batch in a compacted segment, each with its possible offsets. Compaction may have
+    /// removed those transactions, so they get only the lost offsets that the others leave.
+    postponed: Vec<(Range<i64>, LostMarker)>,
     /// A lost transaction index looks like that of a segment without aborted transactions.
     has_index: bool,
     /// Whether an intact abort marker lacks its entry in the index. A missing entry then proves no commit.
@@ -85,6 +102,7 @@ impl MarkerCheck {
         aborted: impl Iterator<Item = EndedTransaction>,
         producers_before: Option<&ProducerState>,
         producers_after: Option<ProducerState>,
+        is_compacted: bool,
     ) -> MarkerCheck {
         let mut events = BTreeSet::new();
         for entry in aborted {
@@ -99,11 +117,14 @@ impl MarkerCheck {
         let open = producers_before.into_iter().flat_map(ProducerState::open_transactions);
         MarkerCheck {
             open: open.map(|(_, producer_id)| (producer_id, offsets.start)).collect(),
+            start_offset: offsets.start,
             remaining: offsets,
             damaged,
             lost: Vec::new(),
             events,
             producers_after,
+            is_compacted,
+            postponed: Vec::new(),
             has_index,
             is_index_incomplete: false,
             found: LostMarkers { by_offset: BTreeMap::new(), is_uncertain: producers_before.is_none() },
@@ -116,7 +137,7 @@ impl MarkerCheck {
         self.remaining.start = header.next_offset();
         if marker.is_some_and(|marker| marker.control_type == ControlType::Abort) {
             // An entry in the index would have ended the transaction. Either this marker aborts nothing, or its entry is missing.
-            if let Some(&from) = self.open.get(&header.producer_id) {
+            if let Some(&from) = self.open.get(&header.producer_id).filter(|_| !self.is_compacted) {
                 self.is_index_incomplete |=
                     !self.has_index || self.unused_lost_offset(from..header.base_offset).is_none();
             }
@@ -139,6 +160,9 @@ impl MarkerCheck {
                 None => self.found.is_uncertain = true,
             }
         }
+        for (among, marker) in std::mem::take(&mut self.postponed) {
+            self.restore(among, marker);
+        }
         if self.is_index_incomplete {
             self.found.by_offset.retain(|_, marker| marker.control_type == ControlType::Abort);
             self.found.is_uncertain = true;
@@ -159,7 +183,7 @@ impl MarkerCheck {
                 Event::Begin => self.commit_before(at, producer_id, producers),
                 Event::Abort => {
                     self.open.remove(&producer_id);
-                    self.restore(at..at + 1, ControlType::Abort, producer_id, producers);
+                    self.restore(at..at + 1, LostMarker::new(ControlType::Abort, producer_id, producers));
                 }
             }
         }
@@ -167,23 +191,22 @@ impl MarkerCheck {
 
     /// The producer had no open transaction at `offset`.
     fn commit_before(&mut self, offset: i64, producer_id: i64, producers: &ProducerState) {
-        if let Some(from) = self.open.remove(&producer_id) {
-            self.restore(from..offset, ControlType::Commit, producer_id, producers);
+        let Some(from) = self.open.remove(&producer_id) else { return };
+        let marker = LostMarker::new(ControlType::Commit, producer_id, producers);
+        if self.is_compacted && from == self.start_offset {
+            self.postponed.push((from..offset, marker));
+        } else {
+            self.restore(from..offset, marker);
         }
     }
 
     /// The calls come in the order of `among.end`, so taking the lowest offset leaves room for every other lost marker.
-    fn restore(&mut self, among: Range<i64>, control_type: ControlType, producer_id: i64, producers: &ProducerState) {
-        let Some(offset) = self.unused_lost_offset(among) else { return };
-        let known = producers.producers().get(&producer_id);
-        let marker = LostMarker {
-            control_type,
-            producer_id,
-            producer_epoch: known.map_or(0, |known| known.producer_epoch),
-            coordinator_epoch: known.map_or(0, |known| known.coordinator_epoch.max(0)),
-            timestamp_ms: known.map_or(-1, |known| known.last_timestamp_ms),
-        };
-        self.found.by_offset.insert(offset, marker);
+    fn restore(&mut self, among: Range<i64>, marker: LostMarker) {
+        if let Some(offset) = self.unused_lost_offset(among.clone()) {
+            self.found.by_offset.insert(offset, marker);
+        } else {
+            self.found.is_uncertain |= overlaps(&self.lost, among).any(|lost| !lost.is_empty());
+        }
     }
 
     fn unused_lost_offset(&self, among: Range<i64>) -> Option<i64> {

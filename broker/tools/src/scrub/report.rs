@@ -130,7 +130,9 @@ pub(super) fn write_removed(before: &[String], after: &[String], out: &mut impl 
         return writeln!(out, "No records were removed.");
     }
     writeln!(out, "These damaged records are gone, except for those that another replica had:")?;
-    removed.try_for_each(|range| writeln!(out, "  {range}"))
+    removed.try_for_each(|range| writeln!(out, "  {range}"))?;
+    writeln!(out, "Transaction markers among them were written again, unless a broker has logged")?;
+    writeln!(out, "\"cannot tell whether commit markers are lost\".")
 }
 
 fn offsets(range: &DamagedRange) -> String {

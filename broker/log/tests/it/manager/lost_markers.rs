@@ -1,8 +1,8 @@
 //! The loss of damaged records does not change the outcome of any transaction.
 
-use std::{collections::BTreeSet, fs, ops::Range};
+use std::{collections::BTreeSet, fs, ops::Range, sync::Arc, time::Duration};
 
-use kedge_log::{LostMarkers, PartitionLog, Repair, RepairScope};
+use kedge_log::{CleanerMemory, LogConfig, LostMarkers, PartitionLog, Repair, RepairScope};
 use kedge_protocol::batch::{BatchIter, ControlKey, ControlType, RecordIter};
 
 use super::{
@@ -25,7 +25,7 @@ fn damage(bench: &Bench, batches: Range<usize>) {
         change(&path, |bytes| {
             let positions = Vec::from_iter(BatchIter::new(bytes).map(|batch| batch.unwrap().position));
             for (position, index) in positions.into_iter().zip(&mut indexes) {
-                bytes[position + 65] ^= u8::from(batches.contains(&index));
+                bytes[position + 30] ^= u8::from(batches.contains(&index));
             }
         });
     }
@@ -74,7 +74,8 @@ fn consume(log: &PartitionLog, end_offset: i64) -> Vec<i64> {
             let header = batch.header;
             offset = header.next_offset();
             skipped.extend(aborted.extract_if(.., |it| it.first_offset < offset).map(|it| it.producer_id));
-            let key = RecordIter::new(header, batch.body()).next().unwrap().unwrap().key.unwrap();
+            let Some(record) = RecordIter::new(header, batch.body()).next() else { continue };
+            let key = record.unwrap().key.unwrap();
             if header.is_control() && ControlKey::parse(key).unwrap().control_type == ControlType::Abort {
                 skipped.remove(&header.producer_id);
             } else if !header.is_control() && !skipped.contains(&header.producer_id) {
@@ -85,7 +86,7 @@ fn consume(log: &PartitionLog, end_offset: i64) -> Vec<i64> {
 }
 
 /// A new follower, which has only the batches to go by.
-fn follower(bench: &Bench, replica: &Replica) -> std::sync::Arc<PartitionLog> {
+fn follower(bench: &Bench, replica: &Replica) -> Arc<PartitionLog> {
     let copy = replica.manager.create_with_defaults(&orders(1), Some(TOPIC_ID), None).unwrap();
     for path in files(bench, "log") {
         copy.append_as_follower(&fs::read(path).unwrap().into()).unwrap();
@@ -127,6 +128,41 @@ fn consumers_lose_only_the_damaged_records_on_this_replica_and_on_a_new_one() {
         }
     }
     assert!(uncertain < 20, "{uncertain}");
+}
+
+#[test]
+fn the_same_holds_after_compaction_has_removed_the_aborted_records() {
+    for seed in 1..=12 {
+        for first in 0.. {
+            let bench = Bench::fast();
+            let replica = replica(&bench, seed);
+            replica.log.set_config(LogConfig { cleanup_compact: true, ..replica.manager.defaults() });
+            // The later passes remove markers.
+            for _ in 0..=seed % 3 {
+                if let Some((_, cleaned)) =
+                    replica.manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO)
+                {
+                    cleaned.unwrap();
+                }
+                bench.clock.advance(2 * 86_400_000);
+                write(&replica.log, seed + 100, 8);
+            }
+            let all = content(&bench);
+            let headers = Vec::from_iter(BatchIter::new(&all).map(|batch| batch.unwrap().header));
+            let last_gap = headers.windows(2).rposition(|pair| pair[0].next_offset() < pair[1].base_offset);
+            if last_gap.is_none_or(|last_gap| first >= last_gap) {
+                break;
+            }
+            let stable_end = replica.log.last_stable_offset();
+            let mut expected = consume(&replica.log, stable_end);
+            damage(&bench, first..first + 1);
+            assert_eq!(scrub(&replica.log).damaged_segments, 1);
+            expected.retain(|offset| !replica.log.damage()[0].offsets.contains(offset));
+            accept_loss(&replica);
+            assert_eq!(consume(&replica.log, stable_end), expected, "seed {seed}, batch {first}");
+            assert_eq!(consume(&follower(&bench, &replica), stable_end), expected, "seed {seed}, batch {first}");
+        }
+    }
 }
 
 #[test]

@@ -342,7 +342,8 @@ impl PartitionLog {
         epochs.dirty = true;
         drop(epochs);
         self.write_leader_epochs()?;
-        self.replace_producers(appender, end_offset, producers)
+        self.replace_producers(appender, end_offset, producers)?;
+        self.mark_last_batch(appender)
     }
 
     /// A change that stopped half-way leaves memory and disk apart: no append may follow.

@@ -80,7 +80,7 @@ fn apache_kafka_is_a_source_for_repairs_and_starts_on_their_results() {
     apache.restart().unwrap();
     produce_lines(&site, &bootstrap, "--topic orders", "new\n");
     kedge.restart();
-    let is_saved = || files(&of_kedge.log_dir(), ".truncated.log").iter().any(|path| fs::read(path).unwrap() == intact);
+    let is_saved = || files(of_kedge.log_dir(), ".truncated.log").iter().any(|path| fs::read(path).unwrap() == intact);
     wait_for("the saved records", is_saved);
 
     // Without these files, Apache Kafka has only the restored markers to go by.

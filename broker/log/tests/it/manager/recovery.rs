@@ -96,6 +96,27 @@ fn a_flipped_bit_in_any_leader_epoch_is_corrected() {
 }
 
 #[test]
+fn the_last_batch_after_a_truncation_is_still_checked() {
+    for pair in batches(&crashed()).windows(2) {
+        let (segment, position, offset) = pair[0];
+        let end_offset = pair[1].2;
+        // Twice the leader epoch, which is corrected, and then the offset.
+        for (byte, mask, recovered_end) in [(12, 0x80, end_offset), (14, 1, end_offset), (6, 1, offset)] {
+            let bench = Bench::fast();
+            let (manager, _) = bench.open(&["d1"]);
+            let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+            write(&log, 1, 40);
+            log.truncate_to(end_offset).unwrap();
+            drop((log, manager));
+            let intact = content(&bench);
+            change(&files(&bench, "log")[segment], |bytes| bytes[position + byte] ^= mask);
+            assert_eq!(start(&bench).log.log_end_offset(), recovered_end, "byte {byte} of offset {offset}");
+            assert!(intact.starts_with(&content(&bench)), "byte {byte} of offset {offset}");
+        }
+    }
+}
+
+#[test]
 fn without_markers_an_epoch_has_to_fit_between_its_neighbours() {
     let other = crashed_after(29);
     let bench = crashed_after(29);

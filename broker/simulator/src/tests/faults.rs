@@ -101,7 +101,7 @@ fn no_record_is_removed_against_the_configs_of_its_topic() {
 
 #[test]
 fn a_segment_that_a_failed_roll_leaves_behind_is_found() {
-    is_found(with_file_faults(), SeamBug::FailedRollLeavesSegment, "recovers it up to", 154);
+    is_found(with_file_faults(), SeamBug::FailedRollLeavesSegment, "recovers it up to", 171);
 }
 
 #[test]

@@ -70,14 +70,17 @@ impl World {
         segments
     }
 
-    /// Whether the files of every replica hold intact batches, without a gap.
+    /// Whether the files of every replica hold intact batches, with the right leader epochs and without a gap.
     pub(super) fn is_undamaged(&self) -> bool {
         let is_intact = |broker_id, place| {
+            let log = self.log(broker_id, place);
+            let epoch_of = |offset| log.as_ref()?.leader_epoch_of(offset);
             let files = self.segments(broker_id, place).into_iter().map(|(_, path)| fs::read(path).expect("a segment"));
             let mut next_offset = 0;
             BatchIter::new(&files.flatten().collect::<Vec<u8>>()).all(|batch| {
                 batch.is_ok_and(|it| {
                     it.validate_crc().is_ok()
+                        && epoch_of(it.header.base_offset) == Some(it.header.partition_leader_epoch)
                         && std::mem::replace(&mut next_offset, it.header.next_offset()) == it.header.base_offset
                 })
             })

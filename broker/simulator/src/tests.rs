@@ -71,8 +71,8 @@ fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
     let waypoints = ["PowerLoss(", "LoseDisk(", "FlipBits("];
     for is_on_zookeeper in [false, true] {
         let how = How { has_data_loss: true, has_partitions: true, is_on_zookeeper, ..How::default() };
-        // In this seed, a truncation precedes the damage to the leader epoch of a last batch.
-        let regression_seed = 105;
+        // In these seeds, the damage follows a clean shutdown and a truncation.
+        let regression_seed = if is_on_zookeeper { 69 } else { 105 };
         all_end_well(how, (0..seed_count(SHORT_SEEDS, SEEDS)).chain([regression_seed]), &waypoints);
         let how = How { has_data_loss: true, has_transactions: true, is_on_zookeeper, ..How::default() };
         all_end_well(how, 0..seed_count(4, SEEDS / 2), &[]);

@@ -177,6 +177,8 @@ struct World {
     ends: BTreeMap<(BrokerId, Place), i64>,
     /// Where a broker's logs ended before it last lost records, in a run with data loss.
     ends_before_loss: BTreeMap<(BrokerId, Place), i64>,
+    /// The broker whose logs were damaged after a clean shutdown, so that no recovery reads them.
+    needs_scrub: Option<BrokerId>,
     /// The high watermarks that they had.
     committed: BTreeMap<BrokerId, BTreeMap<Place, i64>>,
     /// When brokers that have exited are started again.
@@ -216,6 +218,7 @@ impl World {
             metadata,
             brokers: BTreeMap::new(),
             ends: BTreeMap::new(),
+            needs_scrub: None,
             ends_before_loss: BTreeMap::new(),
             committed: BTreeMap::new(),
             restarts: BTreeMap::new(),
@@ -237,6 +240,9 @@ impl World {
         self.endure_faults()?;
         if self.how.has_damage {
             self.run_until("damage is not repaired", World::is_undamaged)?;
+        }
+        if let Some(broker_id) = self.needs_scrub {
+            self.scrub(broker_id)?;
         }
         self.read("late");
         self.run_until("does not come to rest", World::is_at_rest)?;
@@ -440,6 +446,10 @@ impl World {
                     _ => crate::failing_disk::flip_bits(directory, &mut self.random),
                 };
                 damaged.expect("the files can be changed");
+                if matches!(event, Event::FlipBits(_)) && directory.join(kedge_log::checkpoint::CLEAN_SHUTDOWN).exists()
+                {
+                    self.needs_scrub = Some(broker_id);
+                }
             }
             Event::Damage(broker_id) => self.damage_batches(broker_id),
             Event::FillDisk(broker_id, sixteenths_left) => self.fill_disk(broker_id, sixteenths_left),

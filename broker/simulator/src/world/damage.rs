@@ -9,9 +9,14 @@ use kedge_log::{
     checkpoint::{HIGH_WATERMARK_CHECKPOINT, read_offset_checkpoint},
 };
 use kedge_metadata_state::BrokerId;
+use kedge_net::{
+    context::RequestContext,
+    rights::SCRUB_API,
+    scrub_api::{Action, ReplicaStatus, ScrubRequest},
+};
 use kedge_protocol::batch::BatchIter;
 
-use super::World;
+use super::{Checked, World};
 use crate::{
     failing_disk::flip_bit,
     load::{TOPICS, places},
@@ -58,6 +63,21 @@ impl World {
             self.witness
                 .tell(format_args!("broker {broker_id} has a damaged batch in {place}, at byte {position}+{byte}"));
         }
+    }
+
+    /// Does what `kedge scrub` does for one broker.
+    pub(super) fn scrub(&mut self, broker_id: BrokerId) -> Checked {
+        let ask = |world: &World, action: Action| {
+            let context = RequestContext::for_test(SCRUB_API, 0);
+            let request = ScrubRequest { action, ..Default::default() };
+            Some(kedge_replica::api::scrub::scrub(&world.services(broker_id)?.replicas, &context, &request).replicas)
+        };
+        self.run_until("the brokers do not start", World::are_all_serving)?;
+        ask(self, Action::Start).expect("it is serving");
+        let is_intact = |replica: &ReplicaStatus| replica.pending_bytes.is_none() && replica.damage.is_empty();
+        self.run_until("the scrub leaves damage", |world| {
+            ask(world, Action::Describe).is_some_and(|all| all.iter().all(is_intact))
+        })
     }
 
     /// With their base offsets.

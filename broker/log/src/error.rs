@@ -230,16 +230,18 @@ impl LogError {
         matches!(self, LogError::Corrupt { .. } | LogError::KnownDamage { .. } | LogError::InvalidFile { .. })
     }
 
+    /// Whether a part of a segment cannot be read. A repair can replace that segment, so the disk need not go offline.
+    pub fn is_bad_sector(&self) -> bool {
+        matches!(self, LogError::Storage { operation: "read", path, source }
+            if is_bad_sector(source) && path.extension().is_some_and(|extension| extension == "log"))
+    }
+
     /// The base offset of the segment in which this error has met damage that no scrub has marked yet. That includes a bad sector.
     pub fn corrupt_segment(&self) -> Option<i64> {
         let path = match self {
             LogError::Corrupt { path, .. } => path,
             LogError::NotSaved(cause) => return cause.corrupt_segment(),
-            LogError::Storage { operation: "read", path, source }
-                if is_bad_sector(source) && path.extension()? == "log" =>
-            {
-                path
-            }
+            LogError::Storage { path, .. } if self.is_bad_sector() => path,
             _ => return None,
         };
         FileKind::parse(path.file_name()?.to_str()?).map(|(_, base_offset)| base_offset)

@@ -542,7 +542,7 @@ impl Partition {
 
     /// Whether the log directory has to go offline. A bad sector is repaired instead, unless it has left a change half done.
     pub(crate) fn is_disk_failure(&self, error: &LogError) -> bool {
-        error.is_storage() && (error.corrupt_segment().is_none() || self.log().is_offline())
+        error.is_storage() && (!error.is_bad_sector() || self.log().is_offline())
     }
 
     /// Has a segment scrubbed soon if the error has met damage in it.

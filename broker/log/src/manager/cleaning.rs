@@ -170,7 +170,7 @@ impl LogManager {
 
     /// Stops cleaning a log that has failed: for a while if the disk is full or has a bad sector, and for good if the reason will not go away.
     fn leave_alone(&self, topic_partition: &TopicPartition, error: &LogError) {
-        if error.is_disk_full() || (error.is_storage() && error.corrupt_segment().is_some()) {
+        if error.is_disk_full() || error.is_bad_sector() {
             let until = self.clock.monotonic_now() + RETRY_PAUSE_MS;
             self.cleaning.state().paused_until.insert(topic_partition.clone(), until);
         } else if !error.is_storage() && !error.is_out_of_descriptors() {

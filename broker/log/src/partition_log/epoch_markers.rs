@@ -93,18 +93,20 @@ impl PartitionLog {
         appender.epoch_markers.as_mut().map_or(Ok(()), |markers| self.keep_last_epoch_markers(markers, 0))
     }
 
-    /// Follows a truncation. Recovery checks every other batch against the next one, but the last one needs a marker.
-    pub(super) fn mark_last_batch(&self, appender: &mut Appender) -> Result<()> {
-        let Some(markers) = &mut appender.epoch_markers else { return Ok(()) };
+    /// Follows a cut that has removed the markers. Recovery checks every other batch against the next one, but the last one needs a marker.
+    pub(super) fn mark_last_batch(&self, appender: &mut Appender) {
+        let Some(markers) = appender.epoch_markers.as_mut().filter(|markers| markers.is_empty()) else { return };
+        // The cut is complete, and the log is usable without the marker.
+        if let Err(error) = self.add_marker_of_last_batch(markers) {
+            tracing::warn!("cannot record the leader epoch of the last batch of {}: {error}", self.topic_partition);
+        }
+    }
+
+    fn add_marker_of_last_batch(&self, markers: &mut BTreeSet<EpochMarker>) -> Result<()> {
         let last_offset = self.log_end_offset() - 1;
         let segments = self.segments();
         let Some(segment) = segments.iter().rfind(|segment| segment.base_offset <= last_offset) else { return Ok(()) };
-        let header = match segment.find(last_offset) {
-            Ok(Some(batch)) => batch.header,
-            Err(error) if !error.is_damage() && error.corrupt_segment().is_none() => return Err(error),
-            // The batch is compacted away or damaged, so there is nothing to vouch for.
-            _ => return Ok(()),
-        };
+        let Some(header) = segment.find(last_offset)?.map(|batch| batch.header) else { return Ok(()) };
         let leader_epoch = header.partition_leader_epoch;
         if header.last_offset() != last_offset || self.leader_epoch_of(last_offset) != Some(leader_epoch) {
             return Ok(());

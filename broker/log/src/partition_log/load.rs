@@ -526,6 +526,9 @@ impl Loader {
         for base_offset in self.damaged {
             log.check_marked_segment(base_offset)?;
         }
+        if self.report.segments_removed > 0 {
+            log.mark_last_batch(&mut log.appender());
+        }
         log.finish_recovery()?;
         Ok((log, self.report))
     }

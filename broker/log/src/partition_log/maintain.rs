@@ -272,7 +272,7 @@ impl PartitionLog {
         let producers = match self.producers_before(&appender, end_offset) {
             // The end of the recovery computes the state.
             Err(LogError::KnownDamage { .. }) if self.is_recovering() => ProducerState::new(end_offset),
-            Err(problem) if problem.is_damage() || problem.corrupt_segment().is_some() => return Err(problem),
+            Err(problem) if problem.is_damage() || problem.is_bad_sector() => return Err(problem),
             read => self.or_offline(read)?,
         };
         // A segment that is deleted can be saved without a copy, so the first one is not merely emptied.
@@ -343,7 +343,8 @@ impl PartitionLog {
         drop(epochs);
         self.write_leader_epochs()?;
         self.replace_producers(appender, end_offset, producers)?;
-        self.mark_last_batch(appender)
+        self.mark_last_batch(appender);
+        Ok(())
     }
 
     /// A change that stopped half-way leaves memory and disk apart: no append may follow.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kedge_protocol::batch::{BatchHeader, BatchIter, BatchView};
 
+use super::producers::replay_producers;
 use super::{PartitionLog, SliceCheck, transaction_marker};
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
@@ -206,16 +207,32 @@ impl Rewrite {
         let start_offset = self.offsets().start;
         let knows_producers =
             start_offset <= self.log.log_start_offset() || self.producers.end_offset() == start_offset;
+        let cleaned_to = cleaned_to.unwrap_or(0);
+        let open_before = knows_producers.then(|| self.producers_with_open_transactions(cleaned_to)).transpose()?;
         self.lost_markers = lost_markers;
         self.marker_check = Some(MarkerCheck::new(
             self.offsets(),
             self.log.damage().into_iter().map(|part| part.offsets).collect(),
             self.aborted.values().copied(),
-            knows_producers.then_some(&self.producers),
+            open_before.as_deref(),
             self.log.snapshot_at(self.end_offset)?,
-            cleaned_to.is_some_and(|cleaned_to| cleaned_to > start_offset),
+            cleaned_to,
         ));
         Ok(())
+    }
+
+    /// At the start of the segment. The snapshot also has transactions that compaction has removed since, and those need no marker.
+    fn producers_with_open_transactions(&self, cleaned_to: i64) -> Result<Vec<i64>> {
+        let start_offset = self.offsets().start;
+        let mut open = Vec::from_iter(self.producers.open_transactions());
+        let oldest = open.iter().map(|(first_offset, _)| *first_offset).min();
+        if let Some(oldest) = oldest.filter(|_| cleaned_to > start_offset) {
+            let mut remaining = ProducerState::new(oldest.max(self.log.log_start_offset()));
+            // With damage there, this segment waits until the earlier one is repaired.
+            replay_producers(&mut remaining, self.log.segments().iter(), start_offset)?;
+            open.retain(|(_, producer_id)| remaining.is_open(*producer_id));
+        }
+        Ok(open.into_iter().map(|(_, producer_id)| producer_id).collect())
     }
 
     pub(crate) fn lost_markers(&mut self) -> Result<LostMarkers> {
@@ -305,6 +322,7 @@ impl Rewrite {
 
     /// Replaces the old segments. With `saves`, they are kept like truncated records, and their new paths are returned.
     pub(crate) fn commit(&mut self, saves: bool) -> Result<Vec<PathBuf>> {
+        self.push_markers_before(self.end_offset)?;
         self.begin_segments_up_to(self.end_offset)?;
         self.finish_segment(self.end_offset)?;
         let saved = if saves { self.log.save(None, &self.sources)? } else { Vec::new() };

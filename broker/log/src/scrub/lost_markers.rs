@@ -71,7 +71,6 @@ enum Event {
 
 /// The check of one segment. It is shown the batches that remain, in order.
 pub(crate) struct MarkerCheck {
-    start_offset: i64,
     /// The offsets from the end of the last batch to the end of the segment.
     remaining: Range<i64>,
     damaged: Vec<Range<i64>>,
@@ -82,11 +81,10 @@ pub(crate) struct MarkerCheck {
     /// For each producer with an open transaction, the offset after its last batch.
     open: BTreeMap<i64, i64>,
     producers_after: Option<ProducerState>,
-    /// Compaction removes aborted records together with their entries, so an abort marker without an entry is then normal.
-    is_compacted: bool,
-    /// The commits of transactions without a batch in a compacted segment, each with its possible offsets. Compaction may have
-    /// removed those transactions, so they get only the lost offsets that the others leave.
-    postponed: Vec<(Range<i64>, LostMarker)>,
+    /// Below this offset, compaction has removed aborted records together with their entries in the index.
+    cleaned_to: i64,
+    /// The producers whose open transaction has a batch from another replica below `cleaned_to`. It may be such an aborted one.
+    maybe_aborted: BTreeSet<i64>,
     /// A lost transaction index looks like that of a segment without aborted transactions.
     has_index: bool,
     /// Whether an intact abort marker lacks its entry in the index. A missing entry then proves no commit.
@@ -95,14 +93,15 @@ pub(crate) struct MarkerCheck {
 }
 
 impl MarkerCheck {
-    /// `aborted` is the segment's transaction index. The producer states are those at its two ends, if they are known.
+    /// `aborted` is the segment's transaction index. `open_before` has the producers with an open transaction at its start, and
+    /// `producers_after` is the state at its end. Either may be unknown.
     pub(crate) fn new(
         offsets: Range<i64>,
         damaged: Vec<Range<i64>>,
         aborted: impl Iterator<Item = EndedTransaction>,
-        producers_before: Option<&ProducerState>,
+        open_before: Option<&[i64]>,
         producers_after: Option<ProducerState>,
-        is_compacted: bool,
+        cleaned_to: i64,
     ) -> MarkerCheck {
         let mut events = BTreeSet::new();
         for entry in aborted {
@@ -114,20 +113,18 @@ impl MarkerCheck {
             events.insert((first_offset, Event::Begin, producer_id));
         }
         events.retain(|(offset, _, _)| offsets.contains(offset));
-        let open = producers_before.into_iter().flat_map(ProducerState::open_transactions);
         MarkerCheck {
-            open: open.map(|(_, producer_id)| (producer_id, offsets.start)).collect(),
-            start_offset: offsets.start,
+            open: open_before.into_iter().flatten().map(|producer_id| (*producer_id, offsets.start)).collect(),
             remaining: offsets,
             damaged,
             lost: Vec::new(),
             events,
             producers_after,
-            is_compacted,
-            postponed: Vec::new(),
+            cleaned_to,
+            maybe_aborted: BTreeSet::new(),
             has_index,
             is_index_incomplete: false,
-            found: LostMarkers { by_offset: BTreeMap::new(), is_uncertain: producers_before.is_none() },
+            found: LostMarkers { by_offset: BTreeMap::new(), is_uncertain: open_before.is_none() },
         }
     }
 
@@ -135,17 +132,24 @@ impl MarkerCheck {
     pub(crate) fn note(&mut self, header: &BatchHeader, marker: Option<EndTransaction>, producers: &ProducerState) {
         self.advance_to(header.base_offset, producers);
         self.remaining.start = header.next_offset();
+        let is_compacted = header.base_offset < self.cleaned_to;
         if marker.is_some_and(|marker| marker.control_type == ControlType::Abort) {
             // An entry in the index would have ended the transaction. Either this marker aborts nothing, or its entry is missing.
-            if let Some(&from) = self.open.get(&header.producer_id).filter(|_| !self.is_compacted) {
+            if let Some(&from) = self.open.get(&header.producer_id).filter(|_| !is_compacted) {
                 self.is_index_incomplete |=
                     !self.has_index || self.unused_lost_offset(from..header.base_offset).is_none();
             }
             self.commit_before(header.base_offset, header.producer_id, producers);
+        } else if marker.is_some() {
+            self.close(header.producer_id);
         } else if header.is_control() {
-            self.open.remove(&header.producer_id);
+            // Compaction empties a marker only when no batch of its transaction is left.
+            self.commit_before(header.base_offset, header.producer_id, producers);
         } else if header.is_transactional() {
             self.open.insert(header.producer_id, header.next_offset());
+            if is_compacted && overlaps(&self.damaged, header.base_offset..header.next_offset()).next().is_some() {
+                self.maybe_aborted.insert(header.producer_id);
+            }
         }
     }
 
@@ -159,9 +163,6 @@ impl MarkerCheck {
                 Some(_) => self.commit_before(end_offset, producer_id, producers),
                 None => self.found.is_uncertain = true,
             }
-        }
-        for (among, marker) in std::mem::take(&mut self.postponed) {
-            self.restore(among, marker);
         }
         if self.is_index_incomplete {
             self.found.by_offset.retain(|_, marker| marker.control_type == ControlType::Abort);
@@ -182,22 +183,30 @@ impl MarkerCheck {
             match event {
                 Event::Begin => self.commit_before(at, producer_id, producers),
                 Event::Abort => {
-                    self.open.remove(&producer_id);
+                    self.close(producer_id);
                     self.restore(at..at + 1, LostMarker::new(ControlType::Abort, producer_id, producers));
                 }
             }
         }
     }
 
+    fn close(&mut self, producer_id: i64) {
+        self.open.remove(&producer_id);
+        self.maybe_aborted.remove(&producer_id);
+    }
+
     /// The producer had no open transaction at `offset`.
     fn commit_before(&mut self, offset: i64, producer_id: i64, producers: &ProducerState) {
         let Some(from) = self.open.remove(&producer_id) else { return };
-        let marker = LostMarker::new(ControlType::Commit, producer_id, producers);
-        if self.is_compacted && from == self.start_offset {
-            self.postponed.push((from..offset, marker));
+        if self.maybe_aborted.remove(&producer_id) {
+            self.note_doubt(from..offset);
         } else {
-            self.restore(from..offset, marker);
+            self.restore(from..offset, LostMarker::new(ControlType::Commit, producer_id, producers));
         }
+    }
+
+    fn note_doubt(&mut self, among: Range<i64>) {
+        self.found.is_uncertain |= overlaps(&self.lost, among).any(|lost| !lost.is_empty());
     }
 
     /// The calls come in the order of `among.end`, so taking the lowest offset leaves room for every other lost marker.
@@ -205,7 +214,7 @@ impl MarkerCheck {
         if let Some(offset) = self.unused_lost_offset(among.clone()) {
             self.found.by_offset.insert(offset, marker);
         } else {
-            self.found.is_uncertain |= overlaps(&self.lost, among).any(|lost| !lost.is_empty());
+            self.note_doubt(among);
         }
     }
 
@@ -219,4 +228,44 @@ fn overlaps(ranges: &[Range<i64>], bounds: Range<i64>) -> impl Iterator<Item = R
     let later = &ranges[ranges.partition_point(|range| range.end <= bounds.start)..];
     let within = later.iter().take_while(move |range| range.start < bounds.end);
     within.map(move |range| range.start.max(bounds.start)..range.end.min(bounds.end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PRODUCER_ID: i64 = 7;
+
+    fn data(offset: i64) -> Bytes {
+        let mut batch = BatchBuilder::new(offset).producer(PRODUCER_ID, 0, 0).transactional();
+        batch.append(0, None, None, &[]);
+        batch.build()
+    }
+
+    fn abort(offset: i64) -> Bytes {
+        LostMarker::new(ControlType::Abort, PRODUCER_ID, &ProducerState::default()).batch(offset, 0)
+    }
+
+    /// The check of a compacted segment without an index, after one batch at offset 10 and one marker at offset 30.
+    fn check(damaged: Range<i64>, is_marker_empty: bool) -> (Vec<i64>, bool) {
+        let producers = ProducerState::default();
+        let after = Some(ProducerState::default());
+        let mut check = MarkerCheck::new(0..40, Vec::from([damaged]), std::iter::empty(), Some(&[]), after, 40);
+        check.note(&BatchHeader::parse(&data(10)).unwrap(), None, &producers);
+        let marker = EndTransaction { control_type: ControlType::Abort, coordinator_epoch: 0, timestamp_ms: 0 };
+        check.note(&BatchHeader::parse(&abort(30)).unwrap(), (!is_marker_empty).then_some(marker), &producers);
+        let found = check.finish(&producers);
+        (found.offsets(), found.is_uncertain)
+    }
+
+    #[test]
+    fn a_batch_from_a_replica_that_has_not_compacted_is_not_committed_on_a_guess() {
+        assert_eq!(check(5..25, false), (vec![], true));
+        assert_eq!(check(15..25, false), (vec![15], false));
+    }
+
+    #[test]
+    fn an_empty_marker_does_not_replace_a_lost_one() {
+        assert_eq!(check(11..12, true), (vec![11], false));
+    }
 }

@@ -37,10 +37,10 @@ impl ReplicaManager {
 
     /// Fails if the log would accept this batch before an earlier one that was rejected.
     pub(crate) fn check_not_overtaking(&self, partition: &Partition, records: &[u8]) -> Result<(), ErrorCode> {
-        if self.rejected_batches.read().is_empty() {
+        let Some(header) = sequenced_header(records) else { return Ok(()) };
+        if !self.rejected_batches.read().has_producer(header.producer_id) {
             return Ok(());
         }
-        let Some(header) = sequenced_header(records) else { return Ok(()) };
         let TopicIdPartition { topic_id, partition_id } = partition.id();
         let by_id = ProducerPartition::new(topic_id, partition_id, &header);
         let by_name = ProducerPartition::new(partition.topic_name(), partition_id, &header);

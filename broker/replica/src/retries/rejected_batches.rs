@@ -52,8 +52,9 @@ pub(crate) struct RejectedBatches {
 }
 
 impl RejectedBatches {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.batches.is_empty()
+    pub(crate) fn has_producer(&self, producer_id: i64) -> bool {
+        let first = ProducerPartition { producer_id, producer_epoch: i16::MIN, topic_hash: 0, partition_id: i32::MIN };
+        self.batches.range(first..).next().is_some_and(|(key, _)| key.producer_id == producer_id)
     }
 
     /// The sequence from which the producer has to send its batches again.
@@ -78,5 +79,26 @@ impl RejectedBatches {
 
     pub(crate) fn expire(&mut self, now: MonotonicTime) {
         self.batches.retain(|_, rejected| now - rejected.at < RETENTION_MS);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_batches_leave_room_for_first_batches_and_the_table_is_bounded() {
+        let key = |producer_id| ProducerPartition { producer_id, producer_epoch: 0, topic_hash: 1, partition_id: 0 };
+        let now = MonotonicTime::from_ms(0);
+        let limit = BATCHES_MAX as i64;
+        let mut table = RejectedBatches::default();
+        (0..=limit / 2).for_each(|producer_id| table.insert(key(producer_id), 5, now));
+        (limit..=limit + limit / 2).for_each(|producer_id| table.insert(key(producer_id), 0, now));
+        assert_eq!(table.batches.len(), BATCHES_MAX);
+        assert!(table.has_producer(limit) && !table.has_producer(limit / 2));
+        table.insert(key(0), 2, now);
+        assert_eq!(table.earliest(key(0), now), Some(2));
+        table.expire(now + RETENTION_MS);
+        assert!(table.batches.is_empty());
     }
 }

@@ -131,8 +131,8 @@ pub(super) fn write_removed(before: &[String], after: &[String], out: &mut impl 
     }
     writeln!(out, "These damaged records are gone, except for those that another replica had:")?;
     removed.try_for_each(|range| writeln!(out, "  {range}"))?;
-    writeln!(out, "Transaction markers among them were written again, unless a broker has logged")?;
-    writeln!(out, "\"cannot tell whether commit markers are lost\".")
+    writeln!(out, "The other records stay committed or aborted. For the limits of that,")?;
+    writeln!(out, "see \"Damaged records\" in docs/troubleshooting.md.")
 }
 
 fn offsets(range: &DamagedRange) -> String {

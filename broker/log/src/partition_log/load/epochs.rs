@@ -20,6 +20,8 @@ pub(super) struct EpochRecovery {
     recorded: LeaderEpochCache,
     /// The offsets after those of the checkpoint, and before the first marker.
     unrecorded: Range<i64>,
+    /// Its epoch and its start offset.
+    first_marker: Option<(i32, i64)>,
     epochs: LeaderEpochCache,
     previous: Option<BatchEpoch>,
     /// It is judged when the next batch is known.
@@ -38,8 +40,15 @@ impl EpochRecovery {
             recorded.truncate_from_end(start_offset);
             recorded.assign(leader_epoch, start_offset);
         }
+        let markers_start = match (markers.first(), checkpoint.entries().last()) {
+            // Epochs never decrease, so the batches in between have this one too.
+            (Some((marked, _)), Some((last, _))) if marked == last => checkpoint_end,
+            (Some((_, start_offset)), _) => *start_offset,
+            (None, _) => i64::MAX,
+        };
         EpochRecovery {
-            unrecorded: checkpoint_end..markers.first().map_or(i64::MAX, |(_, start)| *start),
+            unrecorded: checkpoint_end..markers_start,
+            first_marker: markers.first().copied(),
             epochs: recorded.clone(),
             recorded,
             previous: None,
@@ -81,7 +90,11 @@ impl EpochRecovery {
             Some(recorded) if self.previous.into_iter().chain(next).all(agrees) => return Some(recorded),
             _ => {}
         }
-        let after = next.map(|next| self.recorded_epoch(next).unwrap_or(-1).max(next.leader_epoch))?;
+        let after = match next {
+            Some(next) => self.recorded_epoch(next).unwrap_or(-1).max(next.leader_epoch),
+            // The marker of a lost batch stands in for it.
+            None => self.first_marker.filter(|(_, start_offset)| *start_offset > batch.base_offset)?.0,
+        };
         let before = self.previous.map(|it| it.leader_epoch).or_else(|| self.epochs.epoch_of(batch.base_offset - 1));
         let before = before.unwrap_or(after.min(found));
         ((0..=after).contains(&before) && !(before..=after).contains(&found)).then_some(before)

@@ -132,7 +132,8 @@ fn consumers_lose_only_the_damaged_records_on_this_replica_and_on_a_new_one() {
 
 #[test]
 fn the_same_holds_after_compaction_has_removed_the_aborted_records() {
-    for seed in 1..=12 {
+    let mut cases = 0;
+    for seed in 1..=24 {
         for first in 0.. {
             let bench = Bench::fast();
             let replica = replica(&bench, seed);
@@ -161,8 +162,10 @@ fn the_same_holds_after_compaction_has_removed_the_aborted_records() {
             accept_loss(&replica);
             assert_eq!(consume(&replica.log, stable_end), expected, "seed {seed}, batch {first}");
             assert_eq!(consume(&follower(&bench, &replica), stable_end), expected, "seed {seed}, batch {first}");
+            cases += 1;
         }
     }
+    assert!(cases > 100, "{cases}");
 }
 
 #[test]

@@ -117,6 +117,28 @@ fn the_last_batch_after_a_truncation_is_still_checked() {
 }
 
 #[test]
+fn the_batch_that_a_crash_leaves_last_after_a_truncation_is_checked_too() {
+    let all = batches(&crashed());
+    let in_one_segment = Vec::from_iter(all.windows(3).filter(|three| three[0].0 == three[2].0));
+    assert!(in_one_segment.len() > 10);
+    for three in in_one_segment {
+        let (segment, position, offset) = three[0];
+        let bench = Bench::fast();
+        let (manager, _) = bench.open(&["d1"]);
+        let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+        write(&log, 1, 40);
+        log.truncate_to(three[2].2).unwrap();
+        drop((log, manager));
+        let path = &files(&bench, "log")[segment];
+        change(path, |bytes| bytes.truncate(three[1].1));
+        let intact = content(&bench);
+        change(path, |bytes| bytes[position + 14] ^= 1);
+        drop(start(&bench));
+        assert!(content(&bench) == intact, "offset {offset}");
+    }
+}
+
+#[test]
 fn without_markers_an_epoch_has_to_fit_between_its_neighbours() {
     let other = crashed_after(29);
     let bench = crashed_after(29);

@@ -242,6 +242,27 @@ fn a_sector_that_cannot_be_read_is_damage_and_not_a_failed_disk() {
 }
 
 #[test]
+fn a_bad_sector_stops_compaction_and_truncation_before_they_change_the_log() {
+    let bench = written();
+    let intact = content(&bench);
+    let faults = Arc::new(BadSectors::default());
+    let file_system = Arc::new(FaultyFileSystem { faults: faults.clone(), page_cache: Arc::default() });
+    let (manager, _) = bench.try_open_on(file_system, bench.config(&["d1"])).unwrap();
+    configure_all(&manager, &LogConfig { cleanup_compact: true, ..manager.defaults() });
+    let log = manager.get(&orders(0)).unwrap();
+    faults.set(&files(&bench, "log")[0], 0..4_096);
+    let clean = || manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO);
+    for error in [clean().unwrap().1.unwrap_err(), log.truncate_to(2).unwrap_err()] {
+        assert!(error.is_bad_sector() && error.corrupt_segment() == Some(0), "{error}");
+    }
+    assert!(!log.is_offline() && content(&bench) == intact);
+    assert!(clean().is_none(), "the cleaner gives the repair time");
+    faults.set(&files(&bench, "log")[0], 0..0);
+    bench.clock.advance(3_600_000);
+    clean().unwrap().1.unwrap();
+}
+
+#[test]
 fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
     let bench = written();
     let expected = answers(&start(&written()).log);

@@ -82,6 +82,8 @@ fn transactions_survive_partitions_and_file_faults() {
 fn a_coordinator_that_was_replaced_behind_a_partition_returns_an_old_offset() {
     let how = How { has_transactions: true, has_partitions: true, ..with_file_faults() };
     all_end_well(how, 43..44, &["is told 0 by the replaced coordinator 2"]);
+    let how = How { has_transactions: true, has_disk_faults: true, ..How::default() };
+    all_end_well(how, 27..28, &["Cut(1, 100)", "is told 4 by the replaced coordinator 1"]);
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use kedge_coordinator::groups::partition_of;
 
 use super::World;
-use crate::{ledger::OldOffset, oracle::Checked};
+use crate::{ledger::OldOffset, oracle::Checked, plan::CONTROLLERS};
 
 impl World {
     /// Judges the old offsets that clients were given in this step.
@@ -16,7 +16,10 @@ impl World {
             let image = self.image();
             let partitions = &image.topics.get("__consumer_offsets").expect("the group has committed").partitions;
             let leader = partitions[&partition_of(&group, partitions.len() as i32)].leader;
-            if !self.how.has_partitions || leader == coordinator {
+            // The other runs cut single links too.
+            let has_no_link = |id| self.cut.contains(&(coordinator, id)) || self.cut.contains(&(id, coordinator));
+            let is_cut_off = self.how.has_partitions || CONTROLLERS.into_iter().any(has_no_link);
+            if !is_cut_off || leader == coordinator {
                 return Err(format!("{problem} by broker {coordinator}"));
             }
             self.witness.tell(format_args!("{problem} by the replaced coordinator {coordinator}"));

@@ -27,6 +27,9 @@ pub const TRANSFER_LEADERSHIP_API: ApiKey = ApiKey(32_003);
 /// `kedge scrub` and other brokers start scrubs under this key, and ask for their results.
 pub const SCRUB_API: ApiKey = ApiKey(32_004);
 
+/// A node asks a controller under this key for the ID of its metadata log.
+pub const METADATA_LOG_ID_API: ApiKey = ApiKey(32_005);
+
 /// Whether an API is Kedge's own. ApiVersions lists those only to Kedge.
 pub(crate) fn is_private(key: ApiKey) -> bool {
     key >= RAFT_RPC_API
@@ -120,6 +123,7 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (RAFT_RPC_API, &[(ClusterAction, Cluster)]),
     (COMPARE_LOGS_API, &[(ClusterAction, Cluster)]),
     (TRANSFER_LEADERSHIP_API, &[(ClusterAction, Cluster)]),
+    (METADATA_LOG_ID_API, &[(ClusterAction, Cluster)]),
     (SCRUB_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     (NODE_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     // Before anybody can have a right, and what a client says of itself.

@@ -18,7 +18,8 @@
 //! A broker receives metadata through [`metadata_source`] and sends requests to the controller through
 //! [`controller_link`]. [`metadata_publisher`] applies each change to the image, the replicas and the coordinators, in one fixed order.
 //! [`membership`] shares the state machine that decides when the broker registers and serves. `peers` detects the Apache Kafka version of
-//! the other brokers, and `isr_peers` waits for the other in-sync replicas before a controlled shutdown.
+//! the other brokers, and `isr_peers` waits for the other in-sync replicas before a controlled shutdown. `log_id_api` lets brokers and
+//! controllers ask a controller which metadata log it has.
 
 pub mod admin_http;
 pub mod api;
@@ -29,6 +30,7 @@ pub mod controller_link;
 pub mod descriptors;
 mod isr_peers;
 pub mod lifecycle;
+mod log_id_api;
 pub mod logging;
 pub mod membership;
 pub mod metadata_publisher;

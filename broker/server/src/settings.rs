@@ -35,6 +35,7 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         static_voter_ids: config.controller_quorum_voters.keys().copied().collect(),
         default_num_partitions: config.num_partitions,
         own_incarnation_id: None,
+        new_metadata_log_id: None,
         default_replication_factor: config.default_replication_factor,
         delete_topic_enable: config.delete_topic_enable,
         broker_session_timeout_ms: i64::from(config.broker_session_timeout_ms),

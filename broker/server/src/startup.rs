@@ -19,7 +19,7 @@ use crate::{
         listeners::LISTENER_GRACE,
         log_dirs::{cluster_id, directory_id, format_if_new},
     },
-    quorum::new_metadata_log::{self, Origin},
+    quorum::new_metadata_log,
     roles::{
         broker::{self, RunningBroker},
         controller::{self, CurrentController, RunningController, VoterIdentity},
@@ -115,7 +115,11 @@ async fn unless_metadata_ends<T>(
     tokio::select! {
         biased;
         fault = metadata_source_ended(common.metadata_fault.subscribe()) => Err(fault.into()),
-        started = start => started,
+        started = start => started.map_err(|error| match common.metadata_fault.borrow().clone() {
+            // This is why the broker could not register.
+            Some(fault @ SourceFault::OtherLog(_)) => fault.into(),
+            _ => error,
+        }),
     }
 }
 
@@ -207,8 +211,8 @@ async fn start_controller(
     common: &Common,
 ) -> Result<RunningController, StartupError> {
     let origin = zookeeper_mode::adopt_added_controller(config, cluster_id)?;
-    new_metadata_log::check(config, origin, &common.security.to_controllers).await?;
-    let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum: origin != Origin::Migrated };
+    let may_form_quorum = new_metadata_log::check(config, cluster_id, origin, &common.security.to_controllers).await?;
+    let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum };
     let start = controller::start(config, cluster_id, identity, common);
     match config.process_roles.broker {
         true => common.controller_threads.adopt(start).await,

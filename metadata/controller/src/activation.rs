@@ -12,7 +12,7 @@ use crate::{
     cluster_view::after,
     deletion::withdraw_deletions,
     election::{leave_isrs, repair_leadership},
-    features,
+    features, metadata_log_id,
 };
 
 /// What the log looks like to the controller that takes over. Meaningless under ZooKeeper.
@@ -27,7 +27,7 @@ pub struct LogState {
 /// What a new controller writes before it serves anybody.
 ///
 /// KRaft: an open transaction is aborted (its records were never visible, so the image does not hold them); a log
-/// without a metadata.version gets its first records. ZooKeeper: see [`revisit`].
+/// without a metadata.version gets its first records, and a log without an ID gets one. ZooKeeper: see [`revisit`].
 pub fn activate(context: &mut Context<'_>, log: LogState) -> Decision<()> {
     if context.image.dialect.authority == Authority::ZooKeeper {
         return revisit(context);
@@ -44,6 +44,7 @@ pub fn activate(context: &mut Context<'_>, log: LogState) -> Decision<()> {
     } else if has_lost_final_state(context) {
         units.extend(features::set_zk_migration_state(context, ZkMigrationState::PostMigration).units);
     }
+    units.extend(metadata_log_id::assign(context.image, context.settings));
     Decision { units, response: () }
 }
 

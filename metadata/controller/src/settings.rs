@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs, Uuid, records::UserScramCredentialRecord};
+use kedge_metadata_state::{
+    BrokerId, MetadataLogId, MetadataVersion, TimestampMs, Uuid, records::UserScramCredentialRecord,
+};
 
 use crate::{
     delegation_tokens::{TokenKey, TokenLifetimes},
@@ -22,6 +24,8 @@ pub struct Settings {
     pub default_num_partitions: i32,
     /// What the broker in the process of this controller registers as, if there is one. Another incarnation of it has ended.
     pub own_incarnation_id: Option<Uuid>,
+    /// The ID that this controller gives to a metadata log without one.
+    pub new_metadata_log_id: Option<MetadataLogId>,
     /// `default.replication.factor`.
     pub default_replication_factor: i16,
     /// `delete.topic.enable`.
@@ -67,6 +71,7 @@ impl Settings {
             static_voter_ids: Vec::new(),
             default_num_partitions: 1,
             own_incarnation_id: None,
+            new_metadata_log_id: None,
             default_replication_factor: 1,
             delete_topic_enable: true,
             broker_session_timeout_ms: 9_000,

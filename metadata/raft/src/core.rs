@@ -29,6 +29,7 @@ use crate::{
     files,
     limits::{APPLIED_INTERVAL_BYTES, APPLIED_INTERVAL_ENTRIES, INDEX_OFFSETS_MAX},
     members::Members,
+    other_logs::StoredLogId,
     sealed,
     snapshot::{self, Loaded, POINT_FORMATS, Point, Received, StoredSnapshot},
     types::{Entry, LogId, StoredMembership},
@@ -80,6 +81,7 @@ pub(crate) struct Core {
     /// End offsets after recent log indexes, ascending.
     index_offsets: VecDeque<(u64, i64)>,
     written: Point,
+    pub(crate) stored_log_id: StoredLogId,
     entries_since_written: u64,
     pub(crate) bytes_since_snapshot: u64,
     pub(crate) refused_entries: u64,
@@ -145,6 +147,7 @@ impl Core {
             installs: 0,
             index_offsets: VecDeque::new(),
             written: target.clone(),
+            stored_log_id: StoredLogId::default(),
             entries_since_written: 0,
             bytes_since_snapshot: 0,
             refused_entries: 0,
@@ -156,6 +159,7 @@ impl Core {
         core.applied = target.clone();
         core.stable = target;
         core.note_index();
+        core.note_log_id();
         Ok(core)
     }
 
@@ -215,10 +219,12 @@ impl Core {
         }
         self.note_index();
         self.entries_since_written += 1;
-        // New voters are written down at once, so that a restart begins with them, and an older version refuses the directory.
+        // New voters and the log's ID are written down at once, so that a restart begins with them. The voters also make an older
+        // version refuse the directory.
         if self.entries_since_written >= APPLIED_INTERVAL_ENTRIES
             || self.log.unsynced_bytes() >= APPLIED_INTERVAL_BYTES
             || self.stable.voters != self.written.voters
+            || self.image.features.metadata_log_id != *self.stored_log_id.lock()
         {
             self.write_applied()?;
         }
@@ -320,6 +326,10 @@ impl Core {
         self.own_end_offsets.get(&i32::try_from(term).ok()?).copied()
     }
 
+    fn note_log_id(&self) {
+        self.stored_log_id.lock().clone_from(&self.image.features.metadata_log_id);
+    }
+
     fn note_index(&mut self) {
         let Some(log_id) = self.applied.log_id else { return };
         if self.index_offsets.len() == INDEX_OFFSETS_MAX {
@@ -352,6 +362,7 @@ impl Core {
         };
         files::replace(&applied_path(&self.dir), &sealed::seal(&file))?;
         self.written = self.stable.clone();
+        self.note_log_id();
         self.crash.hit("applied.written")
     }
 

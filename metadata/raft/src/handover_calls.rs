@@ -6,6 +6,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     config::Environment,
+    other_logs::SendersLog,
     rpc::{self, Address, HandoverRpc},
     transport::{Peer, RaftRpc},
 };
@@ -18,8 +19,14 @@ pub(crate) async fn call_voter(
     timeout: Duration,
 ) -> Result<(), String> {
     let config = &environment.config;
-    let address =
-        Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation, directories: None };
+    let address = Address {
+        cluster_id: config.cluster_id.clone(),
+        from: config.node_id,
+        to,
+        generation,
+        directories: None,
+        senders_log: SendersLog::NotStated,
+    };
     let request = rpc::json_request(&address, &request);
     let answer = environment.transport.call(&Peer::static_voter(to), RaftRpc::Handover, request, timeout).await;
     let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);

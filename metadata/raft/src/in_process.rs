@@ -8,7 +8,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::split_mix::Random;
+use kedge_metadata_state::{MetadataLogId, split_mix::Random};
 use kedge_metadata_store::{
     FetchVerdict,
     handover::{Candidacy, VoterRequest, VoterResponse},
@@ -273,5 +273,11 @@ impl RaftTransport for InProcessTransport {
         let from = self.node_id;
         let answer = async move |node: Plugged| node.as_kafka_voter().answer(from, request).await;
         self.network.carry(from, target, 0, timeout, answer).await
+    }
+
+    async fn lacks_log(&self, target: i32, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
+        let id = Some(id.clone());
+        let answer = async move |node: Plugged| matches!(node, Plugged::Kedge(node) if node.metadata_log().id() != id);
+        self.network.carry(self.node_id, target, 0, timeout, answer).await
     }
 }

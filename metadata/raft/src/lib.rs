@@ -23,6 +23,8 @@
 //! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
 //! and `rpc` connect these to openraft, and `validation` checks what reaches it from other voters and from the disk.
 //!
+//! `other_logs` keeps the controllers of another metadata log out.
+//!
 //! `members` says who the voters are, and `reconfiguration` changes them if the quorum is dynamic.
 //!
 //! While Apache Kafka has the quorum, the voter is `passive` instead, and openraft is stopped. `handover` changes between the two modes.
@@ -64,6 +66,7 @@ pub mod observers;
 mod openraft_log;
 mod openraft_store;
 mod openraft_voter;
+mod other_logs;
 mod passive;
 mod quorum_state;
 mod reconfiguration;

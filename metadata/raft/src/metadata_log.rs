@@ -5,7 +5,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kedge_metadata_state::{Image, voters::VoterSet};
+use kedge_metadata_state::{Image, MetadataLogId, voters::VoterSet};
 use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription};
 use kedge_protocol::ErrorCode;
 use tokio::sync::watch;
@@ -49,6 +49,11 @@ impl MetadataLog {
 
     fn openraft(&self) -> Option<Arc<OpenraftVoter>> {
         self.modes.borrow().openraft()
+    }
+
+    /// None until this voter has the record with the ID.
+    pub fn id(&self) -> Option<MetadataLogId> {
+        self.mode().log_id()
     }
 
     /// End of the committed log as this node has applied it.

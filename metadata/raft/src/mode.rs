@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_state::Image;
+use kedge_metadata_state::{Image, MetadataLogId};
 use kedge_metadata_store::{LeaderAndEpoch, handover::VoterStatus};
 
 use crate::{openraft_voter::OpenraftVoter, passive::PassiveVoter};
@@ -40,6 +40,13 @@ impl Mode {
         match self {
             Mode::Openraft(voter) => voter.log.image(),
             Mode::Passive(voter) => voter.committed().image,
+        }
+    }
+
+    pub(crate) fn log_id(&self) -> Option<MetadataLogId> {
+        match self {
+            Mode::Openraft(voter) => voter.log_id.lock().clone(),
+            Mode::Passive(voter) => voter.log_id(),
         }
     }
 

@@ -28,6 +28,7 @@ use crate::{
     elections::Elections,
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
     members::Members,
+    other_logs::{SendersLog, StoredLogId},
     rpc::{self, Address, Answer, Directories, ReconfigurationRpc},
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
     types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
@@ -76,6 +77,7 @@ pub(crate) struct Network {
     pub(crate) node_id: i32,
     pub(crate) directory_id: Uuid,
     pub(crate) generation: i32,
+    pub(crate) log_id: StoredLogId,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
     /// When each voter last answered, as a timestamp and on the monotonic clock.
@@ -101,6 +103,7 @@ impl Network {
             to: target.peer.node_id,
             generation: self.generation,
             directories: target.directory_id.map(|to| Directories { from: self.directory_id, to }),
+            senders_log: self.log_id.lock().clone().map_or(SendersLog::WithoutId, SendersLog::Id),
         }
     }
 
@@ -366,6 +369,7 @@ mod tests {
             node_id: 1,
             directory_id: Uuid::ZERO,
             generation: 0,
+            log_id: Arc::default(),
             apache_voters: Arc::default(),
             transport: crate::in_process::InProcessNetwork::new(1).transport(1),
             clock: Arc::new(|| 0),

@@ -9,9 +9,10 @@
 //!                       │ votes only for a log as empty as its own; does not stand for election once it has entries
 //! ```
 //!
-//! If the quorum is known to exist, a newcomer neither votes nor stands at all ([`RaftNodeConfig::may_form_quorum`]).
+//! If the quorum is known to exist, a newcomer neither votes nor stands at all. It knows that from
+//! [`RaftNodeConfig::may_form_quorum`], or from a request that names a metadata log.
 //!
-//! A file remembers it across restarts. Not covered: a deposed leader that the newcomer hears and the present one does not.
+//! A file remembers both across restarts. Not covered: a deposed leader that the newcomer hears and the present one does not.
 
 use std::{
     io,
@@ -31,15 +32,18 @@ use crate::{
 /// Index of the entry with the voters, the same on each when a quorum is formed. A log that ends there says nothing.
 const FORMING_INDEX: u64 = 0;
 
+/// The content of the file once the quorum is known to exist.
+const JOINING: &[u8] = b"This voter started with an empty directory and waits for the leader of the existing quorum.\n";
+
 /// Whether this voter holds back, and the file that remembers it.
 pub(crate) struct Newcomer {
     path: PathBuf,
     holds_back: AtomicBool,
     /// The quorum is known to exist, so a candidate with an empty log has lost its disk too.
-    is_joining: bool,
+    is_joining: AtomicBool,
     /// It does not stand for election either.
     is_restrained: AtomicBool,
-    /// Set when the node stops. Locked while the file is deleted.
+    /// Set when the node stops. Locked while the file is changed.
     is_closed: Mutex<bool>,
 }
 
@@ -62,25 +66,32 @@ impl Newcomer {
     pub(crate) fn open(config: &RaftNodeConfig, is_only_voter: bool) -> io::Result<Newcomer> {
         let dir = config.dir();
         let path = path(&dir);
-        let is_new = !config.raft_log_dir().exists() && !is_only_voter;
+        let leads_at_once = is_only_voter && config.may_form_quorum;
+        let is_new = !config.raft_log_dir().exists() && !leads_at_once;
         if is_new {
             files::create_dir(&dir)?;
             mark(&dir)?;
         }
-        let holds_back = is_new || path.exists();
+        let content = files::read_optional(&path)?;
+        let holds_back = content.is_some();
+        let was_joining = content.is_some_and(|content| content == JOINING);
+        let is_joining = was_joining || !config.may_form_quorum;
+        if holds_back && is_joining && !was_joining {
+            files::replace(&path, JOINING)?;
+        }
         if holds_back {
             tracing::info!(
                 file = %path.display(),
                 "this voter started with an empty log. Until it has caught up with a leader, it does not vote for a voter \
-                 that has entries and does not become a candidate. If the other voters can never elect a leader, delete \
-                 the file and restart this voter"
+                 that has entries and does not become a candidate. If the other voters can never elect a leader, see \
+                 \"A controller fails\" in docs/runbook.md"
             );
         }
         Ok(Newcomer {
             path,
             holds_back: AtomicBool::new(holds_back),
-            is_joining: !config.may_form_quorum,
-            is_restrained: AtomicBool::new(holds_back && !config.may_form_quorum),
+            is_joining: AtomicBool::new(is_joining),
+            is_restrained: AtomicBool::new(holds_back && is_joining),
             is_closed: Mutex::default(),
         })
     }
@@ -88,6 +99,21 @@ impl Newcomer {
     /// Whether it does not vote and stand like the others.
     pub(crate) fn holds_back(&self) -> bool {
         self.holds_back.load(Ordering::Acquire)
+    }
+
+    /// Whether it must not form a quorum.
+    pub(crate) fn is_joining(&self) -> bool {
+        self.is_joining.load(Ordering::Acquire)
+    }
+
+    /// Another voter has committed metadata.
+    pub(crate) fn note_existing_quorum(&self) -> io::Result<()> {
+        let is_closed = self.is_closed.lock();
+        if *is_closed || !self.holds_back() || self.is_joining.swap(true, Ordering::AcqRel) {
+            return Ok(());
+        }
+        self.restrain();
+        files::replace(&self.path, JOINING)
     }
 
     /// Before it takes entries: the first ones of a new quorum end the holding back, since nothing was ever committed; with
@@ -121,13 +147,11 @@ impl Newcomer {
 
     /// Why a candidate gets no vote; none if openraft shall decide.
     pub(crate) fn refuses(&self, request: &VoteRequest<u64>) -> Option<String> {
-        let refuses = self.holds_back() && (self.is_joining || says_something(request.last_log_id));
+        let refuses = self.holds_back() && (self.is_joining() || says_something(request.last_log_id));
         refuses.then(|| {
-            format!(
-                "this voter started with an empty directory and has not caught up with a leader yet; \
-                 if the other voters can never elect a leader, delete {} and restart this voter",
-                self.path.display()
-            )
+            "this voter started with an empty directory and has not caught up with a leader yet. If the other voters can \
+             never elect a leader, see \"A controller fails\" in docs/runbook.md"
+                .to_owned()
         })
     }
 

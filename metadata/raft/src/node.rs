@@ -32,6 +32,7 @@ use crate::{
     metadata_log::MetadataLog,
     mode::Mode,
     openraft_voter::OpenraftVoter,
+    other_logs::{OtherLogs, SendersLog},
     rpc::{self, Address, HandoverRpc},
     store::RaftStore,
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport},
@@ -57,6 +58,7 @@ struct Inner {
     is_shutting_down: AtomicBool,
     /// It has been logged that the quorum expects another directory under this node ID.
     has_reported_directory: AtomicBool,
+    other_logs: OtherLogs,
 }
 
 /// The voter is passive, or has stopped.
@@ -89,6 +91,7 @@ impl RaftNode {
             log,
             is_shutting_down: AtomicBool::new(false),
             has_reported_directory: AtomicBool::new(false),
+            other_logs: OtherLogs::default(),
         };
         Ok(RaftNode { inner: Arc::new(inner) })
     }
@@ -380,9 +383,30 @@ impl RaftNode {
         Some(rpc::refused(&problem))
     }
 
+    /// Stops a quorum of one voter if the leader of an earlier log counts that voter as its member. The node was then formatted again with
+    /// `--standalone`, and would attract the brokers that do not check the ID of their log.
+    async fn stop_if_second_quorum(&self, rpc: RaftRpc, body: Bytes, problem: &str) {
+        let is_only_voter = self.dynamic_voters().is_some_and(|voters| voters.iter().len() == 1) && self.is_voter();
+        if is_only_voter && rpc::committed_term(rpc, body).is_ok_and(|term| term.is_some()) {
+            let problem = format!("this controller has formed a second quorum beside a running one: {problem}");
+            // Otherwise the voter has stopped already.
+            let _ = self.inner.commands.send(Command::Fail(problem)).await;
+        }
+    }
+
     async fn answer(&self, rpc: RaftRpc, request: Bytes) -> Result<Bytes, String> {
         let text = |error: CodecError| error.to_string();
         let (address, body) = self.read_address(request)?;
+        let own_log_id = self.inner.log.id();
+        if let Err(problem) = self.inner.other_logs.check(own_log_id.as_ref(), address.from, &address.senders_log) {
+            if matches!(&address.senders_log, SendersLog::Id(other) if Some(other) < own_log_id.as_ref()) {
+                self.stop_if_second_quorum(rpc, body, &problem).await;
+            }
+            return Ok(rpc::refused("the receiver has another metadata log"));
+        }
+        if let (SendersLog::Id(_), Some(voter)) = (&address.senders_log, self.openraft()) {
+            voter.newcomer.note_existing_quorum().map_err(|error| error.to_string())?;
+        }
         if let Some(refusal) = self.refuse_other_directory(rpc, &address) {
             return Ok(refusal);
         }
@@ -397,6 +421,10 @@ impl RaftNode {
                 (HandoverRpc::CommitBarrier, None) => return Err(HandoverError::NotLeader.to_string()),
             },
             (_, Some(voter)) => return voter.answer(rpc, &address, body).await,
+            // The first entries of a new quorum precede its ID, and must not make this voter set its log aside.
+            (_, None) if own_log_id.is_some() && address.senders_log == SendersLog::WithoutId => {
+                return Ok(rpc::refused("the sender has not applied the ID of the metadata log"));
+            }
             (_, None) => {
                 if let Some(term) = rpc::committed_term(rpc, body).map_err(text)?.and_then(leader_epoch_of) {
                     match self.status().react_to(generation, term) {

@@ -37,6 +37,7 @@ use crate::{
     network::{self, Network},
     newcomer::{self, Newcomer},
     openraft_log::OpenraftLog,
+    other_logs::StoredLogId,
     quorum_state::QuorumState,
     reconfiguration::Reconfiguration,
     rpc::{self, Address},
@@ -53,6 +54,7 @@ pub(crate) struct OpenraftVoter {
     pub(crate) config: RaftNodeConfig,
     /// See [`kedge_metadata_store::handover`].
     pub(crate) generation: i32,
+    pub(crate) log_id: StoredLogId,
     pub(crate) raft: Raft,
     pub(crate) wal: WalReader,
     pub(crate) shared: Arc<Shared>,
@@ -95,6 +97,7 @@ impl OpenraftVoter {
         let newcomer = Arc::new(newcomer);
         let generation = read_generation(&dir).map_err(&in_dir)?;
         let core = Core::open(&dir, config.retention, config.crash_points.clone()).map_err(&in_dir)?;
+        let log_id = core.stored_log_id.clone();
         let shared = Shared::new(core, &dir, config.crash_points.clone());
         let wal = open_wal(&config, &shared).await?;
         let wal_reader = wal.reader();
@@ -112,6 +115,7 @@ impl OpenraftVoter {
             node_id: config.node_id,
             directory_id: config.directory_id,
             generation,
+            log_id: log_id.clone(),
             transport,
             clock: clock.clone(),
             contacts: Arc::default(),
@@ -173,6 +177,7 @@ impl OpenraftVoter {
         Ok(OpenraftVoter {
             config,
             generation,
+            log_id,
             raft,
             wal: wal_reader,
             shared,
@@ -426,7 +431,7 @@ async fn join_quorum(
 ) -> Result<(), StartError> {
     let fatal = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     if !raft.is_initialized().await.map_err(|error| fatal(&error))? {
-        if first_members.is_empty() || !config.may_form_quorum {
+        if first_members.is_empty() || newcomer.is_joining() {
             return Ok(());
         }
         // That is an election too.

@@ -14,6 +14,8 @@
 //!
 //! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Generation 0 uses
 //! format 1, which older versions read. Only a dynamic quorum, or the upgrade to one, uses format 3.
+//!
+//! The JSON of an append, a vote and a snapshot also has the field `senders_log`, which older versions ignore.
 
 use bytes::{BufMut, Bytes};
 use kedge_metadata_state::{
@@ -24,10 +26,14 @@ use openraft::{
     error::InstallSnapshotError,
     raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest},
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 
 use crate::{
     codec::{CodecError, Reader, put_bytes, put_json},
+    other_logs::SendersLog,
     transport::RaftRpc,
     types::{LogId, SnapshotMeta, TypeConfig, Vote, raft_node_id},
     wal::frame::{put_entry, read_entry},
@@ -50,6 +56,7 @@ pub(crate) struct Address {
     pub(crate) generation: i32,
     /// None if the sender's quorum is static, as far as it knows.
     pub(crate) directories: Option<Directories>,
+    pub(crate) senders_log: SendersLog,
 }
 
 /// The directory IDs of both ends of a request.
@@ -127,6 +134,22 @@ struct SnapshotHead {
     done: bool,
 }
 
+#[derive(Serialize, Deserialize)]
+struct WithSendersLog<T> {
+    #[serde(flatten)]
+    head: T,
+    senders_log: SendersLog,
+}
+
+fn put_head(out: &mut Vec<u8>, address: &Address, head: impl Serialize) {
+    put_json(out, &WithSendersLog { head, senders_log: address.senders_log.clone() });
+}
+
+/// Whoever reads the body reports it if that is not valid.
+fn read_senders_log(body: Bytes) -> SendersLog {
+    Reader(body).json::<WithSendersLog<IgnoredAny>>("request").map_or(SendersLog::NotStated, |it| it.senders_log)
+}
+
 fn put_address(address: &Address) -> Vec<u8> {
     let format = match (address.directories, address.generation) {
         (Some(_), _) => FORMAT_WITH_DIRECTORIES,
@@ -168,6 +191,7 @@ pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecErro
             }),
             _ => None,
         },
+        senders_log: read_senders_log(reader.0.clone()),
     };
     Ok((address, reader.0))
 }
@@ -176,7 +200,7 @@ pub(crate) fn append_request(address: &Address, request: &AppendEntriesRequest<T
     let mut out = put_address(address);
     let head =
         AppendHead { vote: request.vote, prev_log_id: request.prev_log_id, leader_commit: request.leader_commit };
-    put_json(&mut out, &head);
+    put_head(&mut out, address, head);
     out.put_u32(request.entries.len() as u32);
     for entry in &request.entries {
         put_entry(&mut out, entry);
@@ -208,7 +232,7 @@ pub(crate) fn read_append(body: Bytes) -> Result<AppendEntriesRequest<TypeConfig
 
 pub(crate) fn vote_request(address: &Address, request: &VoteRequest<u64>) -> Bytes {
     let mut out = put_address(address);
-    put_json(&mut out, request);
+    put_head(&mut out, address, request);
     Bytes::from(out)
 }
 
@@ -223,7 +247,7 @@ pub(crate) fn snapshot_request(address: &Address, request: &InstallSnapshotReque
     let mut out = put_address(address);
     let head =
         SnapshotHead { vote: request.vote, meta: request.meta.clone(), offset: request.offset, done: request.done };
-    put_json(&mut out, &head);
+    put_head(&mut out, address, head);
     put_bytes(&mut out, &request.data);
     Bytes::from(out)
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use kedge_metadata_state::MetadataLogId;
 use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch};
 use kedge_protocol::ErrorCode;
 
@@ -150,4 +151,9 @@ pub trait RaftTransport: Send + Sync + 'static {
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError>;
+
+    /// Whether a static voter says that its log does not have this ID. Apache Kafka and earlier versions of Kedge cannot be asked.
+    async fn lacks_log(&self, _target: i32, _id: &MetadataLogId, _timeout: Duration) -> Result<bool, TransportError> {
+        Ok(false)
+    }
 }

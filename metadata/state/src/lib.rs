@@ -11,6 +11,7 @@
 //! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
 //! - [`producer_ids`]: the size of a block of producer IDs, and how many a migration skips.
 //! - [`undo`]: what the metadata says about the undo of a finalized migration.
+//! - [`MetadataLogId`]: tells two metadata logs of one cluster apart.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
 //! - [`voters`]: the voters of a dynamic quorum. They are in control records, and not in the image.
 //!
@@ -26,6 +27,7 @@ pub mod history;
 pub mod hosts;
 pub mod image;
 pub mod loader;
+mod metadata_log_id;
 pub mod metadata_version;
 pub mod oldest_peer_version;
 pub mod producer_ids;
@@ -37,6 +39,7 @@ pub mod voters;
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};
 pub use image::Image;
+pub use metadata_log_id::MetadataLogId;
 pub use metadata_version::MetadataVersion;
 pub use record::Record;
 pub use sidecar::SidecarRecord;

@@ -11,7 +11,7 @@ use kedge_log::{
     checkpoint::{LOG_START_OFFSET_CHECKPOINT, PARTITION_METADATA, partition_metadata_text},
     write_atomically,
 };
-use kedge_metadata_state::{BrokerId, Uuid};
+use kedge_metadata_state::{BrokerId, MetadataLogId, Uuid};
 use kedge_raft::{RaftNodeConfig, config::METADATA_LOG_DIR, initial_log};
 
 use crate::{
@@ -61,6 +61,8 @@ impl Installation<'_> {
                 journal.write(&dir.path)?;
                 files::remove_dir(&dir.path.join(METADATA_LOG_DIR))?;
             }
+            // It would name the log of an earlier attempt.
+            files::remove_file(&dir.path.join(MetadataLogId::FILE_NAME))?;
             self.write_topic_ids(&dir.path, missing)?;
         }
         self.write_metadata_log(&dirs[0].path)?;

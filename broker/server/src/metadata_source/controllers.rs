@@ -1,6 +1,12 @@
 //! Where a broker finds the controllers: in its configuration at first, and in the metadata log if the quorum is dynamic.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::BrokerId;
@@ -24,6 +30,8 @@ pub struct Controllers {
     is_combined: bool,
     learned: Arc<Mutex<Learned>>,
     stall: Arc<Mutex<StallDetector>>,
+    /// How often the leader has been searched for, by any observer.
+    searches: Arc<AtomicUsize>,
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +58,7 @@ impl Controllers {
             is_combined: config.process_roles.controller,
             learned: Arc::default(),
             stall: Arc::default(),
+            searches: Arc::default(),
         }
     }
 
@@ -80,6 +89,11 @@ impl Controllers {
         self.learned().leader = Some((leader_id, address));
     }
 
+    /// Returns to the configuration, because what was learned may come from another quorum.
+    pub(super) fn forget(&self) {
+        *self.learned() = Learned::default();
+    }
+
     /// The voters, as far as they are known.
     pub(super) fn voters(&self) -> Addresses {
         self.learned().voters.clone().unwrap_or_else(|| self.static_voters.clone())
@@ -97,6 +111,14 @@ impl Controllers {
             None => named.or(configured),
         };
         address.cloned()
+    }
+
+    /// The candidates, beginning with another one in each call.
+    pub(super) fn candidates_in_turn(&self) -> Vec<(BrokerId, String)> {
+        let mut candidates = self.candidates();
+        let first = self.searches.fetch_add(1, Ordering::Relaxed) % candidates.len().max(1);
+        candidates.rotate_left(first);
+        candidates
     }
 
     /// Whom to ask for the leader. A configured address that is not a voter's has a negative ID.

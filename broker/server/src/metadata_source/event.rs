@@ -43,7 +43,8 @@ pub enum SourceFault {
     /// The source keeps trying, because the controllers may come back with the right log.
     #[error(
         "the quorum has another metadata log than the one that this broker has read ({0}). Its controllers were \
-         formatted again or restored from a backup. See \"A controller is restored from a backup\" in docs/runbook.md"
+         formatted again or restored from a backup. See \"A broker does not follow the metadata log\" in \
+         docs/troubleshooting.md"
     )]
     OtherLog(String),
     /// Final.

@@ -7,9 +7,9 @@ use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration}
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
-use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
+use kedge_metadata_state::{BrokerId, MetadataLogId, voters::VoterEndpoint};
 use kedge_net::{
-    blocking::may_block,
+    blocking::{elsewhere, may_block},
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
     limits::LARGE_MESSAGE_BYTES,
@@ -26,15 +26,18 @@ use kedge_replica::SourceStamp;
 use tokio::{
     sync::{mpsc, watch},
     task::{JoinHandle, JoinSet},
-    time::sleep,
+    time::{sleep, timeout},
 };
 use tracing::{debug, error, info, warn};
 
 use super::{
     MetadataSource, QuorumLeader, SnapshotId, SourceEvent, SourceFault,
     controllers::Controllers,
+    log_check::{LogCheck, OtherLog},
+    log_id_files::LogIdFiles,
     observer::{Observer, ObserverFault, Step},
 };
+use crate::log_id_api;
 
 /// `controller.quorum.request.timeout.ms`.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(2000);
@@ -44,6 +47,10 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 const VOTER_HEAD_START: Duration = Duration::from_millis(200);
 /// Pause after an answer that was damaged: what is damaged on the leader's disk comes the same way again.
 const DAMAGE_BACKOFF: Duration = Duration::from_millis(200);
+/// Pause after a log has been read to its end and is not this broker's.
+const OTHER_LOG_BACKOFF: Duration = Duration::from_millis(500);
+/// How long the metadata waits for a slow disk to store the ID of the log.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Events that may wait for the publisher; the observer pauses beyond.
 const EVENTS_MAX: usize = 64;
 /// Versions of Fetch that carry what an observer says; Apache 3.9 speaks 17 on the metadata log.
@@ -71,9 +78,19 @@ pub struct ObserverConfig {
     pub voters: Controllers,
     /// The way to them.
     pub connector: SharedConnector,
+    /// Which log this broker follows.
+    pub log_id_files: Arc<LogIdFiles>,
 }
 
 impl ObserverConfig {
+    fn new_observer(&self) -> Observer {
+        Observer::new(self.replica_id(), self.cluster_id.clone(), self.directory_id, self.voters.listener_name())
+    }
+
+    fn new_check(&self) -> LogCheck {
+        LogCheck::new(self.node_id, self.log_id_files.expected())
+    }
+
     /// The replica ID in fetch requests.
     ///
     /// An Apache Kafka leader takes a fetch with a voter's ID as proof that the voter has stored the log up to that offset. The broker of a
@@ -103,21 +120,17 @@ impl LogSource {
     /// The same, telling who leads through a cell that outlives the source.
     pub fn start_telling(config: ObserverConfig, leader: Arc<watch::Sender<QuorumLeader>>) -> LogSource {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
-        let observer = Observer::new(
-            config.replica_id(),
-            config.cluster_id.clone(),
-            config.directory_id,
-            config.voters.listener_name(),
-        );
+        let observer = config.new_observer();
         let last = observer.delivered();
         let leader_seen = leader.subscribe();
         let task = tokio::spawn(async move {
             let mut follower = Follower {
+                check: config.new_check(),
+                other_logs: BTreeSet::new(),
                 config,
                 observer,
                 leader,
                 events: sender,
-                next_voter: 0,
                 said: None,
                 behind: VotersBehind::default(),
                 strangers: BTreeSet::new(),
@@ -133,7 +146,12 @@ impl LogSource {
                         follower.pause_after_failure(reason, DAMAGE_BACKOFF).await;
                         continue;
                     }
-                    ObserverFault::Diverged(_) => SourceFault::Diverged(reason),
+                    ObserverFault::Diverged(_) if !follower.check.is_accepted() => {
+                        follower.lost_leader();
+                        follower.pause_after_failure(reason, OTHER_LOG_BACKOFF).await;
+                        continue;
+                    }
+                    ObserverFault::Diverged(_) | ObserverFault::OtherLog(_) => SourceFault::Diverged(reason),
                     _ => SourceFault::Unreadable(reason),
                 };
                 follower.config.voters.stall().on_end();
@@ -183,9 +201,11 @@ impl Drop for LogSource {
 struct Follower {
     config: ObserverConfig,
     observer: Observer,
+    check: LogCheck,
+    /// The controllers that have been reported to have another log.
+    other_logs: BTreeSet<BrokerId>,
     leader: Arc<watch::Sender<QuorumLeader>>,
     events: mpsc::Sender<SourceEvent>,
-    next_voter: usize,
     /// The leader and leader epoch last written to the process log.
     said: Option<(Option<BrokerId>, i32)>,
     behind: VotersBehind,
@@ -193,7 +213,7 @@ struct Follower {
     strangers: BTreeSet<BrokerId>,
 }
 
-/// Voters that answered from a leader epoch below the highest that was seen, since the log went on.
+/// Voters that answered from a leader epoch below the highest that was seen, or from another log, since the log went on.
 ///
 /// One may be a leader that was deposed and does not hear of it. Of a majority at least one would know the highest epoch there was: if
 /// none does, the controllers were formatted anew.
@@ -207,13 +227,30 @@ impl VotersBehind {
     }
 }
 
-async fn connect(config: &ObserverConfig, voter_id: BrokerId, address: &str) -> Option<NodeConnection> {
+/// None if the controller cannot be reached. Once the broker knows the ID of its log, it uses no controller that lacks that ID.
+async fn connect(
+    config: &ObserverConfig,
+    voter_id: BrokerId,
+    address: &str,
+    log_id: Option<&MetadataLogId>,
+) -> Option<Result<NodeConnection, OtherLog>> {
     let client_id = format!("raft-client-{}", config.node_id);
-    NodeConnection::connect(&config.connector, address, &client_id, REQUEST_TIMEOUT)
+    let failed = |error: &ClientError| debug!(%error, voter_id, "cannot connect to a voter");
+    let mut connection = NodeConnection::connect(&config.connector, address, &client_id, REQUEST_TIMEOUT)
         .await
-        .inspect_err(|error| debug!(%error, voter_id, "cannot connect to a voter"))
+        .inspect_err(failed)
         .ok()
-        .map(|connection| if voter_id >= 0 { connection.meant_for(voter_id) } else { connection })
+        .map(|connection| if voter_id >= 0 { connection.meant_for(voter_id) } else { connection })?;
+    if let Some(expected) = log_id
+        && let Some(response) = log_id_api::ask(&mut connection, REQUEST_TIMEOUT).await.inspect_err(failed).ok()?
+    {
+        // A controller without an ID may only be catching up.
+        let found = response.metadata_log_id?;
+        if found != *expected {
+            return Some(Err(OtherLog { expected: Some(expected.clone()), found: Some(found) }));
+        }
+    }
+    Some(Ok(connection))
 }
 
 async fn fetch(connection: &mut NodeConnection, voter_id: BrokerId, request: &FetchRequest) -> Option<FetchResponse> {
@@ -228,12 +265,12 @@ impl Follower {
             let leader_id = self.observer.leader().leader_id;
             let answer = match leader_id.and_then(|id| Some((id, self.config.voters.address_of_leader(id)?))) {
                 Some((leader_id, address)) => {
-                    if connected.as_ref().is_none_or(|(node_id, _)| *node_id != leader_id) {
-                        connected =
-                            connect(&self.config, leader_id, &address).await.map(|connection| (leader_id, connection));
-                    }
+                    connected = self.connect_to_leader(connected, leader_id, &address).await;
                     match connected.as_mut() {
-                        Some((_, connection)) => fetch(connection, leader_id, &self.observer.request()).await,
+                        Some((_, connection)) => {
+                            self.announce_leader();
+                            fetch(connection, leader_id, &self.observer.request()).await
+                        }
                         None => None,
                     }
                 }
@@ -256,37 +293,14 @@ impl Follower {
             let step = if is_large { may_block(on_fetch) } else { on_fetch() }?;
             self.learn_voters();
             match step {
-                Step::Deliver(events) => {
-                    self.behind = VotersBehind::default();
-                    for event in events {
-                        if self.events.send(event).await.is_err() {
-                            return Ok(());
-                        }
-                    }
-                    self.config.voters.stall().on_progress();
-                }
-                Step::FollowLeader => {
-                    let leader = self.observer.leader();
-                    // Until a successor is elected the other voters name the dead one, again and again.
-                    if self.said != Some((leader.leader_id, leader.leader_epoch)) {
-                        self.said = Some((leader.leader_id, leader.leader_epoch));
-                        info!(
-                            leader_id = leader.leader_id,
-                            leader_epoch = leader.leader_epoch,
-                            "following the metadata quorum"
-                        );
-                    }
-                    self.leader.send_replace(leader);
-                }
+                Step::Deliver(events) => self.deliver(events, target).await?,
+                // The leader is announced once its connection has passed the check.
+                Step::FollowLeader => {}
                 Step::FetchSnapshot(snapshot_id) => match self.fetch_snapshot(connection, snapshot_id).await {
                     Ok(Some(file)) => {
                         let event = may_block(|| self.observer.on_snapshot(snapshot_id, &file))?;
                         self.learn_voters();
-                        if self.events.send(event).await.is_err() {
-                            return Ok(());
-                        }
-                        self.behind = VotersBehind::default();
-                        self.config.voters.stall().on_progress();
+                        self.deliver(vec![event], target).await?;
                     }
                     Ok(None) => {
                         self.pause_after_failure("the leader does not serve its snapshot".to_owned(), RETRY_BACKOFF)
@@ -306,20 +320,99 @@ impl Follower {
                 Step::Behind(reason) => {
                     debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
-                    // A controller that was removed may stay behind for good.
-                    let voters = self.config.voters.voters();
-                    if voters.contains_key(&target) && self.behind.are_most_with(target, voters.len()) {
-                        self.report(SourceFault::OtherLog(reason.clone())).await;
-                    }
+                    self.note_behind(target, &reason).await;
                     self.pause_after_failure(reason, RETRY_BACKOFF).await;
                 }
             }
         }
     }
 
-    async fn report(&self, fault: SourceFault) {
+    /// A closed connection would be opened again by itself, but the new process at that address may have another log.
+    async fn connect_to_leader(
+        &mut self,
+        connected: Option<(BrokerId, NodeConnection)>,
+        leader_id: BrokerId,
+        address: &str,
+    ) -> Option<(BrokerId, NodeConnection)> {
+        if let Some((_, mut connection)) = connected.filter(|(node_id, _)| *node_id == leader_id)
+            && connection.is_open().await
+        {
+            return Some((leader_id, connection));
+        }
+        match connect(&self.config, leader_id, address, self.check.accepted_id()).await? {
+            Ok(connection) => Some((leader_id, connection)),
+            Err(other) => {
+                self.note_other_log(leader_id, &other).await;
+                None
+            }
+        }
+    }
+
+    /// Passes events on if they come from this broker's log.
+    async fn deliver(&mut self, events: Vec<SourceEvent>, voter_id: BrokerId) -> Result<(), ObserverFault> {
+        let was_accepted = self.check.is_accepted();
+        let filter = || self.check.filter(events);
+        let events = match if was_accepted { filter() } else { may_block(filter) } {
+            Ok(events) => events,
+            Err(other) if was_accepted => return Err(ObserverFault::OtherLog(other.to_string())),
+            Err(other) => {
+                if self.other_logs.insert(voter_id) {
+                    warn!("not following controller {voter_id}: {other}");
+                    self.report(SourceFault::OtherLog(other.to_string())).await;
+                }
+                self.lost_leader();
+                sleep(OTHER_LOG_BACKOFF).await;
+                return Ok(());
+            }
+        };
+        if let Some(update) = self.check.accepted_id().and_then(|id| self.config.log_id_files.update_for(id)) {
+            // The write goes on after the timeout, and reports its own failure.
+            let _ = timeout(STORE_TIMEOUT, elsewhere(update)).await;
+        }
+        self.behind = VotersBehind::default();
+        for event in events {
+            self.send(event).await;
+        }
+        self.config.voters.stall().on_progress();
+        Ok(())
+    }
+
+    /// The broker registers and sends its heartbeats there, so the leader's log has to be accepted first.
+    fn announce_leader(&mut self) {
+        let leader = self.observer.leader();
+        if !self.check.is_accepted() || *self.leader.borrow() == leader {
+            return;
+        }
+        // Until a successor is elected the other voters name the dead one, again and again.
+        if self.said != Some((leader.leader_id, leader.leader_epoch)) {
+            self.said = Some((leader.leader_id, leader.leader_epoch));
+            info!(leader_id = leader.leader_id, leader_epoch = leader.leader_epoch, "following the metadata quorum");
+        }
+        self.leader.send_replace(leader);
+    }
+
+    async fn note_other_log(&mut self, voter_id: BrokerId, other: &OtherLog) {
+        if self.other_logs.insert(voter_id) {
+            warn!("not following controller {voter_id}: {other}");
+        }
+        self.note_behind(voter_id, &other.to_string()).await;
+    }
+
+    async fn note_behind(&mut self, voter_id: BrokerId, reason: &str) {
+        // A controller that was removed may stay behind for good.
+        let voters = self.config.voters.voters();
+        if voters.contains_key(&voter_id) && self.behind.are_most_with(voter_id, voters.len()) {
+            self.report(SourceFault::OtherLog(reason.to_owned())).await;
+        }
+    }
+
+    async fn send(&self, event: SourceEvent) {
         // If nobody listens any more, this task is about to be aborted.
-        let _ = self.events.send(SourceEvent::Fault(fault)).await;
+        let _ = self.events.send(event).await;
+    }
+
+    async fn report(&self, fault: SourceFault) {
+        self.send(SourceEvent::Fault(fault)).await;
     }
 
     /// Every fetch that fails, in whatever way, ends here.
@@ -362,24 +455,28 @@ impl Follower {
 
     /// Asks the voters who leads, in turn and soon all at once: one that is frozen holds nobody up. The first answer counts.
     async fn ask_voters(&mut self) -> Option<(FetchResponse, (BrokerId, NodeConnection))> {
-        let voters = self.config.voters.candidates();
-        let (before, from) = voters.split_at(self.next_voter % voters.len().max(1));
-        self.next_voter += 1;
-        let mut to_ask = from.iter().chain(before);
+        let voters = self.config.voters.candidates_in_turn();
+        let mut to_ask = voters.iter();
         let mut asked = JoinSet::new();
         loop {
             let next = to_ask.next();
             if let Some((voter_id, address)) = next.cloned() {
                 let (config, request) = (self.config.clone(), self.observer.request());
+                let log_id = self.check.accepted_id().cloned();
                 asked.spawn(async move {
-                    let mut connection = connect(&config, voter_id, &address).await?;
-                    Some((fetch(&mut connection, voter_id, &request).await?, (voter_id, connection)))
+                    Some(match connect(&config, voter_id, &address, log_id.as_ref()).await? {
+                        Ok(mut connection) => {
+                            Ok((fetch(&mut connection, voter_id, &request).await?, (voter_id, connection)))
+                        }
+                        Err(other) => Err((voter_id, other)),
+                    })
                 });
             }
             tokio::select! {
                 biased;
                 answered = asked.join_next() => match answered {
-                    Some(Ok(Some(found))) => return Some(found),
+                    Some(Ok(Some(Ok(found)))) => return Some(found),
+                    Some(Ok(Some(Err((voter_id, other))))) => self.note_other_log(voter_id, &other).await,
                     // It cannot be reached, or fails.
                     Some(_) => {}
                     None => return None,
@@ -390,6 +487,12 @@ impl Follower {
     }
 
     fn lost_leader(&mut self) {
+        if !self.check.is_accepted() || self.observer.delivered().metadata_offset < 0 {
+            // Nothing was passed on yet, and the next controller may have another log, with lower epochs.
+            self.observer = self.config.new_observer();
+            self.check = self.config.new_check();
+            self.config.voters.forget();
+        }
         self.observer.forget_leader();
         self.leader.send_if_modified(|leader| leader.leader_id.take().is_some());
     }
@@ -442,195 +545,4 @@ impl Follower {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::{
-        collections::BTreeMap,
-        net::SocketAddr,
-        sync::atomic::{AtomicBool, Ordering},
-    };
-
-    use kedge_metadata_state::records::{MetadataRecord, NoOpRecord};
-    use kedge_net::{
-        connector::{self, memory::MemoryNetwork},
-        dispatch::ApiTable,
-        listener::{self, ListenerShared, RunningListener},
-    };
-    use kedge_protocol::{
-        batch::BatchBuilder,
-        messages::{
-            BrokerHeartbeatRequest, BrokerHeartbeatResponse,
-            fetch_response::{FetchableTopicResponse, LeaderIdAndEpoch, PartitionData},
-        },
-    };
-    use kedge_replica::link::{ControllerLink as _, Heartbeat};
-    use parking_lot::Mutex;
-    use tokio::{net::TcpListener, time::timeout};
-
-    use super::*;
-    use crate::controller_link::kraft::KRaftLink;
-
-    fn batch(base_offset: i64, frame: &[u8]) -> Bytes {
-        let mut builder = BatchBuilder::new(base_offset).partition_leader_epoch(1);
-        builder.append(0, None, Some(frame), &[]);
-        builder.build()
-    }
-
-    fn no_op() -> Vec<u8> {
-        let mut frame = Vec::new();
-        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut frame).unwrap();
-        frame
-    }
-
-    /// The APIs of a controller that answers each fetch by its offset.
-    fn fetches(answer: impl Fn(i64) -> PartitionData + Send + Sync + 'static) -> ApiTable {
-        let mut apis = ApiTable::new();
-        apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
-            let partition = answer(request.topics[0].partitions[0].fetch_offset);
-            let topic = FetchableTopicResponse { partitions: vec![partition], ..Default::default() };
-            let response = FetchResponse { responses: vec![topic].into(), ..Default::default() };
-            async move { response.into() }
-        });
-        apis
-    }
-
-    async fn voter(apis: ApiTable) -> RunningListener {
-        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
-    }
-
-    fn observe<const N: usize>(voters: [(BrokerId, SocketAddr); N]) -> LogSource {
-        LogSource::start(ObserverConfig {
-            node_id: 7,
-            cluster_id: "c".to_owned(),
-            directory_id: Uuid::ZERO,
-            connector: connector::plain(),
-            voters: BTreeMap::from(voters.map(|(node_id, address)| (node_id, address.to_string()))).into(),
-        })
-    }
-
-    /// Its kernel takes the connection and the request, and nothing comes back: each search for the leader took as long as that.
-    #[tokio::test]
-    async fn a_voter_that_is_frozen_does_not_hold_up_the_others() {
-        let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let well = fetches(|_| PartitionData {
-            current_leader: LeaderIdAndEpoch { leader_id: 2, leader_epoch: 1 },
-            high_watermark: 0,
-            ..Default::default()
-        });
-        let well = voter(well).await;
-        let mut source = observe([(1, frozen.local_addr().unwrap()), (2, well.local_address)]);
-        let event = timeout(REQUEST_TIMEOUT, source.next()).await.expect("sooner than the frozen one is given up");
-        assert!(matches!(event, SourceEvent::CaughtUp { .. }), "{event:?}");
-    }
-
-    /// The observer ended at the first batch with a wrong CRC, and the broker led on for good with its last image.
-    #[tokio::test]
-    async fn a_damaged_answer_is_asked_for_again_and_an_unreadable_record_is_the_end() {
-        let whole = batch(0, &no_op());
-        let mut damaged = whole.to_vec();
-        *damaged.last_mut().unwrap() ^= 1;
-        // The first one is only read for who leads.
-        let answers = [Bytes::new(), damaged.into(), whole, batch(1, b"no record")];
-        let answers = Mutex::new(answers.into_iter());
-        let apis = fetches(move |fetch_offset| PartitionData {
-            current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
-            high_watermark: fetch_offset + 1,
-            records: answers.lock().next().map(Records::Bytes),
-            ..Default::default()
-        });
-        let voter = voter(apis).await;
-        let mut source = observe([(1, voter.local_address)]);
-        let mut next = async || timeout(Duration::from_secs(20), source.next()).await.expect("it goes on");
-        let event = next().await;
-        assert!(matches!(&event, SourceEvent::Records { stamp, .. } if stamp.metadata_offset == 0), "{event:?}");
-        assert!(matches!(next().await, SourceEvent::CaughtUp { .. }));
-        let end = next().await;
-        assert!(
-            matches!(&end, SourceEvent::Fault(SourceFault::Unreadable(why)) if why.contains("offset 1")),
-            "{end:?}"
-        );
-    }
-
-    /// The controller saw a healthy broker, and gave it partitions that it never heard of.
-    #[tokio::test(start_paused = true)]
-    async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that_answers_heartbeats() {
-        let is_damaged = Arc::new(AtomicBool::new(true));
-        let serves_damage = is_damaged.clone();
-        let mut apis = fetches(move |fetch_offset| {
-            let mut records = batch(fetch_offset, &no_op()).to_vec();
-            *records.last_mut().unwrap() ^= u8::from(serves_damage.load(Ordering::Relaxed));
-            PartitionData {
-                current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
-                high_watermark: fetch_offset + 1,
-                records: Some(Records::Bytes(records.into())),
-                ..Default::default()
-            }
-        });
-        apis.serve(0..=1, |_, request: BrokerHeartbeatRequest| async move {
-            BrokerHeartbeatResponse { is_fenced: request.want_fence, ..Default::default() }.into()
-        });
-        let network = MemoryNetwork::new(|| Duration::from_millis(1));
-        let incoming = network.listen(([10, 0, 0, 1], 9093).into()).unwrap();
-        let _controller = listener::start(incoming, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
-        let connector = network.connector([10, 0, 0, 7].into());
-        let voters = Controllers::from(BTreeMap::from([(1, "10.0.0.1:9093".to_owned())]));
-        let mut source = LogSource::start(ObserverConfig {
-            node_id: 7,
-            cluster_id: "c".to_owned(),
-            directory_id: Uuid::ZERO,
-            connector: connector.clone(),
-            voters: voters.clone(),
-        });
-        let time_limit = Duration::from_secs(9);
-        let link = KRaftLink::start(7, "c".to_owned(), voters, source.leader(), connector, time_limit, time_limit);
-        let is_fenced = async || {
-            sleep(Duration::from_secs(2)).await;
-            let heartbeat = Heartbeat {
-                current_metadata_offset: -1,
-                want_fence: false,
-                want_shut_down: false,
-                offline_log_dirs: Vec::new(),
-            };
-            link.heartbeat(heartbeat).await.unwrap().is_fenced
-        };
-        let mut fenced = Vec::new();
-        for _ in 0..10 {
-            fenced.push(is_fenced().await);
-        }
-        assert_eq!(fenced.iter().position(|is_fenced| *is_fenced), Some(9), "15 s after the first heartbeat");
-        let event = source.next().await;
-        assert!(
-            matches!(&event, SourceEvent::Fault(SourceFault::Stalled(why)) if why.contains("corrupt")),
-            "{event:?}"
-        );
-
-        is_damaged.store(false, Ordering::Relaxed);
-        assert!(matches!(source.next().await, SourceEvent::Records { .. }));
-        assert!(!is_fenced().await);
-    }
-
-    /// Apache Kafka counted the broker's fetches as acknowledgements of the voter, and committed records that the voter did not have.
-    #[tokio::test]
-    async fn the_broker_of_a_combined_node_does_not_fetch_in_the_name_of_its_voter() {
-        for (voter_id, expected) in [(1, 7), (7, NO_REPLICA_ID)] {
-            let (sender, mut replica_ids) = mpsc::channel(1);
-            let mut apis = ApiTable::new();
-            apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
-                let _ = sender.try_send(request.replica_state.replica_id);
-                async { FetchResponse::default().into() }
-            });
-            let voter = voter(apis).await;
-            let _source = observe([(voter_id, voter.local_address)]);
-            assert_eq!(timeout(Duration::from_secs(20), replica_ids.recv()).await.unwrap(), Some(expected));
-        }
-    }
-
-    #[test]
-    fn a_deposed_leader_alone_does_not_make_another_log() {
-        let mut behind = VotersBehind::default();
-        assert!(![3000, 3000, 3000].into_iter().any(|voter_id| behind.are_most_with(voter_id, 3)));
-        assert!(behind.are_most_with(3001, 3));
-        assert!(!behind.are_most_with(3002, 3), "told once");
-        assert!(VotersBehind::default().are_most_with(1, 1));
-    }
-}
+mod tests;

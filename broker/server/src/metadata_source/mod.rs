@@ -1,11 +1,14 @@
 //! Port 2: a broker's stream of metadata. Two forms: `log` follows the quorum's metadata log as an observer, `rpc` (with
 //! ZooKeeper mode) is fed by LeaderAndIsr, UpdateMetadata and StopReplica. `switch` is the one source of a broker that may change
-//! between the two while it serves, `join` its standing with the quorum.
+//! between the two while it serves, `join` its standing with the quorum. `log_check` and `log_id_files` keep a broker from following
+//! another metadata log than its own.
 
 pub mod controllers;
 pub mod event;
 pub mod join;
 pub mod log;
+mod log_check;
+pub mod log_id_files;
 pub mod observer;
 pub mod rpc;
 mod stall;

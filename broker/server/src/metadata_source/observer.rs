@@ -97,6 +97,9 @@ pub enum ObserverFault {
     /// A snapshot ends before its footer.
     #[error("metadata snapshot {}-{} has no footer", .0.end_offset, .0.leader_epoch)]
     SnapshotFooter(SnapshotId),
+    /// The leader has continued the log with another one.
+    #[error("{0}")]
+    OtherLog(String),
     /// The leader lacks what is committed.
     #[error(transparent)]
     Diverged(#[from] CommittedLogDiverges),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use kedge_net::{
     node_api::NODE_API,
     request_metrics::RequestMetrics,
-    rights::{COMPARE_LOGS_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API},
+    rights::{COMPARE_LOGS_API, METADATA_LOG_ID_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API},
 };
 use kedge_protocol::ApiKey;
 
@@ -17,6 +17,7 @@ fn label(key: ApiKey) -> Cow<'static, str> {
         RAFT_RPC_API => "KedgeRaft".into(),
         COMPARE_LOGS_API => "KedgeCompareLogs".into(),
         TRANSFER_LEADERSHIP_API => "KedgeTransferLeadership".into(),
+        METADATA_LOG_ID_API => "KedgeMetadataLogId".into(),
         SCRUB_API => "KedgeScrub".into(),
         NODE_API => "KedgeNode".into(),
         _ if key.info().is_some() => key.name().into(),

@@ -4,8 +4,10 @@
 //! - [`raft_quorum`] is the Raft node as the controller's request handlers see it.
 //! - [`registration`] registers a controller with the active controller (KIP-919).
 //! - [`new_metadata_log`] and [`static_quorum`] refuse a start or an upgrade that would endanger existing data.
+//! - `other_controllers` asks whether the cluster has a metadata log already.
 
 pub(crate) mod new_metadata_log;
+mod other_controllers;
 pub(crate) mod raft_connections;
 pub(crate) mod raft_quorum;
 pub(crate) mod registration;

@@ -1,4 +1,5 @@
-//! Prevents a new metadata log beside existing partitions, and keeps a ZooKeeper-mode broker from joining a quorum without a migration.
+//! Prevents a new metadata log beside an existing one or beside existing partitions, and keeps a ZooKeeper-mode broker from joining a
+//! quorum without a migration.
 //!
 //! An empty log knows none of their topics, so the broker would set them all aside as strays. The one exception is a voter that lost
 //! its metadata log and gets it back from the other voters.
@@ -11,17 +12,12 @@ use std::{
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem, LogError, LogManager, OsFileSystem};
 use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
-use kedge_net::{
-    client::{ClientError, NodeConnection},
-    connector::SharedConnector,
-    node_api::KEDGE_VERSION,
-};
-use kedge_protocol::messages::ApiVersionsRequest;
+use kedge_net::connector::SharedConnector;
 use kedge_replica::link::LinkError;
 use tokio::time::{sleep, timeout};
-use tracing::{debug, warn};
+use tracing::{info, warn};
 
-use super::voters;
+use super::{other_controllers, voters};
 use crate::{
     lifecycle::Lifecycle,
     node::log_dirs::meta_properties,
@@ -35,7 +31,6 @@ const METADATA_LOG: &str = "__cluster_metadata-0";
 const RAFT_LOG: &str = "kedge-raft";
 /// The file that a passive voter has instead of the Raft log.
 const PASSIVE_VOTER_FILE: &str = "kedge-passive";
-const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -48,20 +43,22 @@ pub(crate) enum Origin {
     Other,
 }
 
-/// Refuses to start a controller that would begin an empty cluster beside partitions. Writes nothing.
+/// Returns whether the controller may form a new quorum. Refuses to start one that would begin an empty cluster beside partitions.
+/// Writes nothing.
 pub(crate) async fn check(
     config: &KafkaConfig,
+    cluster_id: &str,
     origin: Origin,
     to_controllers: &SharedConnector,
-) -> Result<(), StartupError> {
+) -> Result<bool, StartupError> {
     let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
-    if OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
-        || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?
-    {
-        return Ok(());
-    }
+    let has_run = OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
+        || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?;
     let dirs = settings::all_dirs(config);
-    let Some(partition) = first_partition(&dirs)? else { return Ok(()) };
+    let partition = if has_run { None } else { first_partition(&dirs)? };
+    let Some(partition) = partition else {
+        return Ok(origin != Origin::Migrated && !lacks_log_of_others(config, cluster_id, to_controllers).await?);
+    };
     let partition = partition.display().to_string();
     let mut identities = meta_properties(&dirs).into_iter().filter_map(|(_, properties)| properties);
     if origin != Origin::Migrated && identities.any(|properties| properties.format_version == 0) {
@@ -69,17 +66,36 @@ pub(crate) async fn check(
     }
     if has_records(&metadata_log)? {
         // Apache Kafka wrote this log, and Kedge takes it over.
-        return Ok(());
+        return Ok(origin != Origin::Migrated);
+    }
+    if lacks_log_of_others(config, cluster_id, to_controllers).await? {
+        return Ok(false);
     }
     let is_standalone = voters::initial(config)?.is_some_and(|voters| voters.iter().len() == 1);
     if config.other_controller_addresses().next().is_some() && !is_standalone {
         warn!("[Storage] {partition} exists but the metadata log does not: waiting for a voter that has the log");
         let limit = settings::millis(config.initial_broker_registration_timeout_ms);
-        if timeout(limit, wait_for_voter_with_metadata(config, to_controllers)).await.is_ok() {
-            return Ok(());
+        if let Ok(found) = timeout(limit, wait_for_voter_with_metadata(config, cluster_id, to_controllers)).await {
+            return found.map(|()| false);
         }
     }
     Err(StartupError::PartitionsWithoutMetadata { partition, metadata_log: metadata_log.display().to_string() })
+}
+
+/// Whether this controller's log is empty, although another controller has committed metadata.
+async fn lacks_log_of_others(
+    config: &KafkaConfig,
+    cluster_id: &str,
+    connector: &SharedConnector,
+) -> Result<bool, StartupError> {
+    if has_records(&config.metadata_log_dir.join(METADATA_LOG))? {
+        return Ok(false);
+    }
+    let Some(address) = other_controllers::find_with_metadata(config, cluster_id, connector).await? else {
+        return Ok(false);
+    };
+    info!("the controller at {address} has this cluster's metadata log, so this controller will not form a new quorum");
+    Ok(true)
 }
 
 /// Refuses to register a broker whose partitions were written under ZooKeeper with a quorum that never had their metadata.
@@ -141,28 +157,15 @@ fn has_records(metadata_log: &Path) -> Result<bool, LogError> {
     Ok(false)
 }
 
-async fn wait_for_voter_with_metadata(config: &KafkaConfig, connector: &SharedConnector) {
-    loop {
-        for address in config.other_controller_addresses() {
-            match has_metadata(connector, address).await {
-                Ok(true) => return,
-                Ok(false) => debug!(address, "the voter has no metadata"),
-                Err(error) => debug!(address, %error, "the voter does not answer"),
-            }
-        }
+async fn wait_for_voter_with_metadata(
+    config: &KafkaConfig,
+    cluster_id: &str,
+    connector: &SharedConnector,
+) -> Result<(), StartupError> {
+    while other_controllers::find_with_metadata(config, cluster_id, connector).await?.is_none() {
         sleep(RETRY_INTERVAL).await;
     }
-}
-
-/// A voter reports finalized features once its log has committed records.
-async fn has_metadata(connector: &SharedConnector, address: &str) -> Result<bool, ClientError> {
-    let mut connection = NodeConnection::connect(connector, address, "kedge", REQUEST_TIMEOUT).await?;
-    let request = ApiVersionsRequest {
-        client_software_name: "kedge".to_owned(),
-        client_software_version: KEDGE_VERSION.to_owned(),
-    };
-    let response = connection.call(FIRST_VERSION_WITH_FEATURES, &request, REQUEST_TIMEOUT).await?;
-    Ok(!response.finalized_features.is_empty())
+    Ok(())
 }
 
 #[cfg(test)]
@@ -199,11 +202,11 @@ mod tests {
     async fn the_partitions_of_a_zookeeper_broker_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let config = node(dir.path(), true);
-        let refusal = check(&config, Origin::Other, &connector::plain()).await.unwrap_err();
+        let refusal = check(&config, "cluster", Origin::Other, &connector::plain()).await.unwrap_err();
         assert!(matches!(refusal, StartupError::PartitionsOfZooKeeper { .. }), "{refusal}");
         assert!(refusal.to_string().contains("kedge migrate"));
         std::fs::remove_dir(dir.path().join("orders-0")).unwrap();
-        check(&config, Origin::Other, &connector::plain()).await.unwrap();
+        check(&config, "cluster", Origin::Other, &connector::plain()).await.unwrap();
     }
 
     #[tokio::test]
@@ -212,17 +215,17 @@ mod tests {
         let config = node(dir.path(), false);
         let connector = connector::plain();
         assert!(matches!(
-            check(&config, Origin::Other, &connector).await,
+            check(&config, "cluster", Origin::Other, &connector).await,
             Err(StartupError::PartitionsWithoutMetadata { .. })
         ));
         let log = dir.path().join(METADATA_LOG);
         std::fs::create_dir(&log).unwrap();
         for (content, may_start) in [("records", true), ("", false)] {
             std::fs::write(log.join("00000000000000000000.log"), content).unwrap();
-            assert_eq!(check(&config, Origin::Other, &connector).await.is_ok(), may_start);
+            assert_eq!(check(&config, "cluster", Origin::Other, &connector).await.is_ok(), may_start);
         }
         std::fs::create_dir(log.join(RAFT_LOG)).unwrap();
-        check(&config, Origin::Other, &connector).await.unwrap();
+        check(&config, "cluster", Origin::Other, &connector).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]
@@ -234,14 +237,15 @@ mod tests {
             config.controller_quorum_voters.insert(2, other.to_owned());
             let mut apis = ApiTable::new();
             apis.report_features(Box::new(move |response| {
-                response.finalized_features = vec![Default::default(); usize::from(is_formed)]
+                response.finalized_features = vec![Default::default(); usize::from(is_formed)];
+                response.finalized_features_epoch = 0;
             }));
             let network = MemoryNetwork::new(|| Duration::ZERO);
             let socket = network.listen(other.parse().unwrap()).unwrap();
             let _voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
             assert_eq!(
-                check(&config, Origin::Other, &network.connector([127, 0, 0, 1].into())).await.is_ok(),
-                is_formed
+                check(&config, "cluster", Origin::Other, &network.connector([127, 0, 0, 1].into())).await.ok(),
+                is_formed.then_some(false)
             );
         }
     }

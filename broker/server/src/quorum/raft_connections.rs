@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -17,6 +17,7 @@ use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTrans
 use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
+use crate::log_id_api;
 
 /// The first byte of `body` identifies the RPC, and the rest is its request.
 pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, InvalidRequest> {
@@ -126,6 +127,14 @@ impl RaftTransport for RaftConnections {
         let response = self.sender.send(&mut connection, request, timeout).await.map_err(failed(target, timeout))?;
         self.keep(&peer, Purpose::Kafka, connection);
         Ok(response)
+    }
+
+    async fn lacks_log(&self, target: i32, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
+        let peer = Peer::static_voter(target);
+        let mut connection = self.take(&peer, Purpose::Kafka, timeout).await?;
+        let response = log_id_api::ask(&mut connection, timeout).await.map_err(failed(target, timeout))?;
+        self.keep(&peer, Purpose::Kafka, connection);
+        Ok(response.is_some_and(|response| response.metadata_log_id.as_ref() != Some(id)))
     }
 }
 

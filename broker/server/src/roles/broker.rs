@@ -40,6 +40,7 @@ use crate::{
         MetadataSource,
         controllers::Controllers,
         log::{LogSource, ObserverConfig},
+        log_id_files::LogIdFiles,
     },
     migration::handover,
     node::list_old_clients,
@@ -95,6 +96,7 @@ pub(crate) async fn start(
         cluster_id: cluster_id.to_owned(),
         directory_id: directory_id(config)?,
         voters: controllers.clone(),
+        log_id_files: Arc::new(LogIdFiles::read(&config.log_dirs).with_topics_of(&logs)),
         connector: common.security.to_controllers.clone(),
     });
     let link = Arc::new(LinkCell::new(Linked {

@@ -8,7 +8,7 @@ use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_metadata_state::history::Issuer;
+use kedge_metadata_state::{MetadataLogId, history::Issuer};
 use kedge_net::{
     context::Operation,
     dispatch::{ApiTable, FeatureReport},
@@ -25,6 +25,7 @@ use super::{balance, crash_detectors};
 use crate::{
     api::{describe_configs, features},
     bootstrap::Bootstrap,
+    log_id_api,
     migration::{
         self,
         commits::MigrationCommits,
@@ -138,6 +139,7 @@ pub(crate) async fn start(
             bootstrap_metadata_version: bootstrap.metadata_version,
             bootstrap_scram_users: bootstrap.scram_users,
             own_incarnation_id: config.process_roles.broker.then_some(common.incarnation_id),
+            new_metadata_log_id: Some(MetadataLogId::new(common.clock.now_ms(), (common.environment.new_id)())),
             ..settings::controller_settings(config, cluster_id)
         },
         rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
@@ -161,6 +163,8 @@ pub(crate) async fn start(
     let mut apis = controller_api::controller_apis(&handle, &quorum);
     let log = raft.metadata_log().clone();
     describe_configs::serve_on_controller(&mut apis, config.clone(), cluster_id, move || log.image());
+    let log = raft.metadata_log().clone();
+    log_id_api::serve(&mut apis, move || log.id());
     let node = raft.clone();
     apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |_context, body| {
         let node = node.clone();

@@ -19,6 +19,7 @@ use crate::{
         MetadataSource,
         controllers::Controllers,
         log::{LogSource, NO_LEADER, ObserverConfig},
+        log_id_files::LogIdFiles,
         switch::{LogWitness, QuorumSide},
     },
     security::Security,
@@ -32,6 +33,7 @@ pub(super) struct Arming {
     pub(super) cluster_id: String,
     pub(super) directory_id: Uuid,
     pub(super) files: Arc<SourceFiles>,
+    pub(super) log_id_files: Arc<LogIdFiles>,
     /// None while the broker knows no voters.
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
 }
@@ -97,6 +99,7 @@ impl Arming {
             cluster_id: self.cluster_id.clone(),
             directory_id: self.directory_id,
             voters,
+            log_id_files: self.log_id_files.clone(),
             connector: self.connector(),
         };
         let files = self.files.clone();

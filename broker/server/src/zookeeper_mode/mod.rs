@@ -82,6 +82,7 @@ use crate::{
     metadata_source::{
         MetadataSource,
         join::Joiner,
+        log_id_files::LogIdFiles,
         rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
         switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide as _},
     },
@@ -216,6 +217,8 @@ impl Found {
         }
         let voters = boot::voters(config, &files);
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
+        let source_files = files.clone();
+        let log_id_files = Arc::new(LogIdFiles::read(&config.log_dirs).unless(move || !source_files.is_final()));
         let new_arming = |cluster_id: &str, directory_id| {
             let arming = Arming {
                 config: config.clone(),
@@ -223,6 +226,7 @@ impl Found {
                 cluster_id: cluster_id.to_owned(),
                 directory_id,
                 files: files.clone(),
+                log_id_files: log_id_files.clone(),
                 quorum: watch::Sender::new(None),
             };
             if !voters.is_empty() {

@@ -1,6 +1,7 @@
 //! The process as its environment sees it: signals, log file, exit codes.
 
 mod console_tools;
+mod formatted_again;
 
 use std::{
     collections::BTreeSet,
@@ -561,6 +562,8 @@ impl BackedUpCluster {
             starts: 0,
         };
         cluster.restart_controller(|_| ());
+        // Without the ID, the backup would become another log.
+        wait_for_metadata(&cluster.dir.path().join("controller"), "metadata.log.id");
         cluster.restart_controller(|dir| copy_dir(&dir.join("controller"), &dir.join("backup")));
         let broker = cluster.start_broker();
         (cluster, broker)
@@ -609,6 +612,12 @@ impl BackedUpCluster {
     fn wait_for_readiness(&self, expected: &str) {
         wait_for_text("/readyz", expected, || get(self.admin_port, "/readyz"));
     }
+}
+
+/// Waits until a controller has applied a record with this text.
+fn wait_for_metadata(log_dir: &Path, expected: &str) {
+    let segment = log_dir.join("__cluster_metadata-0/00000000000000000000.log");
+    wait_for_text(segment.display(), expected, || String::from_utf8_lossy(&fs::read(&segment).unwrap()).into_owned());
 }
 
 fn copy_dir(from: &Path, to: &Path) {

@@ -146,6 +146,7 @@ fn apache_reads_the_metadata_log(site: &TestSite, log_dir: &Path) {
     {
         assert!(dump.contains(record), "{record} is not in the dump of the metadata log");
     }
+    assert!(dump.lines().any(|line| line.contains("CONFIG_RECORD") && !line.contains("metadata.log.id")));
     assert!(!dump.contains("isvalid: false"), "a batch is not valid");
     let ours = KedgeProcess::run(site, ["dump-log", "--cluster-metadata-decoder", "--files", &segment], SOON).unwrap();
     assert!(ours.success().unwrap().contains("TOPIC_RECORD"));

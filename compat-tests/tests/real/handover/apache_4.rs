@@ -175,6 +175,17 @@ impl Journey {
         self.watching(|journey| wait_for("a new snapshot", || journey.newest_snapshot(id) > before));
     }
 
+    /// The metadata log that a broker's directory belongs to.
+    fn log_id_of(&self, broker_id: i32) -> String {
+        let file = fs::read_to_string(self.handover.config(broker_id).log_dir().join("kedge-metadata-log-id")).unwrap();
+        file.split_once(' ').unwrap().0.to_owned()
+    }
+
+    fn newest_snapshot_contains(&self, id: i32, text: &str) -> bool {
+        let dir = self.handover.config(id).log_dir().join("__cluster_metadata-0");
+        String::from_utf8_lossy(&fs::read(dir.join(self.newest_snapshot(id).unwrap())).unwrap()).contains(text)
+    }
+
     fn assert_migration_is_final(&self) {
         let status = format!("{} migrate status --json --bootstrap-controller {}", kedge(), self.handover.controllers);
         wait_for("the state final", || {
@@ -212,6 +223,7 @@ fn there_and_back(version: ClassPath) -> Journey {
     let mut journey = Journey::after_migration(version, 3);
     journey.check_and_fix();
     journey.write_files();
+    let log_id = journey.log_id_of(2);
 
     journey.replace_with_apache(1);
     let small =
@@ -223,6 +235,7 @@ fn there_and_back(version: ClassPath) -> Journey {
     assert!(refused.exit_code() == Some(3) && refused.stdout.contains("KM821"), "{}", refused.stdout);
     let apache_id = journey.hand_quorum_over();
     journey.wait_for_snapshot(apache_id);
+    assert!(journey.newest_snapshot_contains(apache_id, &log_id));
     journey.replace_with_kedge(2);
 
     journey.take_quorum();
@@ -231,6 +244,7 @@ fn there_and_back(version: ClassPath) -> Journey {
     journey.handover.wait_until_led_by("kedge");
     journey.replace_with_kedge(2);
     journey.replace_with_kedge(1);
+    assert!([1, 2].into_iter().all(|broker_id| journey.log_id_of(broker_id) == log_id));
     journey
 }
 

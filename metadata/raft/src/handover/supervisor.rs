@@ -59,6 +59,8 @@ impl Change {
 /// What the supervisor can be asked.
 pub(crate) enum Command {
     Change(Change, oneshot::Sender<Result<(), HandoverError>>),
+    /// Stops the voter as failed, for this reason.
+    Fail(String),
     /// The sender is dropped when the voter has stopped.
     Shutdown(oneshot::Sender<()>),
     #[cfg(feature = "test-util")]
@@ -166,6 +168,10 @@ impl Supervisor {
                 command = commands.recv() => match command {
                     // The caller may have given up.
                     Some(Command::Change(change, done)) => drop(done.send(self.change(change).await)),
+                    Some(Command::Fail(problem)) => {
+                        self.failure.send_replace(Some(problem));
+                        self.shut_down().await;
+                    }
                     Some(Command::Shutdown(_done)) => return self.shut_down().await,
                     None => return self.shut_down().await,
                     #[cfg(feature = "test-util")]

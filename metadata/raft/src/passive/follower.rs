@@ -13,7 +13,7 @@ use crate::{
     handover_calls::announce_seal,
     limits::SNAPSHOT_SIZE_BYTES_MAX,
     snapshot,
-    transport::{KafkaBody, KafkaRequest, KafkaResponse},
+    transport::{KafkaBody, KafkaRequest, KafkaResponse, TransportError},
 };
 
 /// What to do after a fetch.
@@ -52,8 +52,15 @@ impl PassiveVoter {
 
     async fn call(&self, target: i32, request: KafkaRequest) -> Option<KafkaResponse> {
         let environment = &self.environment;
-        let response = environment.transport.call_kafka(target, request, environment.config.timeouts.silence).await;
-        response.inspect_err(|error| tracing::debug!(%error, "cannot fetch the metadata log")).ok()
+        let timeout = environment.config.timeouts.silence;
+        let failed = |error: &TransportError| tracing::debug!(%error, "cannot fetch the metadata log");
+        // Kafka's protocol has no place for the ID, and another log would truncate this one.
+        if let Some(id) = self.log_id()
+            && environment.transport.lacks_log(target, &id, timeout).await.inspect_err(failed).ok()?
+        {
+            return None;
+        }
+        environment.transport.call_kafka(target, request, timeout).await.inspect_err(failed).ok()
     }
 
     /// Returns whether the voter responded as the leader of this epoch.

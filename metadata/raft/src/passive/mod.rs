@@ -11,7 +11,7 @@ pub(crate) mod log;
 
 use std::{io, sync::Arc};
 
-use kedge_metadata_state::SidecarRecord;
+use kedge_metadata_state::{MetadataLogId, SidecarRecord};
 use kedge_metadata_store::{
     LeaderAndEpoch,
     handover::{Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
@@ -44,6 +44,8 @@ pub(crate) struct PassiveVoter {
     sidecar: Vec<SidecarRecord>,
     sealed_generation: Option<i32>,
     is_released: bool,
+    /// After a restart, the voter knows nothing beyond its snapshot to be committed, until a leader tells it.
+    log_id_at_start: Option<MetadataLogId>,
     /// Held for writes to the directory, and never across an await.
     state: Mutex<State>,
     /// Signals each change of the state.
@@ -74,6 +76,7 @@ impl PassiveVoter {
         let Start { election, mut log, sidecar, sealed_generation, is_released } = start;
         let config = &environment.config;
         log.repair()?;
+        let log_id_at_start = log.image_at_end()?.features.metadata_log_id;
         let election = election.observe(LeaderAndEpoch { leader_id: None, leader_epoch: log.end().leader_epoch });
         let is_newcomer = newcomer::path(&config.dir()).try_exists()?;
         let state = State { election, fetched_at: None, log, is_newcomer, failure: None, is_stopped: false };
@@ -88,6 +91,7 @@ impl PassiveVoter {
             sidecar,
             sealed_generation,
             is_released,
+            log_id_at_start,
             state: Mutex::new(state),
             changes: watch::Sender::new(()),
             tasks: Tasks::default(),
@@ -100,6 +104,10 @@ impl PassiveVoter {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    pub(crate) fn log_id(&self) -> Option<MetadataLogId> {
+        self.committed().image.features.metadata_log_id.clone().or_else(|| self.log_id_at_start.clone())
     }
 
     /// Changes the state, unless the voter has stopped. An error stops it for good, because its files are then in an unknown state.

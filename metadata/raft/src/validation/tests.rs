@@ -34,7 +34,14 @@ async fn start(config: RaftNodeConfig) -> Result<RaftNode, StartError> {
 }
 
 fn from_voter_2() -> Address {
-    Address { cluster_id: "cluster".to_owned(), from: 2, to: 1, generation: 0, directories: None }
+    Address {
+        cluster_id: "cluster".to_owned(),
+        from: 2,
+        to: 1,
+        generation: 0,
+        directories: None,
+        senders_log: Default::default(),
+    }
 }
 
 fn blank(term: u64, index: u64) -> Entry {

@@ -9,6 +9,7 @@ mod elections;
 mod foreign_log;
 mod handover;
 mod lost_disk;
+mod other_logs;
 mod permissions;
 mod sidecar_and_copies;
 mod support;

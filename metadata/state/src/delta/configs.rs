@@ -5,10 +5,18 @@ use std::sync::Arc;
 use kedge_protocol::metadata_records::ConfigRecord;
 
 use super::{Delta, ReplayError};
-use crate::image::{ConfigResource, ConfigResourceType};
+use crate::{
+    MetadataLogId,
+    image::{ConfigResource, ConfigResourceType},
+};
 
 impl Delta {
     pub(super) fn replay_config(&mut self, record: &ConfigRecord) -> Result<(), ReplayError> {
+        if let Some(id) = MetadataLogId::from_record(record) {
+            self.image.features.metadata_log_id = Some(id);
+            self.touched.features = true;
+            return Ok(());
+        }
         let Some(resource_type) = ConfigResourceType::from_code(record.resource_type) else {
             let value = record.resource_type.into();
             return Err(ReplayError::InvalidValue { record: "ConfigRecord", field: "ResourceType", value });

@@ -2,7 +2,7 @@
 
 use imbl::OrdMap;
 
-use crate::{MetadataVersion, metadata_version::GROUP_VERSION_FEATURE};
+use crate::{MetadataLogId, MetadataVersion, metadata_version::GROUP_VERSION_FEATURE};
 
 /// What is true of the cluster's move, as Kafka persists it (ZkMigrationStateRecord). The numbers of MIGRATION and
 /// PRE_MIGRATION look swapped; they are Kafka's.
@@ -45,6 +45,8 @@ pub struct FeaturesImage {
     pub finalized_levels: OrdMap<String, i16>,
     /// Where the cluster stands between ZooKeeper and KRaft.
     pub zk_migration_state: ZkMigrationState,
+    /// None in ZooKeeper, and until a Kedge controller has given the log an ID.
+    pub metadata_log_id: Option<MetadataLogId>,
 }
 
 impl FeaturesImage {

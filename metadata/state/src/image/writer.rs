@@ -35,6 +35,7 @@ impl Image {
         for (resource, config) in &self.configs.by_resource {
             write_config(resource, config, &mut records);
         }
+        records.extend(self.features.metadata_log_id.iter().map(|id| MetadataRecord::Config(id.to_record()).into()));
         let security = &self.security;
         records.extend(security.client_quotas.values().cloned().map(|quota| MetadataRecord::ClientQuota(quota).into()));
         if self.next_producer_id > 0 {

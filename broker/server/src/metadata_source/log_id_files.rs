@@ -1,0 +1,147 @@
+//! `kedge-metadata-log-id` in each log directory names the metadata log that a broker's partitions belong to. Apache Kafka ignores it.
+
+use std::{
+    collections::BTreeSet,
+    fmt, fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use kedge_log::{LogManager, MetaProperties, OsFileSystem, write_atomically};
+use kedge_metadata_state::{MetadataLogId, TopicId, Uuid};
+use parking_lot::Mutex;
+use tracing::{info, warn};
+
+use super::log_check::ExpectedLog;
+
+/// The files of one broker. The default has none.
+#[derive(Default)]
+pub struct LogIdFiles {
+    log_dirs: Vec<PathBuf>,
+    directory_ids: Vec<Uuid>,
+    topic_ids: BTreeSet<TopicId>,
+    /// The ID in each file that is intact.
+    stored: Mutex<Vec<Option<MetadataLogId>>>,
+    can_roll_back: Option<Box<dyn Fn() -> bool + Send + Sync>>,
+}
+
+impl LogIdFiles {
+    /// A directory whose `meta.properties` cannot be read is offline, and is left out.
+    pub(crate) fn read(log_dirs: &[PathBuf]) -> LogIdFiles {
+        let mut files = LogIdFiles::default();
+        for dir in log_dirs {
+            let Ok(properties) = MetaProperties::read(&OsFileSystem, dir) else { continue };
+            files.log_dirs.push(dir.clone());
+            files.directory_ids.extend(properties.and_then(|properties| properties.directory_id));
+            files.stored.get_mut().push(read_file(&dir.join(MetadataLogId::FILE_NAME)));
+        }
+        files
+    }
+
+    /// For a KRaft broker. Without the files, for example after an upgrade, it recognizes its log by its topics.
+    /// `new_metadata_log::check_broker` does that for partitions from ZooKeeper mode, which may have no topic IDs.
+    pub(crate) fn with_topics_of(self, logs: &LogManager) -> LogIdFiles {
+        if logs.dirs().into_iter().filter_map(|dir| dir.meta_properties).any(|it| it.format_version == 0) {
+            return self;
+        }
+        LogIdFiles { topic_ids: logs.partitions().into_iter().filter_map(|(_, log)| log.topic_id()).collect(), ..self }
+    }
+
+    /// For a ZooKeeper-mode broker. While its migration can be rolled back, ZooKeeper has the metadata too, and the controllers may be
+    /// formatted again. The broker keeps no ID in that time.
+    pub(crate) fn unless(self, can_roll_back: impl Fn() -> bool + Send + Sync + 'static) -> LogIdFiles {
+        LogIdFiles { can_roll_back: Some(Box::new(can_roll_back)), ..self }
+    }
+
+    fn can_roll_back(&self) -> bool {
+        self.can_roll_back.as_ref().is_some_and(|can_roll_back| can_roll_back())
+    }
+
+    /// None if the broker may follow any log.
+    pub(super) fn expected(&self) -> Option<ExpectedLog> {
+        // A directory that was offline can still name an earlier log.
+        let id = self.stored.lock().iter().flatten().max().cloned();
+        let has_log = id.is_some() || !self.topic_ids.is_empty();
+        (has_log && !self.can_roll_back()).then(|| ExpectedLog {
+            id,
+            directory_ids: self.directory_ids.clone(),
+            topic_ids: self.topic_ids.clone(),
+        })
+    }
+
+    /// The blocking work that makes the files name this log, unless they do already.
+    pub(super) fn update_for(self: &Arc<Self>, id: &MetadataLogId) -> Option<impl FnOnce() + use<>> {
+        let wanted = Some(id).filter(|_| !self.can_roll_back());
+        if self.stored.lock().iter().all(|stored| stored.as_ref() == wanted) {
+            return None;
+        }
+        let files = self.clone();
+        let wanted = wanted.cloned();
+        Some(move || files.write(wanted.as_ref()))
+    }
+
+    /// A failed disk must not stop the metadata, so a failure is only logged. The next start tries again.
+    fn write(&self, id: Option<&MetadataLogId>) {
+        let before = std::mem::replace(&mut *self.stored.lock(), vec![id.cloned(); self.log_dirs.len()]);
+        for (dir, _) in self.log_dirs.iter().zip(before).filter(|(_, before)| before.as_ref() != id) {
+            let path = dir.join(MetadataLogId::FILE_NAME);
+            let written = match id {
+                Some(id) => write_atomically(&OsFileSystem, &path, content(id).as_bytes()).map_err(io::Error::other),
+                None => fs::remove_file(&path),
+            };
+            match (written, id) {
+                (Err(error), _) => warn!(path = %path.display(), %error, "cannot update the ID of the metadata log"),
+                (Ok(()), Some(id)) => info!("log directory {} belongs to the metadata log {id}", dir.display()),
+                (Ok(()), None) => {}
+            }
+        }
+    }
+}
+
+/// The ID and its checksum.
+fn content(id: &MetadataLogId) -> String {
+    format!("{id} {:08x}\n", crc32c::crc32c(id.to_string().as_bytes()))
+}
+
+fn read_file(path: &Path) -> Option<MetadataLogId> {
+    let parse = |text: String| Some(text.split_once(' ')?.0.into()).filter(|id| content(id) == text);
+    let id = match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
+        text => text.ok().and_then(parse),
+    };
+    if id.is_none() {
+        warn!("{} is damaged, and will be written again when this broker has found its metadata log", path.display());
+    }
+    id
+}
+
+impl fmt::Debug for LogIdFiles {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("LogIdFiles").field("stored", &self.stored).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_id_is_kept_unless_the_migration_can_be_rolled_back() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let paths = dirs.each_ref().map(|dir| dir.path().to_owned());
+        let id = MetadataLogId::new(1, Uuid::ONE);
+        let files = Arc::new(LogIdFiles::read(&paths));
+        assert!(files.expected().is_none());
+        files.update_for(&id).unwrap()();
+        assert!(files.update_for(&id).is_none());
+
+        fs::write(paths[0].join(MetadataLogId::FILE_NAME), content(&id).replacen('0', "8", 1)).unwrap();
+        assert_eq!(LogIdFiles::read(&paths).unless(|| false).expected().unwrap().id, Some(id.clone()));
+        assert!(LogIdFiles::read(&paths[..1]).expected().is_none());
+
+        let files = Arc::new(LogIdFiles::read(&paths).unless(|| true));
+        assert!(files.expected().is_none());
+        files.update_for(&id).unwrap()();
+        assert!(LogIdFiles::read(&paths).expected().is_none());
+    }
+}

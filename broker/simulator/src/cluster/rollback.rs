@@ -16,6 +16,7 @@ const FAULT_WINDOW: Duration = Duration::from_millis(500);
 /// two pushes about the new topics come after the three with which a controller begins.
 const PARTITION_SECONDS: [u64; 4] = [1, 12, 52, 52];
 const LONGEST_DELAY_OF_CREATION: Duration = Duration::from_secs(3);
+const LONGEST_PAUSE_OF_COMMITS: Duration = Duration::from_secs(1);
 
 impl Cluster {
     pub(super) fn roll_back(&mut self, fault: fn(&mut Cluster) -> Checked) -> Checked {
@@ -55,6 +56,13 @@ impl Cluster {
             self.site.network.close(ip(broker_id));
             self.brokers.remove(&broker_id);
             self.brokers.insert(broker_id, self.ensemble.start_broker(broker_id, &self.site, None, self.now));
+        }
+        if self.random.one_in(2) {
+            // While the quorum cannot commit, the brokers start on a log that the rollback is about to end.
+            VOTERS.into_iter().for_each(|voter_id| self.links.separate(&mut self.random, voter_id, &VOTERS));
+            let pause = self.random_duration(LONGEST_PAUSE_OF_COMMITS);
+            self.run_for(pause)?;
+            self.links.heal();
         }
         Ok(())
     }

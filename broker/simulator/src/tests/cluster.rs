@@ -11,7 +11,7 @@ use crate::cluster::{Problem, Scenario, run};
 
 const QUORUM_SEED: u64 = 4;
 const PARTITION_SEED: u64 = 30;
-const RESTART_SEED: u64 = 30;
+const RESTART_SEED: u64 = 32;
 const LONG_SEED_COUNT: u64 = 40;
 
 /// With `KEDGE_SIMULATOR_SEED`, runs only that seed, and prints its trace with the nodes' log.

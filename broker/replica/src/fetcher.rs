@@ -365,6 +365,10 @@ impl Fetcher {
         let to_leader = connection.as_mut().expect("just connected");
         let round = self.aligned(to_leader, round).await?;
         self.find_leader_ends(to_leader, &round).await?;
+        // This fetch puts such a replica into the ISR. If it were elected before the response, it would wait for a comparison of logs.
+        let is_urgent =
+            round.iter().filter_map(|(_, wanted)| wanted.as_ref()).any(|it| it.partition.needs_accepted_fetch());
+        let max_wait = if is_urgent { Duration::ZERO } else { max_wait };
         let broker_epoch = self.shared.context.link.load().broker_epoch.value;
         let has_session = to_leader.fetch_version >= FETCH_VERSION_TOPIC_IDS;
         let asked = session.request(round);

@@ -15,7 +15,11 @@ pub(super) struct CatchUp {
 
 impl CatchUp {
     fn is_complete_at(&self, log_end_offset: i64) -> bool {
-        self.has_fetched && self.leader_end_offset.is_some_and(|end| log_end_offset >= end)
+        self.has_fetched && self.has_reached_end_at(log_end_offset)
+    }
+
+    fn has_reached_end_at(&self, log_end_offset: i64) -> bool {
+        self.leader_end_offset.is_some_and(|end| log_end_offset >= end)
     }
 }
 
@@ -24,6 +28,14 @@ impl Partition {
     pub(crate) fn needs_leader_end(&self) -> bool {
         self.log().may_be_incomplete()
             && matches!(&self.read_state().role, Role::Follower { catch_up, .. } if catch_up.leader_end_offset.is_none())
+    }
+
+    /// Whether only the response to a fetch is missing to show that the log is complete.
+    pub(crate) fn needs_accepted_fetch(&self) -> bool {
+        let log = self.log();
+        let is_at_end = |catch_up: &CatchUp| catch_up.has_reached_end_at(log.log_end_offset());
+        log.may_be_incomplete()
+            && matches!(&self.read_state().role, Role::Follower { catch_up, .. } if !catch_up.has_fetched && is_at_end(catch_up))
     }
 
     pub(crate) fn note_leader_end(&self, leader_epoch: i32, end_offset: i64) {

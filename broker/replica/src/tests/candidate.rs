@@ -10,7 +10,7 @@ use kedge_protocol::{
 };
 
 use super::{
-    replication::{Pair, led_by, pair_started_by, until},
+    replication::{Pair, TIMEOUT, led_by, pair_started_by, until},
     *,
 };
 use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::offsets_for_leader_epochs, link::LogEnd};
@@ -67,6 +67,25 @@ async fn under_a_controller_that_cannot_compare_the_follower_saves_what_it_trunc
     assert_eq!(follower.log_end_offset(), 0);
     let saved = std::fs::read(follower.dir.path().join("00000000000000000000.orders-0.1700000000000.truncated.log"));
     assert_eq!(saved.unwrap().len(), 2 * batch(&["a"]).len());
+}
+
+/// The leader adds it to the ISR at once, and may fail right afterwards.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_of_an_idle_partition_learns_without_delay_that_it_is_complete() {
+    let pair = pair_started_by(|broker_id| {
+        let defaults = ReplicaConfig::for_test(broker_id);
+        TestBroker::start_with(ReplicaConfig {
+            comparison_timeout_ms: 300_000,
+            replica_fetch_wait_max: 2 * TIMEOUT,
+            ..defaults
+        })
+    })
+    .await;
+    pair.learn_both(&led_by(-1, 1, &[1], 1));
+    let log = replica(&pair.brokers[1]).log();
+    log.set_may_be_incomplete(true);
+    pair.learn_both(&led_by(1, 2, &[1], 2));
+    until(|| !log.may_be_incomplete()).await;
 }
 
 #[tokio::test]

@@ -32,7 +32,8 @@ fn partial_partitions_and_refused_connections_cost_no_record() {
 #[test]
 fn failed_file_operations_cost_no_record() {
     let waypoints = ["Emfile in Open", "Enospc in", "Eio in", "exits: storage lost", "exits: start failed"];
-    all_end_well(with_file_faults(), 0..seed_count(6, SEEDS / 2), &waypoints);
+    // In seed 28, a leader crashes just after a follower has rejoined the ISR.
+    all_end_well(with_file_faults(), (0..seed_count(6, SEEDS / 2)).chain([28]), &waypoints);
 }
 
 #[test]
@@ -118,7 +119,7 @@ fn configs_that_are_missed_during_a_start_are_found() {
 
 #[test]
 fn configs_that_are_not_read_for_a_recreated_topic_are_found() {
-    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 67);
+    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 83);
 }
 
 #[test]

@@ -5,5 +5,6 @@ mod faults;
 mod handover;
 mod migration;
 mod packaging;
+mod quorum_recovery;
 mod security;
 mod smoke_real_parts;

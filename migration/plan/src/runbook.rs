@@ -254,6 +254,11 @@ impl Runbook<'_> {
         command
     }
 
+    /// The arguments of `kedge metadata-quorum` for a backup. The name has the time, because an existing file is refused.
+    fn backup_arguments(next_step: &str) -> String {
+        format!("backup --out \"$PLAN/before-{next_step}-$(date +%Y%m%d-%H%M%S).backup\"")
+    }
+
     fn command_config(&self) -> String {
         let path = self.layout.paths.command_config.as_ref();
         path.map(|path| format!(" \\\n    --command-config {}", quoted(path))).unwrap_or_default()

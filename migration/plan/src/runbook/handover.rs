@@ -52,7 +52,7 @@ impl Runbook<'_> {
             }
             _ => self.replace_voters(&voters),
         }
-        self.upgrade_features();
+        self.upgrade_features(voters[0]);
     }
 
     /// The file that a Kedge node runs with, and the one for Apache Kafka 4, both quoted for the shell.
@@ -127,12 +127,18 @@ impl Runbook<'_> {
         self.say(&format!("```expected\n…\n{} …\n```", line.trim_end()));
     }
 
-    fn upgrade_features(&mut self) {
+    fn upgrade_features(&mut self, voter_id: BrokerId) {
         self.step("Upgrade the features");
         self.say(
             "**After this step, you cannot return to Kedge.** Wait until you trust the new nodes, and replace 4.4 with \
              your version of Apache Kafka.",
         );
+        // Only Kedge nodes serve a backup over the network, and none is left.
+        self.say("First back up the metadata from a voter's directory. The voter can keep running.");
+        self.on(voter_id);
+        let (_, file) = self.handover_files(voter_id);
+        self.run("", &format!("kedge metadata-quorum {} \\\n    --config {file}", Self::backup_arguments("upgrade")));
+        self.say("Then upgrade the features:");
         let tool = "\"$KAFKA_4_HOME/bin/kafka-features.sh\" --bootstrap-server \"$BROKERS\"";
         self.run("features", &format!("{tool}{} \\\n    upgrade --release-version 4.4", self.command_config()));
     }

@@ -153,6 +153,9 @@ impl Runbook<'_> {
 
     fn finalize(&mut self) {
         self.step("Finalize");
+        self.say("Back up the metadata. The file contains credentials. `docs/recovery.md` explains how to use it.");
+        let tool = self.command_with_controllers(&format!("metadata-quorum {CONTROLLERS}"));
+        self.run("", &format!("{tool} \\\n    {}", Self::backup_arguments("finalize")));
         self.say("**After this step, you cannot return to an Apache Kafka version older than 3.7.** Preview it first:");
         self.kedge_with_controllers("again", &format!("migrate finalize {CONTROLLERS}"));
         self.say(

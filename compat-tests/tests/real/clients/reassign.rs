@@ -4,8 +4,8 @@
 mod subject;
 mod transcript;
 
-use kedge_harness::{SOON, load::client_source, page::Page};
-use kedge_real_parts::JavaProgram;
+use kedge_harness::{SOON, load::client_source, page::Page, topics::wait_for_full_isr};
+use kedge_real_parts::{JavaProgram, KedgeProcess};
 use subject::{On, Product, Subject};
 use transcript::{Tool, Transcript};
 
@@ -73,5 +73,21 @@ fn the_page_does_what_it_says() {
     page.names
         .extend([("--drain 4", "--drain 3"), ("draining 4", "draining 3")].map(|(a, b)| (a.to_owned(), b.to_owned())));
     page.run_phase("balance");
+    subject.stop();
+}
+
+#[test]
+fn a_broker_with_replicas_is_unregistered_only_with_force() {
+    let mut subject = Subject::start(Product::Kedge, On::Quorum, 2);
+    wait_for_full_isr(&subject.bootstrap, "notes", SOON);
+    subject.stop_last();
+    let unregister = |flags: &[&str]| {
+        let command = ["cluster", "unregister", "--bootstrap-server", &subject.bootstrap, "--id", "2"];
+        KedgeProcess::run(&subject.site, [&command[..], flags].concat(), SOON).unwrap()
+    };
+    let refused = unregister(&[]);
+    assert_eq!(refused.exit_code(), Some(1), "{refused:?}");
+    assert!(refused.stderr.contains("still has replicas (3)") && refused.stderr.contains("--drain 2"), "{refused:?}");
+    assert_eq!(unregister(&["--force"]).success().unwrap(), "Broker 2 is no longer registered.\n");
     subject.stop();
 }

@@ -3,7 +3,11 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, ValueEnum, error::ErrorKind};
-use kedge_compat_tests::chaos::{scenario::Scenario, schedule::Schedule, set};
+use kedge_compat_tests::chaos::{
+    scenario::Scenario,
+    schedule::{LogLosses, Schedule},
+    set,
+};
 use kedge_harness::{chaos::Plant, network::NoNamespaces};
 use kedge_real_parts::TestSite;
 
@@ -26,6 +30,9 @@ struct Arguments {
     /// In most rounds, one broker loses or damages records, or its disk is full or hangs, under any other faults
     #[arg(long)]
     data_loss: bool,
+    /// No voter loses its metadata log. --data-loss implies this
+    #[arg(long, conflicts_with = "run")]
+    keep_metadata_logs: bool,
     /// Also does this damage, so that the run has to fail
     #[arg(long, value_name = "DAMAGE")]
     plant: Option<Plant>,
@@ -50,7 +57,8 @@ fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
         .unwrap_or_else(|error| command().error(ErrorKind::ArgumentConflict, error).exit());
     let duration = Duration::from_secs(60) * arguments.minutes;
     if !arguments.data_loss {
-        return Schedule::new(scenario, seed, duration);
+        let schedule = Schedule::new(scenario, seed, duration);
+        return if arguments.keep_metadata_logs { schedule } else { schedule.with_log_losses(LogLosses::One) };
     }
     let needs = "--data-loss needs --brokers 3, a route with Kedge brokers, and --faults other than clock";
     Schedule::with_data_loss(scenario, seed, duration)
@@ -70,6 +78,9 @@ fn main() -> ExitCode {
     }
     if arguments.data_loss {
         print!("--data-loss ");
+    }
+    if arguments.keep_metadata_logs {
+        print!("--keep-metadata-logs ");
     }
     if let Some(plant) = arguments.plant.and_then(|plant| plant.to_possible_value()) {
         print!("--plant={} ", plant.get_name());

@@ -6,6 +6,7 @@
 //! Otherwise a power loss is combined only with a kill or pause of one other Kedge node, so that one in-sync replica stays healthy.
 
 mod draw;
+mod log_loss;
 mod procedure;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use super::{
     damage::DamageKind,
     scenario::{self, Mistake, Scenario},
 };
+pub use log_loss::{LogLoss, LogLosses};
 
 /// Less than the average round and its recovery take, so that the spare rounds do not run out early.
 const ROUND_TIME: Duration = Duration::from_secs(10);
@@ -137,6 +139,10 @@ pub enum Work {
     StopZooKeeper,
     /// Gives every node `controller.quorum.bootstrap.servers`, and starts a new controller as an observer.
     StartNewController,
+    /// Takes the backup that later recoveries may get.
+    BackUp,
+    /// See [`LogLoss`].
+    LoseLogs(LogLoss),
 }
 
 /// Where the cluster is on its route.
@@ -350,6 +356,8 @@ impl fmt::Display for Work {
             Work::StartOldBrokers => write!(f, "start the brokers on ZooKeeper again"),
             Work::StopZooKeeper => write!(f, "stop ZooKeeper for good"),
             Work::StartNewController => write!(f, "start a new controller"),
+            Work::BackUp => write!(f, "back the metadata up"),
+            Work::LoseLogs(loss) => write!(f, "{loss}"),
         }
     }
 }

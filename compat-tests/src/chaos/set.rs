@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
-use super::{scenario::Scenario, schedule::Schedule};
+use super::{
+    scenario::Scenario,
+    schedule::{LogLosses, Schedule},
+};
+
+const RUNS_WITH_LOG_LOSSES: [u64; 2] = [37, 38];
 
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let rows = include_str!("set.txt").lines().filter(|line| !line.starts_with('#'));
@@ -18,7 +23,8 @@ pub fn size() -> usize {
 /// The run with this number, counted from 1. The number is also its seed.
 pub fn run(number: u64) -> Option<Schedule> {
     let (_, scenario) = (1..).zip(scenarios()).find(|(index, _)| *index == number)?;
-    Some(Schedule::new(scenario, number, Duration::ZERO))
+    let schedule = Schedule::new(scenario, number, Duration::ZERO);
+    Some(if RUNS_WITH_LOG_LOSSES.contains(&number) { schedule.with_log_losses(LogLosses::EverySize) } else { schedule })
 }
 
 #[cfg(test)]

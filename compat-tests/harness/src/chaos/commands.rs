@@ -1,6 +1,11 @@
 //! The operator's command lines, as the manual has them. No argument contains a space, so a line is split at its spaces.
 
-use std::{path::PathBuf, process, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    process,
+    sync::Arc,
+    time::Duration,
+};
 
 use kedge_compat_tests::chaos::{checks::Anomaly, command::Command};
 use kedge_real_parts::{Host, KedgeProcess, ManagedProcess, TEST_CLUSTER_ID, TestSite, ToolOutput};
@@ -99,7 +104,7 @@ impl Commands {
         self.must_succeed(&format!("scrub {}", self.to_brokers()))
     }
 
-    fn metadata_quorum(&self, arguments: &str) -> String {
+    pub(super) fn metadata_quorum(&self, arguments: &str) -> String {
         let login = self.client_files.as_ref().map(|[_, file]| format!("--command-config {}", file.display()));
         format!(
             "metadata-quorum --bootstrap-controller {} {} {arguments}",
@@ -138,21 +143,26 @@ impl Commands {
             Command::UpgradeQuorum => self.features("upgrade --feature kraft.version=1"),
             Command::AddController => {
                 let (host, file) = self.new_controller.as_ref().expect("the schedule has started it");
-                let options =
-                    format!("--bootstrap-controller {} --command-config {}", self.controllers(), file.display());
-                return vec![self.call_on(host, &format!("metadata-quorum {options} add-controller"))];
+                return vec![self.add_controller(host, file)];
             }
             Command::RemoveController => {
                 let id = self.voter_to_remove;
                 let directory = self.quorum().ok().and_then(|mut it| it.voters.remove(&id)).filter(|it| !it.is_empty());
                 // An operator who cannot look the directory ID up passes a wrong one.
                 let directory = directory.as_deref().unwrap_or(TEST_CLUSTER_ID);
-                self.metadata_quorum(&format!(
-                    "remove-controller --controller-id {id} --controller-directory-id={directory}"
-                ))
+                self.remove_controller(id, directory)
             }
         };
         vec![self.call(&line)]
+    }
+
+    pub(super) fn add_controller(&self, host: &Host, file: &Path) -> Call {
+        let options = format!("--bootstrap-controller {} --command-config {}", self.controllers(), file.display());
+        self.call_on(host, &format!("metadata-quorum {options} add-controller"))
+    }
+
+    pub(super) fn remove_controller(&self, id: i32, directory: &str) -> String {
+        self.metadata_quorum(&format!("remove-controller --controller-id {id} --controller-directory-id={directory}"))
     }
 
     fn offline(&self, command: Command, broker: &NodeFiles, execute: &str) -> Call {

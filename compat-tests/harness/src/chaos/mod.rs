@@ -6,7 +6,7 @@
 //! | Modules | Their part |
 //! |---|---|
 //! | `setup`, `security`, `nodes`, `server`, `clock`, `damage` | The cluster and its faults |
-//! | `commands`, `operator`, `restarts`, `elections` | What the operator does |
+//! | `commands`, `operator`, `restarts`, `elections`, `log_loss` | What the operator does |
 //! | `clients` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
@@ -16,6 +16,7 @@ mod commands;
 mod damage;
 mod elections;
 mod inspect;
+mod log_loss;
 mod nodes;
 mod operator;
 mod plant;
@@ -144,6 +145,8 @@ impl<'a> Run<'a> {
             Work::Restart(restart) => self.restart(*restart)?,
             Work::OutOfOrder(commands) => commands.iter().try_for_each(|command| self.run_out_of_order(*command))?,
             Work::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
+            Work::BackUp => self.back_up()?,
+            Work::LoseLogs(loss) => self.lose_logs(*loss, seed)?,
             Work::StopBrokers => self.stop_brokers()?,
             Work::StartOldBrokers => self.start_old_brokers()?,
             Work::StopZooKeeper => self.nodes.zookeeper.stop_all().unwrap(),

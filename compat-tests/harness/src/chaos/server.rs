@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
     time::{Duration, Instant},
 };
@@ -22,6 +22,7 @@ const STILL_REGISTERED: &str = "NodeExistsException";
 const RESERVE_SHARE: f64 = 0.1;
 /// Their directories are named like partitions. The second is that of a voter on a broker in ZooKeeper mode.
 const METADATA_LOGS: [&str; 2] = ["__cluster_metadata", "__kedge_voter"];
+const LOST_LOG_DIR: &str = "lost-metadata";
 
 /// What a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +100,10 @@ impl Server {
 
     pub(super) fn is_broker(&self) -> bool {
         !is_only_controller(self.config())
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.process.is_none()
     }
 
     /// A file in the node's own directory.
@@ -218,6 +223,36 @@ impl Server {
         self.partition_directories().iter().for_each(|directory| fs::remove_dir_all(directory).unwrap());
     }
 
+    /// A controller loses its whole disk. A broker keeps its partitions and its copy of the metadata.
+    pub(super) fn lose_metadata_log(&mut self) {
+        self.kill();
+        self.move_metadata_log_to(&self.file(LOST_LOG_DIR));
+    }
+
+    /// Puts the log that was lost last in place of the present one. The node has to be down.
+    pub(super) fn restore_lost_metadata_log(&self) {
+        self.move_metadata_log_to(&self.file("replaced-metadata"));
+        for path in self.metadata_paths() {
+            move_if_present(&self.file(LOST_LOG_DIR).join(path.file_name().unwrap()), &path);
+        }
+    }
+
+    fn move_metadata_log_to(&self, directory: &Path) {
+        if directory.exists() {
+            fs::remove_dir_all(directory).unwrap();
+        }
+        fs::create_dir(directory).unwrap();
+        self.metadata_paths().iter().for_each(|path| move_if_present(path, directory));
+    }
+
+    fn metadata_paths(&self) -> Vec<PathBuf> {
+        if self.is_broker() {
+            METADATA_LOGS.iter().map(|name| self.config().log_dir().join(format!("{name}-0"))).collect()
+        } else {
+            self.config().log_dirs().map(Path::to_owned).collect()
+        }
+    }
+
     pub(super) fn shorten_logs(&mut self) {
         self.kill();
         for directory in self.partition_directories() {
@@ -270,6 +305,14 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
+    }
+}
+
+fn move_if_present(from: &Path, to: &Path) {
+    if from.exists() {
+        // A broker's disk is another file system, which `fs::rename` cannot leave.
+        let status = Command::new("mv").arg(from).arg(to).status().unwrap();
+        assert!(status.success(), "cannot move {}", from.display());
     }
 }
 

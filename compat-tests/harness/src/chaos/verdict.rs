@@ -170,7 +170,7 @@ fn compare_with_zookeeper(nodes: &Nodes) -> Checked<()> {
 }
 
 /// Returns the number of topics whose config was tested with a write.
-fn check_metadata(nodes: &Nodes, history: &History) -> Checked<usize> {
+pub(super) fn check_metadata(nodes: &Nodes, history: &History) -> Checked<usize> {
     let views = inspect::views(nodes.brokers(), nodes.secrets.is_some()).map_err(not_recovered)?;
     require_none(
         [checks::metadata_writes(history, &views), checks::brokers_agree(&views), checks::full_replication(&views)]

@@ -201,3 +201,22 @@ fn zookeeper_is_left_alone_once_it_is_stopped() {
         assert!(later.into_iter().all(|task| !format!("{:?}", task.work).contains("ZooKeeper(")), "{schedule}");
     }
 }
+
+#[test]
+fn losses_of_metadata_logs_follow_a_backup_and_change_no_other_task() {
+    for schedule in schedules() {
+        let mut tasks = schedule.clone().with_log_losses(LogLosses::One).tasks;
+        let is_added = |task: &mut Task| matches!(task.work, Work::BackUp | Work::LoseLogs(_));
+        let added: Vec<Task> = tasks.extract_if(.., is_added).collect();
+        assert_eq!(tasks, schedule.tasks);
+        assert_eq!(added.is_empty(), schedule.scenario.route == Route::Offline);
+        assert!(added.first().is_none_or(|task| task.work == Work::BackUp && task.spare.is_none()));
+    }
+}
+
+#[test]
+fn only_two_runs_of_the_set_lose_metadata_logs() {
+    let loses_logs = |run: &Schedule| run.tasks.iter().any(|task| matches!(task.work, Work::LoseLogs(_)));
+    let numbers: Vec<u64> = (1..).map_while(set::run).filter(loses_logs).map(|run| run.seed).collect();
+    assert_eq!(numbers, [37, 38]);
+}

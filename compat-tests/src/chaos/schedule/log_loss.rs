@@ -1,0 +1,106 @@
+//! Adds losses of the voters' metadata logs to a schedule. They have their own random numbers, so the other tasks stay the same.
+
+use std::{fmt, time::Duration};
+
+use kedge_protocol::split_mix::Random;
+
+use super::{Action, Restart, Schedule, State, Task, Work};
+use crate::chaos::{command::Command, scenario::LaterStep};
+
+const SPARE_TASKS_PER_LOSS: usize = 8;
+/// The time that `recover` takes depends on the machine and on the security settings.
+const LATEST_KILLS_MS: [u64; 3] = [30, 100, 400];
+
+/// Voters lose their metadata logs. The other fields apply only if they are a majority, which needs `recover`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogLoss {
+    /// How many voters lose their logs.
+    pub n_voters: usize,
+    /// Whether `recover` also gets the file of [`Work::BackUp`].
+    pub passes_old_backup: bool,
+    /// When a first `recover --execute` gets SIGKILL.
+    pub kill_after: Option<Duration>,
+    /// Whether a voter comes back with its lost log afterwards, and is reset.
+    pub old_log_returns: bool,
+}
+
+/// How many losses follow each milestone of the route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogLosses {
+    /// The seed chooses the number of voters.
+    One,
+    /// One for each number of voters.
+    EverySize,
+}
+
+impl Schedule {
+    /// Adds a backup, and losses of metadata logs in `dual` and `final`.
+    #[must_use]
+    pub fn with_log_losses(mut self, amount: LogLosses) -> Schedule {
+        let mut random = Random::new(!self.seed);
+        let mut runs_last_release = self.scenario.later_step == LaterStep::Upgrade;
+        let mut has_backup = false;
+        for task in std::mem::take(&mut self.tasks) {
+            self.tasks.push(task.clone());
+            runs_last_release &= task.work != Work::Restart(Restart::NewRelease);
+            if runs_last_release || !matches!(task.state, State::Dual | State::Final) {
+                continue;
+            }
+            let added = |work| Task { work, state: task.state, spare: task.spare };
+            if !has_backup {
+                has_backup = true;
+                self.tasks.push(added(Work::BackUp));
+            }
+            if is_milestone(&task.work) || task.spare.is_some() && random.one_in(SPARE_TASKS_PER_LOSS) {
+                let mut losses = draw_every_size(&mut random, self.scenario.n_voters());
+                if amount == LogLosses::One {
+                    losses.truncate(1);
+                }
+                self.tasks.extend(losses.into_iter().map(Work::LoseLogs).map(added));
+            }
+        }
+        self
+    }
+}
+
+/// After these, the cluster is in `dual`, is in `final`, runs without ZooKeeper, or has its dynamic voters.
+fn is_milestone(work: &Work) -> bool {
+    match work {
+        Work::Round(steps) => steps
+            .iter()
+            .any(|step| matches!(step.action, Action::Run(Command::Finalize | Command::RemoveController, _))),
+        _ => matches!(work, Work::RotateController | Work::StopZooKeeper),
+    }
+}
+
+/// Each complication goes to one of the recoveries. A single voter has only one, which gets it half of the time.
+fn draw_every_size(random: &mut Random, quorum_size: usize) -> Vec<LogLoss> {
+    let sizes = [quorum_size - 1, quorum_size];
+    let size_with_backup = random.one_of(&sizes);
+    let size_with_kill = random.one_of(&sizes);
+    let size_with_return = random.one_of(&sizes);
+    let latest_kill_ms = random.one_of(&LATEST_KILLS_MS);
+    let delay = Duration::from_millis(random.within(0..latest_kill_ms));
+    random.shuffled((1..=quorum_size).map(|n_voters| LogLoss {
+        n_voters,
+        passes_old_backup: n_voters == size_with_backup,
+        kill_after: (n_voters == size_with_kill).then_some(delay),
+        old_log_returns: n_voters == size_with_return && quorum_size > 1,
+    }))
+}
+
+impl fmt::Display for LogLoss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "lose the metadata log on {} of the voters", self.n_voters)?;
+        if self.passes_old_backup {
+            write!(f, ", pass the old backup")?;
+        }
+        if let Some(delay) = self.kill_after {
+            write!(f, ", kill recover after {} ms", delay.as_millis())?;
+        }
+        if self.old_log_returns {
+            write!(f, ", bring an old log back")?;
+        }
+        Ok(())
+    }
+}

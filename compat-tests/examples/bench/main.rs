@@ -4,6 +4,7 @@ mod cases;
 mod changes;
 mod connection;
 mod distance;
+mod lost_quorum;
 mod machine;
 mod nodes;
 mod secured;

@@ -1,5 +1,5 @@
 //! The move of many partitions from ZooKeeper to a quorum and back, under load: how long it takes, how long metadata cannot be
-//! changed, and the worst that it does to a producer.
+//! changed, and the worst that it does to a producer. The same cluster then times a backup and a recovery of its quorum.
 
 use std::{
     sync::mpsc::{self, Receiver, TryRecvError},
@@ -21,6 +21,7 @@ use kedge_real_parts::{Properties, TestSite};
 use super::{Case, Measure, Subject};
 use crate::{
     changes::{set_retention, validate_topic},
+    lost_quorum,
     nodes::wait_for_controller,
 };
 
@@ -56,7 +57,7 @@ pub(super) fn prepare(site: &TestSite) -> (MigrationCluster, String) {
 }
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let (moving, controller) = prepare(&subject.site);
+    let (mut moving, controller) = prepare(&subject.site);
     let (topics, loaded) = (Topics::with_partitions(subject.part_of(PARTITIONS)), Topics::named("load", 1, 6));
     let is_replicated = topics.n_partitions() <= PARTITIONS;
     loaded.create(&controller, 3);
@@ -76,7 +77,14 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         "the whole rollback, s".to_owned(),
     ];
     let ways = [THERE, BACK].into_iter().zip(names);
-    let figures = ways.flat_map(|(way, name)| go(&moving, &mut load, &topics.names[0], way, name)).collect();
+    let mut figures: Vec<Figure> =
+        ways.flat_map(|(way, name)| go(&moving, &mut load, &topics.names[0], way, name)).collect();
+    let migration_seconds = figures[0].value;
+    moving.order(THERE.0);
+    wait_for_end_of(&moving, THERE);
+    let all_topics = [topics.names.as_slice(), loaded.names.as_slice()].concat();
+    figures.extend(lost_quorum::measure(&mut moving, &all_topics, migration_seconds));
+    load.wait_for_more(STEADY_RECORDS, TIMEOUT);
     load.stop_producers(TIMEOUT);
     figures
 }

@@ -60,6 +60,7 @@ mod reserve;
 mod scan;
 mod scrub;
 mod segment;
+mod stored_log;
 mod transaction_index;
 mod truncated;
 mod verifications;
@@ -89,6 +90,7 @@ pub use producer_state::{
 };
 pub use reserve::{DiskSpace, Reserve};
 pub use scrub::LostMarkers;
+pub use stored_log::{StoredLog, read_stored_logs};
 pub use truncated::TruncatedRetention;
 pub use verifications::Guard;
 pub use volume::Volume;

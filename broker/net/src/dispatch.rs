@@ -210,7 +210,7 @@ impl ApiTable {
     }
 
     /// The same for an exchange whose answer can say that it is refused: `handler` asks the context.
-    pub(crate) fn serve_private_checked_by_handler<F, Fut>(&mut self, key: ApiKey, handler: F)
+    pub fn serve_private_checked_by_handler<F, Fut>(&mut self, key: ApiKey, handler: F)
     where
         F: Fn(RequestContext, Bytes) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Result<Bytes, InvalidRequest>> + Send + 'static,

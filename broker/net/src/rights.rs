@@ -29,6 +29,8 @@ pub const SCRUB_API: ApiKey = ApiKey(32_004);
 
 /// A node asks a controller under this key for the ID of its metadata log.
 pub const METADATA_LOG_ID_API: ApiKey = ApiKey(32_005);
+/// `kedge metadata-quorum` asks a node under this key for all of its metadata.
+pub const METADATA_BACKUP_API: ApiKey = ApiKey(32_006);
 
 /// Whether an API is Kedge's own. ApiVersions lists those only to Kedge.
 pub(crate) fn is_private(key: ApiKey) -> bool {
@@ -124,6 +126,7 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (COMPARE_LOGS_API, &[(ClusterAction, Cluster)]),
     (TRANSFER_LEADERSHIP_API, &[(ClusterAction, Cluster)]),
     (METADATA_LOG_ID_API, &[(ClusterAction, Cluster)]),
+    (METADATA_BACKUP_API, &[(ClusterAction, Cluster)]),
     (SCRUB_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     (NODE_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     // Before anybody can have a right, and what a client says of itself.

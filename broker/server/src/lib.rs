@@ -6,6 +6,7 @@
 //! - `monitoring`: the admin port, the dashboard and the canary.
 //! - `zookeeper_mode`: a broker without `process.roles`, before, during and after a migration.
 //! - `roles`: starts the broker role and the controller role.
+//! - `recovery`: backups of the metadata, and the recovery of a quorum.
 //! - `migration`: connects the migration's runtime to a controller.
 //! - `quorum`: connects the Raft node to the other voters and to the request handlers.
 //! - [`node`]: what every node has, such as threads, listeners and log directories.
@@ -41,6 +42,7 @@ mod monitoring;
 pub mod node;
 mod peers;
 mod quorum;
+mod recovery;
 mod roles;
 pub mod scram_users;
 mod security;

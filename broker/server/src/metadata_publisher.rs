@@ -17,7 +17,7 @@ use kedge_net::{
     quotas::Quotas,
 };
 use kedge_replica::{ImageCell, Published, ReplicaManager, SourceStamp};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tracing::{error, info};
 
 use crate::{
@@ -49,6 +49,8 @@ pub struct Publisher {
     pub is_loaded: watch::Sender<bool>,
     /// Set while the source does not follow the metadata log.
     pub fault: watch::Sender<Option<SourceFault>>,
+    /// When the source has last reported that it has caught up.
+    pub caught_up_at: watch::Sender<Instant>,
 }
 
 impl Publisher {
@@ -93,6 +95,7 @@ impl Publisher {
                         authorizer.loaded();
                     }
                     has_caught_up = true;
+                    self.caught_up_at.send_replace(Instant::now());
                 }
                 SourceEvent::Fault(fault) if fault.stops_node() => {
                     self.fault.send_replace(Some(fault));

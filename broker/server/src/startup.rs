@@ -1,11 +1,15 @@
 //! Assembles a node from its roles, and stops it in order. Start at [`start_in`].
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{fs::File, future::Future, sync::Arc, time::Duration};
 
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
 use kedge_net::connection::FrameBudget;
-use tokio::{sync::watch, task::JoinSet, time::timeout};
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, timeout},
+};
 use tracing::{error, info, warn};
 
 use crate::{
@@ -49,6 +53,8 @@ pub struct Node {
     _admin: Option<RunningAdmin>,
     /// The canary's task, which ends when this is dropped.
     _canary: JoinSet<()>,
+    /// The lock on a controller's `metadata.log.dir`, which keeps a second process and a recovery out.
+    _lock: Option<File>,
 }
 
 /// Starts a node, and runs it with [`serve_until`].
@@ -162,11 +168,13 @@ pub async fn start_in(
         quotas: settings::quotas(&config),
         incarnation_id: (environment.new_id)(),
         metadata_fault: watch::Sender::new(None),
+        caught_up_at: watch::Sender::new(Instant::now()),
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.clone(),
         environment,
     };
     let metadata_fault = common.metadata_fault.subscribe();
+    let mut _lock = None;
     let (cluster_id, broker, zookeeper, controller, current_controller) = if config.is_kraft() {
         match &config.first_start {
             FirstStart::Formatted => {}
@@ -174,6 +182,8 @@ pub async fn start_in(
             FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id), common.environment.new_id)?,
         }
         let cluster_id = cluster_id(&config)?;
+        _lock =
+            config.process_roles.controller.then(|| kedge_log::lock_log_dir(&config.metadata_log_dir)).transpose()?;
         let controller = match config.process_roles.controller {
             true => Some(start_controller(&config, &cluster_id, &common).await?),
             false => None,
@@ -195,7 +205,17 @@ pub async fn start_in(
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
     let _canary = start_canary(&common, &current_controller);
-    Ok(Node { config, broker, zookeeper, controller, current_controller, metadata_fault, _admin: admin, _canary })
+    Ok(Node {
+        config,
+        broker,
+        zookeeper,
+        controller,
+        current_controller,
+        metadata_fault,
+        _admin: admin,
+        _canary,
+        _lock,
+    })
 }
 
 fn start_canary(common: &Common, controller: &CurrentController) -> JoinSet<()> {
@@ -270,6 +290,7 @@ impl Node {
                 listener.stop(LISTENER_GRACE).await;
             }
             broker.publisher.abort();
+            broker.copy_writer.stop().await;
             broker.services.transactions.shutdown();
             broker.services.groups.shutdown();
             broker.services.replicas.shutdown().await;

@@ -65,7 +65,7 @@ pub enum StartupError {
     #[error(
         "{partition} exists, but there is no metadata log in {metadata_log} or on any reachable voter, and a new one \
          would not contain its topics. Nothing was changed. Check metadata.log.dir and controller.quorum.voters, or \
-         restore the metadata log. To migrate a ZooKeeper cluster, use kedge migrate (docs/runbook.md). A new \
+         recover the quorum (docs/recovery.md). To migrate a ZooKeeper cluster, use kedge migrate (docs/runbook.md). A new \
          cluster needs empty directories"
     )]
     PartitionsWithoutMetadata {
@@ -73,6 +73,15 @@ pub enum StartupError {
         partition: String,
         /// Where the metadata log was expected.
         metadata_log: String,
+    },
+    /// A controller with a log that was just recovered would form a second quorum.
+    #[error(
+        "this controller's metadata log was recovered, but controller {controller_id} has a leader or was recovered too. To join \
+         that controller, run kedge metadata-quorum reset-controller here (docs/recovery.md)"
+    )]
+    SecondQuorum {
+        /// The other controller.
+        controller_id: i32,
     },
     /// A directory cannot be created.
     #[error("cannot create directory {dir}: {source}")]

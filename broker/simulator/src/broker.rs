@@ -213,6 +213,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
         quotas: services.quotas.clone(),
         is_loaded,
         fault: watch::Sender::new(None),
+        caught_up_at: watch::Sender::new(tokio::time::Instant::now()),
     };
     let source = Following::start(services.broker_id, site.clone(), agreed).await;
     tokio::spawn(publisher.follow(Box::new(source)));

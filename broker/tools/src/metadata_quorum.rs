@@ -23,33 +23,44 @@ use serde_json::Value;
 
 use self::voters::{AddArgs, RemoveArgs};
 use super::{ToolError, block_on};
-use crate::{check, connector_by};
+use crate::{check, connector_by, usage};
 
 /// How this tool names itself.
 const CLIENT_ID: &str = "kedge-metadata-quorum";
 
-/// Arguments of `kedge metadata-quorum`.
+/// How `kedge metadata-quorum` reaches the cluster.
 #[derive(Debug, Args)]
-#[command(group(clap::ArgGroup::new("bootstrap").required(true)))]
-pub struct MetadataQuorumArgs {
+pub struct QuorumConnection {
     /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "bootstrap", value_delimiter = ',')]
-    bootstrap_server: Vec<String>,
+    pub bootstrap_server: Vec<String>,
     /// Controllers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "bootstrap", value_delimiter = ',')]
-    bootstrap_controller: Vec<String>,
+    pub bootstrap_controller: Vec<String>,
     /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
+    pub command_config: Option<PathBuf>,
     /// Properties file with client settings for --bootstrap-controller. The default is the file of --command-config.
     #[arg(long, value_name = "FILE")]
-    controller_config: Option<PathBuf>,
-    #[command(subcommand)]
-    command: QuorumCommand,
+    pub controller_config: Option<PathBuf>,
 }
 
+impl QuorumConnection {
+    /// The bootstrap addresses, and the connector for them.
+    pub fn bootstrap(&self) -> Result<(Vec<String>, SharedConnector), ToolError> {
+        let addresses = [&self.bootstrap_server[..], &self.bootstrap_controller].concat();
+        if addresses.is_empty() {
+            return Err(usage("metadata-quorum", "One of --bootstrap-server and --bootstrap-controller is required."));
+        }
+        let for_controllers = self.controller_config.as_deref().filter(|_| self.bootstrap_server.is_empty());
+        let connector = connector_by(for_controllers.or(self.command_config.as_deref()))?;
+        Ok((servers::resolve(&addresses.join(","))?, connector))
+    }
+}
+
+/// The commands that Kafka's tool has too.
 #[derive(Debug, Subcommand)]
-enum QuorumCommand {
+pub enum QuorumCommand {
     /// Shows the leader, voters and observers of the quorum.
     Describe(DescribeArgs),
     /// Adds a running controller to the voters of a dynamic quorum. --command-config must be that controller's
@@ -61,7 +72,7 @@ enum QuorumCommand {
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("view").required(true)))]
-struct DescribeArgs {
+pub struct DescribeArgs {
     /// Shows a summary of the quorum.
     #[arg(long, group = "view")]
     status: bool,
@@ -74,16 +85,11 @@ struct DescribeArgs {
 }
 
 /// Describes the quorum, or changes its voters.
-pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let (addresses, endpoint_type) = match args.bootstrap_controller.is_empty() {
-        true => (&args.bootstrap_server, BROKERS),
-        false => (&args.bootstrap_controller, CONTROLLERS),
-    };
-    let for_controllers = args.controller_config.as_deref().filter(|_| endpoint_type == CONTROLLERS);
-    let connector = connector_by(for_controllers.or(args.command_config.as_deref()))?;
-    let addresses = servers::resolve(&addresses.join(","))?;
+pub fn run(args: &QuorumConnection, command: &QuorumCommand, out: &mut impl Write) -> Result<(), ToolError> {
+    let (addresses, connector) = args.bootstrap()?;
+    let endpoint_type = if args.bootstrap_controller.is_empty() { BROKERS } else { CONTROLLERS };
     let cluster = voters::Cluster { connector: &connector, addresses: &addresses, endpoint_type };
-    let describe = match &args.command {
+    let describe = match command {
         QuorumCommand::Describe(describe) => describe,
         QuorumCommand::AddController(add) => {
             return block_on(voters::add(&cluster, add, args.command_config.as_deref(), out));
@@ -98,6 +104,15 @@ pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolEr
         quorum.replication(describe.human_readable.then(|| SystemClock.now_ms()))
     };
     Ok(out.write_all(text.as_bytes())?)
+}
+
+/// The leader of the quorum of the controller at this address. Fails if it has none, or belongs to another cluster.
+pub async fn leader_at(connector: &SharedConnector, address: &str, cluster_id: &str) -> Result<i32, ToolError> {
+    let (found, mut leader) = reach(connector, address, CONTROLLERS, CLIENT_ID).await?;
+    if found != cluster_id {
+        return Err(ToolError(format!("it belongs to cluster {found}")));
+    }
+    Ok(Quorum::read(found, leader.describe_quorum().await?)?.partition.leader_id)
 }
 
 async fn ask(

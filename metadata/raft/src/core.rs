@@ -29,7 +29,7 @@ use crate::{
     files,
     limits::{APPLIED_INTERVAL_BYTES, APPLIED_INTERVAL_ENTRIES, INDEX_OFFSETS_MAX},
     members::Members,
-    other_logs::StoredLogId,
+    other_logs::{SendersLog, StoredLogId},
     sealed,
     snapshot::{self, Loaded, POINT_FORMATS, Point, Received, StoredSnapshot},
     types::{Entry, LogId, StoredMembership},
@@ -224,7 +224,7 @@ impl Core {
         if self.entries_since_written >= APPLIED_INTERVAL_ENTRIES
             || self.log.unsynced_bytes() >= APPLIED_INTERVAL_BYTES
             || self.stable.voters != self.written.voters
-            || self.image.features.metadata_log_id != *self.stored_log_id.lock()
+            || self.log_id() != *self.stored_log_id.lock()
         {
             self.write_applied()?;
         }
@@ -326,8 +326,12 @@ impl Core {
         self.own_end_offsets.get(&i32::try_from(term).ok()?).copied()
     }
 
+    fn log_id(&self) -> SendersLog {
+        SendersLog::new(self.image.features.metadata_log_id.clone(), self.stable.end_offset)
+    }
+
     fn note_log_id(&self) {
-        self.stored_log_id.lock().clone_from(&self.image.features.metadata_log_id);
+        *self.stored_log_id.lock() = self.log_id();
     }
 
     fn note_index(&mut self) {

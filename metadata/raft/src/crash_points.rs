@@ -31,6 +31,10 @@ pub const HANDOVER_NAMES: [&str; 11] = [
     "rejoin.raft-log-written",
 ];
 
+/// The places in the replacement of a stopped voter's log.
+pub const RECOVERY_NAMES: [&str; 4] =
+    ["replace.begun", "replace.file-moved", "replace.raft-log-written", "replace.written"];
+
 /// A passive voter has written fetched records, and has not synced them.
 pub const PASSIVE_APPENDED: &str = "passive.appended";
 
@@ -54,7 +58,9 @@ impl CrashPoints {
     #[cfg(feature = "crash-points")]
     pub(crate) fn hit(&self, name: &'static str) -> io::Result<()> {
         debug_assert!(
-            NAMES.contains(&name) || HANDOVER_NAMES.contains(&name) || name == PASSIVE_APPENDED,
+            [&NAMES[..], &HANDOVER_NAMES, &RECOVERY_NAMES, &[PASSIVE_APPENDED]]
+                .iter()
+                .any(|names| names.contains(&name)),
             "{name} is not listed"
         );
         let mut armed = self.armed.lock();

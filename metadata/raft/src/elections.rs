@@ -21,7 +21,9 @@ use openraft::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, time::Instant};
 
-use crate::{config::Timeouts, leadership::Leadership, newcomer::Newcomer, types::Raft};
+use crate::{
+    config::Timeouts, leadership::Leadership, newcomer::Newcomer, other_logs::ADVICE_AFTER_RECOVERY, types::Raft,
+};
 
 /// The clock of one voter. Pure: time is an argument, and chance is a function of the term.
 #[derive(Clone, Debug)]
@@ -39,6 +41,8 @@ pub(crate) struct ElectionClock {
     has_heard: bool,
     /// It does not stand before this time, unless it hears a leader first.
     paused_until: Instant,
+    /// See [`crate::RaftNode::allow_elections`].
+    pub(crate) is_allowed: bool,
 }
 
 impl ElectionClock {
@@ -54,6 +58,7 @@ impl ElectionClock {
             has_listened: false,
             has_heard: false,
             paused_until: now,
+            is_allowed: true,
         }
     }
 
@@ -130,7 +135,7 @@ impl ElectionClock {
         let listens = is_late && !self.has_listened;
         let timeout = if listens { self.timeouts.heartbeat } else { self.timeouts.election };
         (self.from, self.has_listened) = (now + timeout, listens);
-        !listens && now >= self.paused_until
+        !listens && now >= self.paused_until && self.is_allowed
     }
 }
 
@@ -138,11 +143,13 @@ impl ElectionClock {
 pub(crate) struct Elections {
     clock: Mutex<ElectionClock>,
     is_sooner: Notify,
+    /// This voter leads although the quorum was recovered without it.
+    pub(crate) leads_second_quorum: Notify,
 }
 
 impl Elections {
     pub(crate) fn new(clock: ElectionClock) -> Arc<Elections> {
-        Arc::new(Elections { clock: Mutex::new(clock), is_sooner: Notify::new() })
+        Arc::new(Elections { clock: Mutex::new(clock), is_sooner: Notify::new(), leads_second_quorum: Notify::new() })
     }
 
     fn clock(&self) -> MutexGuard<'_, ElectionClock> {
@@ -172,6 +179,29 @@ impl Elections {
     /// See [`ElectionClock::was_removed`].
     pub(crate) fn was_removed(&self) {
         self.clock().was_removed(Instant::now());
+    }
+
+    /// Old voters that are a majority would otherwise elect a leader, and attract the brokers that have missed the recovery.
+    pub(crate) fn was_superseded(&self, by_voter: i32, is_leader: bool) {
+        if std::mem::take(&mut self.clock().is_allowed) {
+            tracing::error!(
+                "controller {by_voter} has a later metadata log than this controller. {ADVICE_AFTER_RECOVERY}"
+            );
+        }
+        if is_leader {
+            self.leads_second_quorum.notify_one();
+        }
+    }
+
+    pub(crate) fn are_allowed(&self) -> bool {
+        self.clock().is_allowed
+    }
+
+    pub(crate) fn allow(&self) {
+        let mut clock = self.clock();
+        clock.is_allowed = true;
+        clock.has_no_leader(Instant::now());
+        self.is_sooner.notify_one();
     }
 
     /// A quorum that is new begins with an election.

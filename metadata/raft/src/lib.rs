@@ -16,6 +16,7 @@
 //! - [`transport`]: the trait through which the server carries RPCs. This crate opens no sockets.
 //! - [`initial_log`]: the metadata log with which the voters of an offline conversion start.
 //! - [`initial_voters`]: the voters with which a dynamic quorum is formatted.
+//! - [`recovery`]: reads the metadata in a directory of any mode, and replaces a stopped voter's log.
 //! - [`crash_points`]: the places where tests stop a node.
 //!
 //! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
@@ -70,6 +71,7 @@ mod other_logs;
 mod passive;
 mod quorum_state;
 mod reconfiguration;
+pub mod recovery;
 mod rpc;
 mod sealed;
 mod snapshot;

@@ -10,7 +10,7 @@ use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, O
 use kedge_protocol::ErrorCode;
 use tokio::sync::watch;
 
-use crate::{mode::Mode, openraft_voter::OpenraftVoter, verdict};
+use crate::{mode::Mode, openraft_voter::OpenraftVoter, recovery::StoredMetadata, verdict};
 
 /// A piece of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,6 +90,20 @@ impl MetadataLog {
         let mode = self.mode();
         let has_leader = mode.leader_and_epoch().leader_id.is_some();
         AppliedImage { has_leader, end_offset: mode.high_watermark(), image: mode.image() }
+    }
+
+    /// The committed metadata, for a backup.
+    pub fn committed(&self) -> StoredMetadata {
+        match self.mode() {
+            Mode::Openraft(voter) => {
+                let core = voter.shared.core();
+                StoredMetadata::new(&core.image, &core.stable, core.log.epochs().starts())
+            }
+            Mode::Passive(voter) => {
+                let committed = voter.committed();
+                StoredMetadata::new(&committed.image, &committed.point, &[])
+            }
+        }
     }
 
     /// The last VotersRecord. None at `kraft.version` 0.

@@ -45,7 +45,7 @@ impl Mode {
 
     pub(crate) fn log_id(&self) -> Option<MetadataLogId> {
         match self {
-            Mode::Openraft(voter) => voter.log_id.lock().clone(),
+            Mode::Openraft(voter) => voter.log_id.lock().id().cloned(),
             Mode::Passive(voter) => voter.log_id(),
         }
     }

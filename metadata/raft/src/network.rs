@@ -28,7 +28,7 @@ use crate::{
     elections::Elections,
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
     members::Members,
-    other_logs::{SendersLog, StoredLogId},
+    other_logs::StoredLogId,
     rpc::{self, Address, Answer, Directories, ReconfigurationRpc},
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
     types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
@@ -103,7 +103,7 @@ impl Network {
             to: target.peer.node_id,
             generation: self.generation,
             directories: target.directory_id.map(|to| Directories { from: self.directory_id, to }),
-            senders_log: self.log_id.lock().clone().map_or(SendersLog::WithoutId, SendersLog::Id),
+            senders_log: self.log_id.lock().clone(),
         }
     }
 
@@ -239,6 +239,9 @@ impl Connection {
         })?;
         if rpc == RaftRpc::Vote && answer == rpc::not_a_voter() {
             self.network.elections.was_removed();
+        }
+        if answer == rpc::superseded() {
+            self.network.elections.was_superseded(self.node_id, rpc != RaftRpc::Vote);
         }
         let answer =
             rpc::read_answer(answer).map_err(|error: CodecError| RPCError::Unreachable(Unreachable::new(&error)))?;

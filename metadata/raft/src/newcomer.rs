@@ -10,7 +10,8 @@
 //! ```
 //!
 //! If the quorum is known to exist, a newcomer neither votes nor stands at all. It knows that from
-//! [`RaftNodeConfig::may_form_quorum`], or from a request that names a metadata log.
+//! [`RaftNodeConfig::may_form_quorum`], or from a request that names a metadata log. It does vote for a log that was just recovered,
+//! in which it cannot have acknowledged anything.
 //!
 //! A file remembers both across restarts. Not covered: a deposed leader that the newcomer hears and the present one does not.
 
@@ -61,6 +62,11 @@ pub(crate) fn mark(dir: &Path) -> io::Result<()> {
     files::replace(&path(dir), b"This voter started with an empty directory and has not caught up with a leader.\n")
 }
 
+/// The same, and the voter never forms a quorum.
+pub(crate) fn mark_as_joining(dir: &Path) -> io::Result<()> {
+    files::replace(&path(dir), JOINING)
+}
+
 impl Newcomer {
     /// Looks at the directory before the Raft log is made in it. Errors: the file cannot be written.
     pub(crate) fn open(config: &RaftNodeConfig, is_only_voter: bool) -> io::Result<Newcomer> {
@@ -68,7 +74,7 @@ impl Newcomer {
         let path = path(&dir);
         let leads_at_once = is_only_voter && config.may_form_quorum;
         let is_new = !config.raft_log_dir().exists() && !leads_at_once;
-        if is_new {
+        if is_new && !path.try_exists()? {
             files::create_dir(&dir)?;
             mark(&dir)?;
         }
@@ -84,7 +90,7 @@ impl Newcomer {
                 file = %path.display(),
                 "this voter started with an empty log. Until it has caught up with a leader, it does not vote for a voter \
                  that has entries and does not become a candidate. If the other voters can never elect a leader, see \
-                 \"A controller fails\" in docs/runbook.md"
+                 docs/recovery.md"
             );
         }
         Ok(Newcomer {
@@ -150,7 +156,7 @@ impl Newcomer {
         let refuses = self.holds_back() && (self.is_joining() || says_something(request.last_log_id));
         refuses.then(|| {
             "this voter started with an empty directory and has not caught up with a leader yet. If the other voters can \
-             never elect a leader, see \"A controller fails\" in docs/runbook.md"
+             never elect a leader, see docs/recovery.md"
                 .to_owned()
         })
     }

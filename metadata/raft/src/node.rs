@@ -121,6 +121,16 @@ impl RaftNode {
         }
     }
 
+    /// A voter that starts with a log that was just recovered becomes no candidate before this call.
+    pub fn allow_elections(&self) {
+        self.openraft().inspect(|voter| voter.elections.allow());
+    }
+
+    /// False while the voter waits for [`RaftNode::allow_elections`].
+    pub fn are_elections_allowed(&self) -> bool {
+        self.openraft().is_none_or(|voter| voter.elections.are_allowed())
+    }
+
     /// The node's id.
     pub fn node_id(&self) -> i32 {
         self.inner.environment.config.node_id
@@ -399,12 +409,17 @@ impl RaftNode {
         let (address, body) = self.read_address(request)?;
         let own_log_id = self.inner.log.id();
         if let Err(problem) = self.inner.other_logs.check(own_log_id.as_ref(), address.from, &address.senders_log) {
-            if matches!(&address.senders_log, SendersLog::Id(other) if Some(other) < own_log_id.as_ref()) {
+            let (own, other) = own_log_id.as_ref().zip(address.senders_log.id()).expect("they are known to differ");
+            if own.origin() == other.origin() && own > other && !own.is_just_recovered(self.inner.log.high_watermark())
+            {
+                return Ok(rpc::superseded());
+            }
+            if own.recovery().is_none() && other.origin() < own.origin() {
                 self.stop_if_second_quorum(rpc, body, &problem).await;
             }
             return Ok(rpc::refused("the receiver has another metadata log"));
         }
-        if let (SendersLog::Id(_), Some(voter)) = (&address.senders_log, self.openraft()) {
+        if let (Some(_), Some(voter)) = (address.senders_log.id(), self.openraft()) {
             voter.newcomer.note_existing_quorum().map_err(|error| error.to_string())?;
         }
         if let Some(refusal) = self.refuse_other_directory(rpc, &address) {

@@ -37,7 +37,7 @@ use crate::{
     network::{self, Network},
     newcomer::{self, Newcomer},
     openraft_log::OpenraftLog,
-    other_logs::StoredLogId,
+    other_logs::{ADVICE_AFTER_RECOVERY, StoredLogId},
     quorum_state::QuorumState,
     reconfiguration::Reconfiguration,
     rpc::{self, Address},
@@ -85,6 +85,20 @@ async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, 
     Ok(wal.purge_behind(shared.durable()))
 }
 
+fn new_elections(
+    config: &RaftNodeConfig,
+    voter_ids: Vec<i32>,
+    log_id: &StoredLogId,
+    is_after_take: bool,
+) -> Arc<Elections> {
+    let mut clock = ElectionClock::new(config.node_id, voter_ids, config.timeouts, Instant::now());
+    clock.is_allowed = !log_id.lock().is_just_recovered();
+    if is_after_take {
+        clock.has_no_leader(Instant::now());
+    }
+    Elections::new(clock)
+}
+
 impl OpenraftVoter {
     /// Recovers the directory and joins the quorum. `is_after_take` says that the other voters are starting too, without a leader.
     pub(crate) async fn start(environment: &Environment, is_after_take: bool) -> Result<OpenraftVoter, StartError> {
@@ -105,11 +119,7 @@ impl OpenraftVoter {
             members if members.is_dynamic() => members.voter_ids(&config),
             _ => first_members.keys().copied().map(kafka_node_id).collect(),
         };
-        let mut election_clock = ElectionClock::new(config.node_id, voter_ids, config.timeouts, Instant::now());
-        if is_after_take {
-            election_clock.has_no_leader(Instant::now());
-        }
-        let elections = Elections::new(election_clock);
+        let elections = new_elections(&config, voter_ids, &log_id, is_after_take);
         let network = Network {
             cluster_id: config.cluster_id.clone(),
             node_id: config.node_id,
@@ -232,12 +242,19 @@ impl OpenraftVoter {
         self.leadership.stopped().filter(|_| !self.leadership.shutting_down.load(Ordering::Relaxed))
     }
 
-    /// Completes with the reason when openraft's task has ended.
+    /// Completes with the reason when openraft's task has ended, or must end.
     pub(crate) async fn ended(&self) -> String {
         // These do not change with each entry, and end with openraft's task.
         let mut roles = self.raft.server_metrics();
-        while roles.changed().await.is_ok() {}
-        self.leadership.stopped().unwrap_or_else(|| "the Raft task has stopped".to_owned())
+        tokio::select! {
+            biased;
+            () = async { while roles.changed().await.is_ok() {} } => {
+                self.leadership.stopped().unwrap_or_else(|| "the Raft task has stopped".to_owned())
+            }
+            () = self.elections.leads_second_quorum.notified() => {
+                format!("this controller leads a second quorum. {ADVICE_AFTER_RECOVERY}")
+            }
+        }
     }
 
     /// Completes when a seal has been applied.
@@ -276,7 +293,7 @@ impl OpenraftVoter {
             RaftRpc::Vote => {
                 let request = rpc::read_vote(body).map_err(text)?;
                 validation::senders_vote(&request.vote, address.from, false).map_err(text)?;
-                if let Some(reason) = newcomer.refuses(&request) {
+                if let Some(reason) = newcomer.refuses(&request).filter(|_| !address.senders_log.is_just_recovered()) {
                     return Err(reason);
                 }
                 if self.is_former_voter(address, &request) {

@@ -6,10 +6,13 @@ use kedge_metadata_state::MetadataLogId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-const ADVICE: &str = "See \"Controllers have different metadata logs\" in docs/troubleshooting.md";
+const ADVICE: &str = "One of them was formatted again. Keep both directories until you know which log is the right one. See \
+    \"Controllers have different metadata logs\" in docs/troubleshooting.md";
+pub(crate) const ADVICE_AFTER_RECOVERY: &str = "The quorum was recovered. Stop the controller that still has the earlier log, and run \
+    kedge metadata-quorum reset-controller there (docs/recovery.md)";
 
 /// The ID of a voter's log, from the moment at which a restart would find it. Heartbeats read it, so it has a lock of its own.
-pub(crate) type StoredLogId = Arc<Mutex<Option<MetadataLogId>>>;
+pub(crate) type StoredLogId = Arc<Mutex<SendersLog>>;
 
 /// What a request says about the log of its sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +24,29 @@ pub(crate) enum SendersLog {
     /// The sender has not applied an ID yet.
     WithoutId,
     Id(MetadataLogId),
+    /// The log was recovered, and the sender knows of no commit since.
+    JustRecovered(MetadataLogId),
+}
+
+impl SendersLog {
+    pub(crate) fn new(id: Option<MetadataLogId>, end_offset: i64) -> SendersLog {
+        match id {
+            Some(id) if id.is_just_recovered(end_offset) => SendersLog::JustRecovered(id),
+            Some(id) => SendersLog::Id(id),
+            None => SendersLog::WithoutId,
+        }
+    }
+
+    pub(crate) fn id(&self) -> Option<&MetadataLogId> {
+        match self {
+            SendersLog::Id(id) | SendersLog::JustRecovered(id) => Some(id),
+            SendersLog::NotStated | SendersLog::WithoutId => None,
+        }
+    }
+
+    pub(crate) fn is_just_recovered(&self) -> bool {
+        matches!(self, SendersLog::JustRecovered(_))
+    }
 }
 
 /// The controllers whose last request came from another log. They send several a second, and each is logged once.
@@ -35,14 +61,14 @@ impl OtherLogs {
         sender_id: i32,
         of_sender: &SendersLog,
     ) -> Result<(), String> {
-        let (Some(own), SendersLog::Id(other)) = (own, of_sender) else { return Ok(()) };
+        let (Some(own), Some(other)) = (own, of_sender.id()) else { return Ok(()) };
         if own == other {
             self.0.lock().remove(&sender_id);
             return Ok(());
         }
+        let advice = if own.origin() == other.origin() { ADVICE_AFTER_RECOVERY } else { ADVICE };
         let problem = format!(
-            "controller {sender_id} has the metadata log {other}, but this controller has the log {own}. One of them was \
-             formatted again. Keep both directories until you know which log is the right one. {ADVICE}"
+            "controller {sender_id} has the metadata log {other}, but this controller has the log {own}. {advice}"
         );
         if self.0.lock().insert(sender_id) {
             tracing::error!("rejecting Raft requests: {problem}");

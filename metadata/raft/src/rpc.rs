@@ -315,6 +315,11 @@ pub(crate) fn not_a_voter() -> Bytes {
     refused("the candidate is not a voter")
 }
 
+/// The refusal of a voter whose log has been replaced by a recovered one, which has had a leader since.
+pub(crate) fn superseded() -> Bytes {
+    refused("the quorum was recovered without the sender")
+}
+
 /// A decoded answer.
 pub(crate) struct Answer<T> {
     pub(crate) body: T,

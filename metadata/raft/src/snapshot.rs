@@ -335,6 +335,10 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
     Ok(companion)
 }
 
+pub(crate) fn read_sidecar(snapshot: &StoredSnapshot) -> io::Result<Vec<SidecarRecord>> {
+    Ok(read_companion(&snapshot.checkpoint.with_extension("kedge"))?.sidecar)
+}
+
 fn read_verified(snapshot: &StoredSnapshot) -> io::Result<(Companion, Bytes)> {
     let companion = read_companion(&snapshot.checkpoint.with_extension("kedge"))?;
     let checkpoint = Bytes::from(fs::read(&snapshot.checkpoint)?);

@@ -39,7 +39,7 @@ pub mod voters;
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};
 pub use image::Image;
-pub use metadata_log_id::MetadataLogId;
+pub use metadata_log_id::{MetadataLogId, Recovery};
 pub use metadata_version::MetadataVersion;
 pub use record::Record;
 pub use sidecar::SidecarRecord;

@@ -30,7 +30,11 @@ pub(super) const METADATA_QUORUM: &str = r"Examples:
   # Show which controller is active
   kedge metadata-quorum --bootstrap-server localhost:9092 describe --status
   # Show the lag of each voter and observer
-  kedge metadata-quorum --bootstrap-controller localhost:9093 describe --replication";
+  kedge metadata-quorum --bootstrap-controller localhost:9093 describe --replication
+  # Back up the metadata
+  kedge metadata-quorum --bootstrap-controller localhost:9093 backup --out metadata.backup
+  # On a stopped controller, preview the recovery of a quorum that has lost its majority
+  kedge metadata-quorum --bootstrap-server localhost:9092 recover --config controller.properties";
 
 pub(super) const TOPICS: &str = r"Examples:
   # Create a topic

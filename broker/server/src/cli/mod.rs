@@ -6,6 +6,7 @@ mod examples;
 mod help;
 mod host_name;
 mod jvm_options;
+mod metadata_quorum;
 mod sd_notify;
 mod server_args;
 mod share_files;
@@ -37,7 +38,6 @@ use kedge_tools::{
     groups::{self, GroupsArgs},
     leader_election::{self, LeaderElectionArgs},
     log_dirs::{self, LogDirsArgs},
-    metadata_quorum::{self, MetadataQuorumArgs},
     perf::{
         consumer_test::{self, ConsumerPerfTestArgs},
         end_to_end::{self, EndToEndLatencyArgs},
@@ -80,9 +80,9 @@ enum Command {
     /// Prints the contents of log segments, indexes and snapshots.
     #[command(after_help = examples::DUMP_LOG)]
     DumpLog(DumpLogArgs),
-    /// Shows the state of the KRaft metadata quorum, and adds or removes voters.
+    /// Shows the state of the KRaft metadata quorum, changes its voters, and backs up and recovers the metadata.
     #[command(after_help = examples::METADATA_QUORUM)]
-    MetadataQuorum(MetadataQuorumArgs),
+    MetadataQuorum(metadata_quorum::MetadataQuorumArgs),
     /// Creates, lists, describes, alters and deletes topics.
     #[command(after_help = examples::TOPICS)]
     Topics(TopicsArgs),

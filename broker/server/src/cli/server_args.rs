@@ -47,7 +47,7 @@ const LOG_DIRS: [&str; 2] = ["/var/lib/kafka/data/log", "/var/lib/kafka/data"];
 const FATAL: &str = "Exiting Kafka due to fatal exception during startup.";
 
 /// Arguments of `kedge server`, in the order of `kafka-server-start.sh`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct ServerArgs {
     /// Kafka's server.properties file. Without a file, Kedge runs a combined broker and controller on localhost:9092
     /// and stores its data in ./kedge-data.
@@ -76,15 +76,16 @@ pub struct ServerArgs {
     log_level: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, ValueEnum)]
 enum Format {
     /// Log4j's pattern: [time] LEVEL message (logger).
+    #[default]
     Text,
     /// One JSON object per line.
     Json,
 }
 
-fn parse_override(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     if key.trim().is_empty() {
         return Err("the key is empty".to_owned());
@@ -159,6 +160,17 @@ fn load(args: &ServerArgs, environment: Option<&FromEnvironment>) -> Result<(Kaf
         ))),
         None => Ok((config, warnings)),
     }
+}
+
+/// The configuration with which `kedge server` would run, given these arguments.
+pub(super) fn load_node(
+    file: Option<PathBuf>,
+    from_environment: bool,
+    overrides: Vec<(String, String)>,
+) -> Result<KafkaConfig, ToolError> {
+    let mut args = ServerArgs { file, overrides, ..ServerArgs::default() };
+    let environment = from_environment.then(|| take_environment(&mut args)).transpose()?;
+    load(&args, environment.as_ref()).map(|(config, _)| config)
 }
 
 /// With a headless service the pod's hosts file has its whole name, `pod.service.namespace.svc.domain`.

@@ -49,8 +49,8 @@ pub enum SourceFault {
     OtherLog(String),
     /// Final.
     #[error(
-        "the quorum has lost committed metadata ({0}). Its controllers were formatted again or restored from a \
-         backup. See \"A controller is restored from a backup\" in docs/runbook.md"
+        "the quorum has lost committed metadata ({0}). Its controllers were formatted again or started on old \
+         copies of their directories. Stop them, and run kedge metadata-quorum recover (docs/recovery.md)"
     )]
     Diverged(String),
     /// Final.

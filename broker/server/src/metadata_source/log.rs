@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration}
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
-use kedge_metadata_state::{BrokerId, MetadataLogId, voters::VoterEndpoint};
+use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_net::{
     blocking::{elsewhere, may_block},
     client::{ClientError, NodeConnection},
@@ -31,7 +31,7 @@ use tokio::{
 use tracing::{debug, error, info, warn};
 
 use super::{
-    MetadataSource, QuorumLeader, SnapshotId, SourceEvent, SourceFault,
+    AppliedLog, MetadataSource, QuorumLeader, SnapshotId, SourceEvent, SourceFault,
     controllers::Controllers,
     log_check::{LogCheck, OtherLog},
     log_id_files::LogIdFiles,
@@ -88,7 +88,7 @@ impl ObserverConfig {
     }
 
     fn new_check(&self) -> LogCheck {
-        LogCheck::new(self.node_id, self.log_id_files.expected())
+        LogCheck::new(self.node_id, self.log_id_files.expected(), self.log_id_files.position.clone())
     }
 
     /// The replica ID in fetch requests.
@@ -227,12 +227,12 @@ impl VotersBehind {
     }
 }
 
-/// None if the controller cannot be reached. Once the broker knows the ID of its log, it uses no controller that lacks that ID.
+/// None if the controller cannot be reached. Once the broker knows the ID of its log, it uses only controllers that continue that log.
 async fn connect(
     config: &ObserverConfig,
     voter_id: BrokerId,
     address: &str,
-    log_id: Option<&MetadataLogId>,
+    applied: Option<AppliedLog>,
 ) -> Option<Result<NodeConnection, OtherLog>> {
     let client_id = format!("raft-client-{}", config.node_id);
     let failed = |error: &ClientError| debug!(%error, voter_id, "cannot connect to a voter");
@@ -241,13 +241,13 @@ async fn connect(
         .inspect_err(failed)
         .ok()
         .map(|connection| if voter_id >= 0 { connection.meant_for(voter_id) } else { connection })?;
-    if let Some(expected) = log_id
+    if let Some(applied) = applied
         && let Some(response) = log_id_api::ask(&mut connection, REQUEST_TIMEOUT).await.inspect_err(failed).ok()?
     {
         // A controller without an ID may only be catching up.
         let found = response.metadata_log_id?;
-        if found != *expected {
-            return Some(Err(OtherLog { expected: Some(expected.clone()), found: Some(found) }));
+        if !applied.continues_in(&found) {
+            return Some(Err(OtherLog { expected: Some(applied.id), found: Some(found) }));
         }
     }
     Some(Ok(connection))
@@ -339,7 +339,7 @@ impl Follower {
         {
             return Some((leader_id, connection));
         }
-        match connect(&self.config, leader_id, address, self.check.accepted_id()).await? {
+        match connect(&self.config, leader_id, address, self.check.applied()).await? {
             Ok(connection) => Some((leader_id, connection)),
             Err(other) => {
                 self.note_other_log(leader_id, &other).await;
@@ -462,9 +462,9 @@ impl Follower {
             let next = to_ask.next();
             if let Some((voter_id, address)) = next.cloned() {
                 let (config, request) = (self.config.clone(), self.observer.request());
-                let log_id = self.check.accepted_id().cloned();
+                let applied = self.check.applied();
                 asked.spawn(async move {
-                    Some(match connect(&config, voter_id, &address, log_id.as_ref()).await? {
+                    Some(match connect(&config, voter_id, &address, applied).await? {
                         Ok(mut connection) => {
                             Ok((fetch(&mut connection, voter_id, &request).await?, (voter_id, connection)))
                         }

@@ -8,8 +8,13 @@ use kedge_metadata_state::{
     BrokerId, Delta, Dialect, Image, MetadataLogId, MetadataVersion, Record, TopicId, Uuid, image::ZkMigrationState,
     records::MetadataRecord,
 };
+use kedge_metadata_store::OffsetAndEpoch;
+use kedge_replica::SourceStamp;
 
-use super::event::{SourceEvent, replay_what_fits};
+use super::{
+    applied_log::{AppliedLog, Coverage, StoredPosition},
+    event::{SourceEvent, replay_what_fits},
+};
 
 /// What a broker's log directories say about their metadata log.
 #[derive(Clone, Debug)]
@@ -30,26 +35,36 @@ impl ExpectedLog {
         let Some(stored) = &self.id else {
             return is_registered || self.topic_ids.iter().any(|topic_id| image.topics.by_id.contains_key(topic_id));
         };
+        let id = image.features.metadata_log_id.as_ref();
         // Apache Kafka and earlier versions of Kedge do not update the stored ID, for example in a second migration.
-        is_registered
-            && image.features.metadata_log_id.as_ref().is_none_or(|id| id > stored)
+        (is_registered || id.is_some_and(|id| id.origin() == stored.origin()))
+            && id.is_none_or(|id| id > stored)
             && image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
 }
 
 /// A controller has another log than this broker's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the controller has {}, {}",
-    found.as_ref().map_or("a log without an ID".to_owned(), |found| format!("the log {found}")),
-    expected.as_ref().map_or(
-        "which has neither this broker's log directories nor any of its topics".to_owned(),
-        |expected| format!("but this broker belongs to the log {expected}")
-    )
-)]
+#[error("the controller has {}, {}", found.as_ref().map_or("a log without an ID".to_owned(), |found| format!("the log {found}")), self.difference())]
 pub(super) struct OtherLog {
     pub(super) expected: Option<MetadataLogId>,
     pub(super) found: Option<MetadataLogId>,
+}
+
+impl OtherLog {
+    fn difference(&self) -> String {
+        match (&self.expected, &self.found) {
+            (Some(expected), Some(found)) if expected.origin() == found.origin() => {
+                "which lacks metadata that this broker has applied".to_owned()
+            }
+            (Some(expected), _) => format!("but this broker belongs to the log {expected}"),
+            (None, _) => "which has neither this broker's log directories nor any of its topics".to_owned(),
+        }
+    }
+}
+
+fn end_of(stamp: SourceStamp) -> OffsetAndEpoch {
+    OffsetAndEpoch { end_offset: stamp.metadata_offset + 1, leader_epoch: stamp.controller_epoch }
 }
 
 /// The check of one log, from its beginning.
@@ -58,18 +73,52 @@ pub(super) struct LogCheck {
     /// None once the log is accepted.
     pending: Option<Pending>,
     id: Option<MetadataLogId>,
+    /// The end of the last event with more than NoOpRecords.
+    last_change: OffsetAndEpoch,
 }
 
 struct Pending {
-    expected: ExpectedLog,
+    expected: Option<ExpectedLog>,
+    position: Option<StoredPosition>,
     held_back: Delta,
 }
 
+impl Pending {
+    /// Whether the log is accepted, now that it has been read up to `stamp`.
+    fn accepts(&mut self, broker_id: BrokerId, stamp: SourceStamp, is_at_end: bool) -> Result<bool, OtherLog> {
+        let image = self.held_back.image();
+        let found = image.features.metadata_log_id.as_ref();
+        let refusal =
+            |expected: Option<&MetadataLogId>| Err(OtherLog { expected: expected.cloned(), found: found.cloned() });
+        if let Some(position) = &self.position {
+            match position.coverage(image, end_of(stamp), broker_id) {
+                Coverage::Unknown if !is_at_end => return Ok(false),
+                Coverage::Unknown | Coverage::Incomplete => return refusal(Some(&position.applied.id)),
+                Coverage::Complete => self.position = None,
+                Coverage::Unrelated => {}
+            }
+        }
+        match &self.expected {
+            None => Ok(found.is_some() || is_at_end),
+            Some(expected) if found.is_some() && found == expected.id.as_ref() => Ok(true),
+            Some(expected) if is_at_end && !expected.is_recognized_in(image, broker_id) => {
+                refusal(expected.id.as_ref())
+            }
+            Some(_) => Ok(is_at_end),
+        }
+    }
+}
+
 impl LogCheck {
-    pub(super) fn new(broker_id: BrokerId, expected: Option<ExpectedLog>) -> LogCheck {
+    pub(super) fn new(
+        broker_id: BrokerId,
+        expected: Option<ExpectedLog>,
+        position: Option<StoredPosition>,
+    ) -> LogCheck {
         let empty = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-        let pending = expected.map(|expected| Pending { expected, held_back: Delta::new(&empty) });
-        LogCheck { broker_id, pending, id: None }
+        let has_log = expected.is_some() || position.is_some();
+        let pending = has_log.then(|| Pending { expected, position, held_back: Delta::new(&empty) });
+        LogCheck { broker_id, pending, id: None, last_change: OffsetAndEpoch::default() }
     }
 
     pub(super) fn is_accepted(&self) -> bool {
@@ -81,41 +130,54 @@ impl LogCheck {
         self.id.as_ref().filter(|_| self.is_accepted())
     }
 
+    /// What has been passed on of the accepted log.
+    pub(super) fn applied(&self) -> Option<AppliedLog> {
+        Some(AppliedLog { id: self.accepted_id()?.clone(), end: self.last_change })
+    }
+
     /// Returns the events to pass on. Those that were held back come as one image.
     pub(super) fn filter(&mut self, events: Vec<SourceEvent>) -> Result<Vec<SourceEvent>, OtherLog> {
         let mut passed = Vec::new();
         for event in events {
             self.note_id(&event)?;
-            let Some(Pending { expected, held_back }) = &mut self.pending else {
+            self.note_change(&event);
+            let Some(pending) = &mut self.pending else {
                 passed.push(event);
                 continue;
             };
             let (stamp, is_at_end) = match event {
                 SourceEvent::Records { stamp, records } => {
-                    replay_what_fits(held_back, &records, stamp);
+                    replay_what_fits(&mut pending.held_back, &records, stamp);
                     (stamp, false)
                 }
                 SourceEvent::Image { stamp, image } => {
-                    *held_back = Delta::new(&image);
+                    pending.held_back = Delta::new(&image);
                     (stamp, false)
                 }
                 SourceEvent::CaughtUp { stamp } => (stamp, true),
                 SourceEvent::Fault(_) => continue,
             };
-            if (self.id.is_some() && self.id == expected.id)
-                || (is_at_end && expected.is_recognized_in(held_back.image(), self.broker_id))
-            {
-                passed.push(SourceEvent::Image { stamp, image: Arc::new(held_back.image().clone()) });
+            if pending.accepts(self.broker_id, stamp, is_at_end)? {
+                passed.push(SourceEvent::Image { stamp, image: Arc::new(pending.held_back.image().clone()) });
                 passed.extend(is_at_end.then_some(SourceEvent::CaughtUp { stamp }));
                 self.pending = None;
-            } else if is_at_end {
-                return Err(OtherLog { expected: expected.id.clone(), found: self.id.clone() });
             }
         }
         Ok(passed)
     }
 
-    /// Fails if an accepted log continues as another one, which takes a controller that cannot be asked for its ID.
+    fn note_change(&mut self, event: &SourceEvent) {
+        let is_change = |record: &Record| !matches!(record, Record::Metadata(MetadataRecord::NoOp(_)));
+        match event {
+            SourceEvent::Records { stamp, records } if records.iter().any(is_change) => {
+                self.last_change = end_of(*stamp)
+            }
+            SourceEvent::Image { stamp, .. } => self.last_change = end_of(*stamp),
+            _ => {}
+        }
+    }
+
+    /// Fails if an accepted log continues as one that this broker cannot follow, which takes a controller that cannot be asked for its ID.
     fn note_id(&mut self, event: &SourceEvent) -> Result<(), OtherLog> {
         let found = match event {
             SourceEvent::Records { records, .. } => records.iter().find_map(|record| match record {
@@ -129,8 +191,10 @@ impl LogCheck {
         if found.is_none() && !matches!(event, SourceEvent::Image { .. }) {
             return Ok(());
         }
-        if let Some(expected) = self.accepted_id().filter(|expected| Some(*expected) != found.as_ref()) {
-            return Err(OtherLog { expected: Some(expected.clone()), found });
+        if let Some(applied) =
+            self.applied().filter(|applied| !found.as_ref().is_some_and(|id| applied.continues_in(id)))
+        {
+            return Err(OtherLog { expected: Some(applied.id), found });
         }
         self.id = found;
         Ok(())
@@ -140,10 +204,9 @@ impl LogCheck {
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{
-        Authority,
-        records::{RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
+        Authority, Recovery,
+        records::{NoOpRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
     };
-    use kedge_replica::SourceStamp;
 
     use super::*;
 
@@ -171,6 +234,7 @@ mod tests {
                 topic_ids: BTreeSet::new(),
                 directory_ids: vec![DIRECTORY_ID],
             }),
+            None,
         )
     }
 
@@ -193,7 +257,7 @@ mod tests {
         let expected =
             ExpectedLog { id: None, directory_ids: vec![DIRECTORY_ID], topic_ids: [Uuid::from_bytes([1; 16])].into() };
         for (record, is_accepted) in [(topic(1), true), (topic(2), false), (registration(DIRECTORY_ID), true)] {
-            assert_eq!(LogCheck::new(1, Some(expected.clone())).filter(vec![record, END]).is_ok(), is_accepted);
+            assert_eq!(LogCheck::new(1, Some(expected.clone()), None).filter(vec![record, END]).is_ok(), is_accepted);
         }
     }
 
@@ -211,6 +275,57 @@ mod tests {
         ] {
             let passed = check().filter(events.clone()).map(|passed| passed.len());
             assert_eq!(passed.ok(), is_accepted.then_some(2), "{events:?}");
+        }
+    }
+
+    fn at(metadata_offset: i64, controller_epoch: i32, record: impl Into<MetadataRecord>) -> SourceEvent {
+        let stamp = SourceStamp { metadata_offset, controller_epoch, ..STAMP };
+        SourceEvent::Records { stamp, records: vec![Record::Metadata(record.into())] }
+    }
+
+    fn recovered(recovered_offset: i64, without_brokers: &[BrokerId]) -> SourceEvent {
+        let recovery = Recovery {
+            recovered_offset,
+            start_offset: 1000,
+            without_brokers: without_brokers.iter().copied().collect(),
+        };
+        at(
+            999,
+            50,
+            MetadataLogId::recovered(3_000_000_000_000, Uuid::ONE, Some(&"2-own".into()), &recovery).to_record(),
+        )
+    }
+
+    #[test]
+    fn a_starting_broker_needs_all_that_it_has_applied() {
+        let applied = AppliedLog { id: "2-own".into(), end: OffsetAndEpoch { end_offset: 10, leader_epoch: 2 } };
+        let position = StoredPosition { applied, fingerprint: Default::default() };
+        let no_op = |offset, epoch| at(offset, epoch, NoOpRecord::default());
+        for (events, is_accepted) in [
+            (vec![id("2-own"), no_op(9, 2)], true),
+            (vec![id("2-own"), END], false),
+            // An old copy of the log has grown past this broker's offset.
+            (vec![id("2-own"), no_op(5, 3), no_op(20, 3)], false),
+            (vec![id("2-own"), no_op(9, 1), no_op(20, 3)], false),
+            (vec![id("2-own"), at(9, 2, TopicRecord::default())], false),
+            (vec![recovered(10, &[])], true),
+            (vec![recovered(9, &[2])], false),
+            (vec![recovered(9, &[1, 2])], true),
+        ] {
+            let passed = LogCheck::new(1, None, Some(position.clone())).filter(events.clone());
+            assert_eq!(passed.ok().map(|passed| passed.len()), is_accepted.then_some(1), "{events:?}");
+        }
+    }
+
+    #[test]
+    fn a_running_broker_follows_a_recovery_that_has_its_last_change() {
+        for (next, is_followed) in [(recovered(10, &[]), true), (recovered(9, &[1]), false)] {
+            let mut check = check();
+            check
+                .filter(vec![id("2-own"), at(9, 1, TopicRecord::default()), at(30, 1, NoOpRecord::default())])
+                .unwrap();
+            assert_eq!(check.filter(vec![next]).is_ok(), is_followed);
+            assert_eq!(check.filter(vec![id("2-own")]).is_err(), is_followed);
         }
     }
 }

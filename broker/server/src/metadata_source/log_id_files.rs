@@ -12,7 +12,7 @@ use kedge_metadata_state::{MetadataLogId, TopicId, Uuid};
 use parking_lot::Mutex;
 use tracing::{info, warn};
 
-use super::log_check::ExpectedLog;
+use super::{StoredPosition, log_check::ExpectedLog};
 
 /// The files of one broker. The default has none.
 #[derive(Default)]
@@ -22,6 +22,8 @@ pub struct LogIdFiles {
     topic_ids: BTreeSet<TopicId>,
     /// The ID in each file that is intact.
     stored: Mutex<Vec<Option<MetadataLogId>>>,
+    /// From the copy of the metadata that the previous process has left.
+    pub(super) position: Option<StoredPosition>,
     can_roll_back: Option<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
@@ -36,6 +38,10 @@ impl LogIdFiles {
             files.stored.get_mut().push(read_file(&dir.join(MetadataLogId::FILE_NAME)));
         }
         files
+    }
+
+    pub(crate) fn with_position(self, position: Option<StoredPosition>) -> LogIdFiles {
+        LogIdFiles { position, ..self }
     }
 
     /// For a KRaft broker. Without the files, for example after an upgrade, it recognizes its log by its topics.
@@ -100,7 +106,7 @@ impl LogIdFiles {
 
 /// The ID and its checksum.
 fn content(id: &MetadataLogId) -> String {
-    format!("{id} {:08x}\n", crc32c::crc32c(id.to_string().as_bytes()))
+    format!("{} {:08x}\n", id.as_str(), crc32c::crc32c(id.as_str().as_bytes()))
 }
 
 fn read_file(path: &Path) -> Option<MetadataLogId> {

@@ -3,6 +3,7 @@
 //! between the two while it serves, `join` its standing with the quorum. `log_check` and `log_id_files` keep a broker from following
 //! another metadata log than its own.
 
+mod applied_log;
 pub mod controllers;
 pub mod event;
 pub mod join;
@@ -17,6 +18,7 @@ pub mod switch;
 use async_trait::async_trait;
 use kedge_replica::SourceStamp;
 
+pub(crate) use applied_log::{AppliedLog, Fingerprint, StoredPosition};
 pub use event::{QuorumLeader, SnapshotId, SourceEvent, SourceFault};
 
 /// A broker's stream of metadata.

@@ -5,7 +5,9 @@ use std::borrow::Cow;
 use kedge_net::{
     node_api::NODE_API,
     request_metrics::RequestMetrics,
-    rights::{COMPARE_LOGS_API, METADATA_LOG_ID_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API},
+    rights::{
+        COMPARE_LOGS_API, METADATA_BACKUP_API, METADATA_LOG_ID_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API,
+    },
 };
 use kedge_protocol::ApiKey;
 
@@ -18,6 +20,7 @@ fn label(key: ApiKey) -> Cow<'static, str> {
         COMPARE_LOGS_API => "KedgeCompareLogs".into(),
         TRANSFER_LEADERSHIP_API => "KedgeTransferLeadership".into(),
         METADATA_LOG_ID_API => "KedgeMetadataLogId".into(),
+        METADATA_BACKUP_API => "KedgeMetadataBackup".into(),
         SCRUB_API => "KedgeScrub".into(),
         NODE_API => "KedgeNode".into(),
         _ if key.info().is_some() => key.name().into(),

@@ -17,7 +17,7 @@ use kedge_net::{
     request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 
 pub use self::{
     environment::Environment,
@@ -50,6 +50,8 @@ pub(crate) struct Common {
     pub(crate) incarnation_id: Uuid,
     /// Set while the broker does not follow the metadata log.
     pub(crate) metadata_fault: watch::Sender<Option<SourceFault>>,
+    /// When the broker has last reached the end of its metadata source.
+    pub(crate) caught_up_at: watch::Sender<Instant>,
     pub(crate) zookeeper: ZooKeeperKeys,
     pub(crate) controller_threads: ControllerThreads,
 }

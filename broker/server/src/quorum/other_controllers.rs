@@ -1,6 +1,6 @@
 //! Asks the other controllers whether the cluster already has a metadata log, before a controller without one starts.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, io::ErrorKind, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_net::{
@@ -42,7 +42,9 @@ pub(super) async fn find_with_metadata(
         match answered.expect("a request does not panic") {
             (address, Ok(true)) => return Ok(Some(address)),
             (address, Ok(false)) => debug!(address, "the controller has no metadata of this cluster"),
-            (address, Err(error)) if error.is_refusal() => debug!(address, "the controller is not running"),
+            (address, Err(ClientError::Io(error))) if error.kind() == ErrorKind::ConnectionRefused => {
+                debug!(address, "the controller is not running")
+            }
             (address, Err(error)) => {
                 warn!("cannot ask the controller at {address} whether it has a metadata log: {error}")
             }

@@ -50,6 +50,10 @@ use crate::{
         log_dirs::directory_id,
     },
     quorum::new_metadata_log,
+    recovery::{
+        self,
+        broker_copy::{self, CopyWriter},
+    },
     security::authorizer::serve_node_api,
     services::Broker,
     settings,
@@ -68,6 +72,7 @@ pub(crate) struct RunningBroker {
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) heartbeats: JoinHandle<()>,
     pub(crate) publisher: JoinHandle<()>,
+    pub(crate) copy_writer: CopyWriter,
 }
 
 impl RunningBroker {
@@ -96,7 +101,7 @@ pub(crate) async fn start(
         cluster_id: cluster_id.to_owned(),
         directory_id: directory_id(config)?,
         voters: controllers.clone(),
-        log_id_files: Arc::new(LogIdFiles::read(&config.log_dirs).with_topics_of(&logs)),
+        log_id_files: Arc::new(log_id_files(config).with_topics_of(&logs)),
         connector: common.security.to_controllers.clone(),
     });
     let link = Arc::new(LinkCell::new(Linked {
@@ -123,6 +128,7 @@ pub(crate) async fn start(
     let (is_loaded, mut loaded) = watch::channel(false);
     let membership = SharedMembership::new(Membership::in_kraft_mode(config.node_id, common.incarnation_id));
     let publisher = follow(&services, common, Box::new(source), membership, is_loaded);
+    let copy_writer = CopyWriter::start(services.clone());
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let own = registration(config, common, &sockets, services.replicas.logs());
@@ -138,13 +144,19 @@ pub(crate) async fn start(
     for (listener, socket) in sockets {
         let mut apis = api::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
+        recovery::api::serve_on_broker(&mut apis, services.clone(), common.caught_up_at.clone());
         apis.hold_until(is_listed.clone(), [NODE_API]);
         listeners.push(serve(socket, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let connector = common.security.to_brokers.clone();
-    Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher })
+    Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, copy_writer })
+}
+
+/// What the log directories say about the metadata log that this broker has followed.
+pub(crate) fn log_id_files(config: &KafkaConfig) -> LogIdFiles {
+    LogIdFiles::read(&config.log_dirs).with_position(broker_copy::position(&config.log_dirs))
 }
 
 /// Becomes true when the broker has applied its first metadata and is unfenced in it. Clients must wait until then: librdkafka forgets a
@@ -216,6 +228,7 @@ pub(crate) fn follow(
         quotas: services.quotas.clone(),
         is_loaded,
         fault: common.metadata_fault.clone(),
+        caught_up_at: common.caught_up_at.clone(),
     };
     tokio::spawn(publisher.follow(source))
 }

@@ -42,6 +42,7 @@ use crate::{
         registration,
         voters::{self, Voters},
     },
+    recovery,
     security::{
         authorizer::{ControllerSecurity, serve_node_api},
         node_keys::files,
@@ -165,6 +166,7 @@ pub(crate) async fn start(
     describe_configs::serve_on_controller(&mut apis, config.clone(), cluster_id, move || log.image());
     let log = raft.metadata_log().clone();
     log_id_api::serve(&mut apis, move || log.id());
+    recovery::api::serve_on_controller(&mut apis, raft.clone(), cluster_id.to_owned(), common.clock.clone());
     let node = raft.clone();
     apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |_context, body| {
         let node = node.clone();
@@ -189,6 +191,7 @@ pub(crate) async fn start(
     let own = registration::own(config, listener, (common.environment.new_id)());
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
+    recovery::first_start::check(config, cluster_id, &raft, &common.security.to_controllers).await?;
     tokio::spawn(registration::keep_registered(
         config.clone(),
         common.security.to_controllers.clone(),
@@ -246,7 +249,7 @@ fn follow_security(
     tasks
 }
 
-fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
+pub(crate) fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     let mut raft_config = RaftNodeConfig::new(
         config.node_id,
         config.controller_quorum_voters.keys().copied(),

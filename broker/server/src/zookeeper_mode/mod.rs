@@ -8,6 +8,7 @@
 //! - `node` answers the node API: it describes the node, accepts the migration settings and takes the controller role in a rollback.
 //! - `added_controller` runs a voter in the same process, `role_commands` adds and removes it, `voter_directory` has its files, and
 //!   `discovery` finds such a quorum at startup.
+//! - `stored_roles` and `leaving` serve the commands that work on the directories of a stopped node.
 
 mod added_controller;
 mod address;
@@ -19,10 +20,12 @@ mod discovery;
 mod finalized_log;
 mod first_topics;
 mod former;
+pub(crate) mod leaving;
 mod node;
 mod role_commands;
 mod session;
 mod source_file;
+mod stored_roles;
 mod tree;
 mod voter_directory;
 
@@ -57,7 +60,6 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::warn;
 
-pub(crate) use self::added_controller::adopt_added_controller;
 use self::{
     added_controller::AddedController,
     address::ZooKeeperAddress,
@@ -72,6 +74,7 @@ use self::{
     source_file::SourceFiles,
     tree::Tree,
 };
+pub(crate) use self::{added_controller::adopt_added_controller, stored_roles::stored_roles};
 use crate::{
     api::{
         self,
@@ -82,7 +85,6 @@ use crate::{
     metadata_source::{
         MetadataSource,
         join::Joiner,
-        log_id_files::LogIdFiles,
         rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
         switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide as _},
     },
@@ -96,9 +98,12 @@ use crate::{
     },
     peers::{Peers, Predecessor},
     quorum::voters::KnownControllers,
+    recovery::{self, broker_copy::CopyWriter},
     roles::{
         balance,
-        broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive, when_listed},
+        broker::{
+            RunningBroker, follow, lifecycle, log_id_files, open_logs, registration, services, stay_alive, when_listed,
+        },
         controller::CurrentController,
         crash_detectors,
     },
@@ -218,7 +223,7 @@ impl Found {
         let voters = boot::voters(config, &files);
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
         let source_files = files.clone();
-        let log_id_files = Arc::new(LogIdFiles::read(&config.log_dirs).unless(move || !source_files.is_final()));
+        let log_id_files = Arc::new(log_id_files(config).unless(move || !source_files.is_final()));
         let new_arming = |cluster_id: &str, directory_id| {
             let arming = Arming {
                 config: config.clone(),
@@ -526,6 +531,7 @@ pub(crate) async fn start(
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
     let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
+    let copy_writer = CopyWriter::start(services.clone());
     // The znode of a killed predecessor of this process remains until its session expires.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
         .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);
@@ -580,6 +586,7 @@ pub(crate) async fn start(
             );
         }
         node.serve(&mut table, &listener.name);
+        recovery::api::serve_on_broker(&mut table, services.clone(), common.caught_up_at.clone());
         table.hold_until(is_listed.clone(), SERVED_FIRST);
         listeners.push(serve(socket, listener, table, config, common)?);
     }
@@ -609,7 +616,7 @@ pub(crate) async fn start(
     let zookeeper =
         ZooKeeperParts { controller, added_controller, arming: found.arming, sessions: found.sessions, tasks };
     let connector = common.security.to_brokers.clone();
-    let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher };
+    let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, copy_writer };
     Ok((broker, zookeeper, current_controller))
 }
 

@@ -10,7 +10,7 @@ use kedge_metadata_state::{Authority, BrokerId};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-const FILE_NAME: &str = "kedge-metadata-source.json";
+pub(super) const FILE_NAME: &str = "kedge-metadata-source.json";
 
 /// The file's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

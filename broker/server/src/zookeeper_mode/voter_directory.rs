@@ -95,6 +95,12 @@ impl VoterDirectory {
         if self.standard_log().is_dir() { self.standard_log() } else { self.own_dir() }
     }
 
+    /// The directory that has the metadata log, or in which a starting voter would find it.
+    pub(super) fn metadata_log_dir(&self) -> Result<PathBuf> {
+        self.check_other_dirs()?;
+        Ok(if self.has_standard_log()? { self.root.clone() } else { self.own_dir() })
+    }
+
     /// Whether the controller role has left files here.
     pub(super) fn has_files(&self) -> Result<bool> {
         Ok(is_directory(&self.own_dir())?.is_some() || is_directory(&self.standard_log())? == Some(false))

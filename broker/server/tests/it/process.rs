@@ -1,7 +1,9 @@
 //! The process as its environment sees it: signals, log file, exit codes.
 
+mod cluster;
 mod console_tools;
 mod formatted_again;
+mod recovery;
 
 use std::{
     collections::BTreeSet,
@@ -579,7 +581,7 @@ impl BackedUpCluster {
         );
         fs::write(&file, properties).unwrap();
         let file = file.to_str().unwrap();
-        let formatted = kedge(&["storage", "format", "--ignore-formatted", "-t", "q1Sh-9_ISia_zwGINzRvyQ", "-c", file]);
+        let formatted = kedge(&["storage", "format", "--ignore-formatted", "-t", cluster::CLUSTER_ID, "-c", file]);
         assert!(formatted.status.success(), "{}", text(&formatted.stderr));
         self.starts += 1;
         let log = self.log(self.starts);
@@ -641,8 +643,17 @@ fn a_broker_is_not_ready_if_the_restored_controller_lacks_what_it_has_applied() 
     cluster.restart_controller(swap_with_backup);
     wait_for_line(&broker_log, "the quorum has lost committed metadata");
     cluster.wait_for_readiness("not following the metadata log");
+    cluster.controller = None;
+    let file = cluster.dir.path().join("controller.properties");
+    let connection = ["metadata-quorum", "--bootstrap-server", &cluster.broker_address];
+    let recover = ["recover", "--config", file.to_str().unwrap(), "--execute", "--cluster", cluster::CLUSTER_ID];
+    let recovered = kedge(&[&connection[..], &recover].concat());
+    assert!(recovered.status.success(), "{}", text(&recovered.stderr));
+    cluster.restart_controller(|_| ());
     drop(broker);
     let _broker = cluster.start_broker();
+    let offsets = kedge(&["get-offsets", "--bootstrap-server", &cluster.broker_address, "--topic", "lost"]);
+    assert_eq!(text(&offsets.stdout).lines().count(), 30);
     create_topic(&cluster.broker_address, "new", 1);
     assert!(produce(&cluster.broker_address, "new", 1, 30_000));
 }

@@ -19,14 +19,14 @@ use crate::{ToolError, in_file, read_properties};
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
-pub(super) struct AddArgs {
+pub struct AddArgs {
     /// Prints what would be added, without contacting the cluster.
     #[arg(long)]
     dry_run: bool,
 }
 
 #[derive(Debug, Args)]
-pub(super) struct RemoveArgs {
+pub struct RemoveArgs {
     /// The controller's node ID.
     #[arg(short = 'i', long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     controller_id: i32,

@@ -46,12 +46,7 @@ impl Operator {
 
     /// Previews and executes the recovery on a stopped node.
     pub(super) fn recover(&self, node: &KafkaConfig, flags: &[&str]) {
-        // A broker may report a dead leader until its fetch fails.
-        let preview = wait_for("a preview that finds no leader", || {
-            let output = self.run_recover(node, flags);
-            (!is_refused_for_leader(&output)).then_some(output)
-        });
-        println!("{}", preview.success().unwrap());
+        println!("{}", self.run_recover(node, flags).success().unwrap());
         let printed = self.try_recover(node, flags).success().unwrap();
         assert!(printed.contains("The quorum is recovered"), "{printed}");
     }

@@ -21,6 +21,7 @@ use crate::{
         log::{Committed, PassiveLog},
     },
     quorum_state::{Access, QuorumState},
+    recovery,
     rpc::HandoverRpc,
 };
 
@@ -80,6 +81,7 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
     let config = &environment.config;
     let dir = config.dir();
     let in_dir = StartError::io(&dir);
+    recovery::check_is_finished(&dir).map_err(&in_dir)?;
     if let Some(file) = PassiveFile::read(&dir).map_err(&in_dir)? {
         if file.rejoins.is_none() {
             // Apache Kafka may have run here since.

@@ -82,7 +82,7 @@ impl Replay {
 }
 
 /// A level of metadata.version that is not supported already fails in the replay.
-fn check_features(image: &Image) -> io::Result<()> {
+pub(crate) fn check_features(image: &Image) -> io::Result<()> {
     let mut supported = supported_features();
     // Apache Kafka 3.9 can store this feature in a FeatureLevelRecord, and a passive voter works only in a static quorum.
     supported.remove(KRAFT_VERSION_FEATURE);

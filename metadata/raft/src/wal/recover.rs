@@ -29,8 +29,8 @@ pub enum WalError {
     /// A record does not read that was there once: what this voter has answered for is damaged.
     #[error(
         "{path} at byte {position}: {problem}. The Raft log is damaged, so this voter cannot start. Nothing was changed. \
-         If the other voters are running, move this voter's __cluster_metadata-0 directory away and restart it: it then \
-         copies the metadata from them. If it is the only voter, restore the directory from a backup"
+         If the other voters have a leader, run kedge metadata-quorum reset-controller. Otherwise run \
+         kedge metadata-quorum recover (docs/recovery.md)"
     )]
     Corrupt {
         /// The segment.

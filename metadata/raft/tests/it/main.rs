@@ -11,6 +11,7 @@ mod handover;
 mod lost_disk;
 mod other_logs;
 mod permissions;
+mod recovery;
 mod sidecar_and_copies;
 mod support;
 mod voters;

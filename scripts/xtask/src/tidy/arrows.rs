@@ -186,6 +186,7 @@ const COMPOSING_MODULES: &[&str] = &[
     "monitoring",
     "node",
     "quorum",
+    "recovery",
     "roles",
     "security",
     "startup.rs",

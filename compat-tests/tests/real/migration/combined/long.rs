@@ -18,7 +18,7 @@ use kedge_harness::{
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
     wait_for,
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite};
+use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput};
 use serde_json::json;
 
 use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, start_load};
@@ -145,10 +145,16 @@ fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
     // Several election timeouts.
     std::thread::sleep(Duration::from_secs(10));
     node_calls::active_status(&addresses).expect_err("two empty voters must elect nobody");
-    brokers[0].kill();
-    std::fs::remove_file(brokers[0].config.log_dir().join(VOTER_DIR).join(METADATA_LOG).join("kedge-newcomer"))
-        .unwrap();
-    brokers[0].respawn();
+    brokers.iter_mut().for_each(Kedge::kill);
+    let backups = site.unique_directory("backups").unwrap();
+    let [first, second] = [0, 1].map(|index| {
+        let file = backups.join(index.to_string()).display().to_string();
+        run_on_host(&site, &brokers[index], &["backup", "--out", &file]).success().unwrap();
+        file
+    });
+    let command = ["recover", "--from", &first, "--from", &second, "--execute", "--cluster", &subject.cluster_id];
+    run_on_host(&site, &brokers[2], &command).success().unwrap();
+    brokers.iter_mut().for_each(Kedge::respawn);
     brokers.iter_mut().for_each(Kedge::wait_until_started);
     recover(&brokers[1]);
     subject.wait_until_equal();
@@ -174,6 +180,12 @@ fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
     assert_eq!(load.stop_and_judge(SOON).faults, []);
 }
 
+/// Runs `kedge metadata-quorum` with a node's properties file.
+fn run_on_host(site: &TestSite, node: &Kedge, arguments: &[&str]) -> ToolOutput {
+    let config = node.config.write().unwrap().display().to_string();
+    KedgeProcess::run(site, [&["metadata-quorum"], arguments, &["--config", &config]].concat(), SOON).unwrap()
+}
+
 #[test]
 fn the_only_voter_waits_without_its_log_until_the_operator_returns_it_to_zookeeper() {
     let site = TestSite::new("combined").unwrap();
@@ -189,14 +201,13 @@ fn the_only_voter_waits_without_its_log_until_the_operator_returns_it_to_zookeep
     broker.process.wait_for_log_line(&["none of its controllers answers"], SOON).unwrap();
 
     broker.kill();
+    let leave = ["leave", "--execute", "--cluster", &subject.cluster_id];
+    assert!(run_on_host(&site, broker, &leave).stderr.contains("A quorum controls this cluster"));
     for znode in ["controller", "migration"] {
         let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
         zookeeper.shell(&["delete", &format!("{CHROOT}/{znode}")]).unwrap().success().unwrap();
     }
-    std::fs::remove_dir_all(dir.join(VOTER_DIR)).unwrap();
-    for file in ["kedge-metadata-source.json", METADATA_LOG] {
-        std::fs::remove_file(dir.join(file)).unwrap();
-    }
+    run_on_host(&site, broker, &leave).success().unwrap();
     broker.restart();
     load.wait_for_more(100, SOON);
     subject.add_voters().success().unwrap();

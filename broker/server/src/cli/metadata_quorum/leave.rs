@@ -1,0 +1,32 @@
+//! `kedge metadata-quorum leave`.
+
+use std::io::Write;
+
+use clap::Args;
+use kedge_tools::{ToolError, block_on};
+
+use super::local_node::{Confirmation, LocalNode, NodeArgs};
+use crate::zookeeper_mode::leaving;
+
+#[derive(Debug, Args)]
+pub(super) struct LeaveArgs {
+    #[command(flatten)]
+    node: NodeArgs,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+pub(super) fn run(args: &LeaveArgs, out: &mut impl Write) -> Result<(), ToolError> {
+    let node = LocalNode::open_stopped(&args.node, &args.confirmation)?;
+    let refused = |reason| ToolError(format!("{reason}.\nNothing was changed."));
+    block_on(async { leaving::check(&node.config, &node.cluster_id).await.map_err(refused) })?;
+    if !args.confirmation.execute {
+        writeln!(
+            out,
+            "This broker can return to ZooKeeper. Its copy of the metadata, and any metadata log, would be deleted."
+        )?;
+        return Ok(writeln!(out, "Nothing was changed. To proceed, add: --execute --cluster {}", node.cluster_id)?);
+    }
+    leaving::forget_quorum(&node.config, &node.cluster_id).map_err(ToolError::new)?;
+    Ok(writeln!(out, "Broker {} has left the quorum, and will start in ZooKeeper mode.", node.config.node_id)?)
+}

@@ -1,0 +1,109 @@
+//! What the commands print about backups and about a recovery.
+
+use std::io::{self, Write};
+
+use kedge_metadata_state::image::ConfigMap;
+use kedge_migration::plural::counted;
+
+use crate::recovery::{
+    backup::Backup,
+    choice::{Choice, Request},
+    rebuild::{KEEP_ALL_RECORDS, Rebuilt},
+};
+
+const NAMES_MAX: usize = 20;
+
+pub(super) fn summary(backup: &Backup) -> String {
+    let metadata = backup.metadata.as_ref().map_or("no metadata".to_owned(), |metadata| {
+        let log = metadata.log_id.as_ref().map_or("a log without an ID".to_owned(), |id| format!("log {id}"));
+        let topics = counted(metadata.topics_count, "topics");
+        format!("{topics} at offset {}, epoch {} of {log}", metadata.end_offset, metadata.leader_epoch)
+    });
+    match &backup.broker {
+        Some(broker) => format!("{metadata}; {}", counted(broker.replicas.len(), "replicas")),
+        None => metadata,
+    }
+}
+
+pub(super) fn print_damage(damage: &[String], out: &mut impl Write) -> io::Result<()> {
+    damage.iter().try_for_each(|problem| writeln!(out, "Warning: skipped {problem}"))
+}
+
+pub(super) fn print_plan(
+    choice: &Choice<'_>,
+    request: &Request,
+    rebuilt: &Rebuilt,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let findings = &rebuilt.findings;
+    writeln!(
+        out,
+        "\nThe newest metadata is that of {}, at offset {}.",
+        choice.source.name, choice.metadata.end_offset
+    )?;
+    if !choice.is_authoritative() {
+        return writeln!(out, "ZooKeeper has the cluster's metadata, so only the state of the migration is recovered.");
+    }
+    writeln!(out, "Any later changes to topics, configs, ACLs, users and quotas are lost.")?;
+    if findings.has_newer_logs() {
+        writeln!(out, "The brokers' logs show that there were later changes.")?;
+    } else if !choice.is_confirmed {
+        writeln!(out, "Not all brokers have a copy of the metadata, so it is unknown whether there were any.")?;
+    }
+    print_list("Brokers that are left out. Records that only they have are lost", &request.without_brokers, out)?;
+    print_list("Topics that are created from the brokers' logs, without their configs", &findings.created_topics, out)?;
+    print_list("Partitions with newer logs. The most complete replica leads", &findings.newer_partitions, out)?;
+    print_list("Partitions without their leader's log. The most complete replica leads", &findings.lost_leaders, out)?;
+    print_list(
+        "Partitions whose whole ISR is lost. The most complete replica leads, and may lack records",
+        &findings.lost_isrs,
+        out,
+    )?;
+    print_list(
+        "Partitions without an in-sync replica. They stay offline until it returns, or until an unclean election",
+        &findings.offline_partitions,
+        out,
+    )?;
+    print_list("Topics whose retention and compaction are turned off", &rebuilt.topics_without_retention, out)
+}
+
+fn print_list<T: ToString>(
+    title: &str,
+    items: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let items = items.into_iter();
+    let rest = match items.len() {
+        0 => return Ok(()),
+        1..=NAMES_MAX => String::new(),
+        count => format!(" and {} more", count - NAMES_MAX),
+    };
+    writeln!(out, "{title}:\n  {}{rest}", Vec::from_iter(items.take(NAMES_MAX).map(|item| item.to_string())).join(", "))
+}
+
+/// The commands that give known topics their former configs.
+pub(super) fn print_former_retention(choice: &Choice<'_>, rebuilt: &Rebuilt, out: &mut impl Write) -> io::Result<()> {
+    let mut topics = rebuilt.topics_without_retention.difference(&rebuilt.findings.created_topics).peekable();
+    if topics.peek().is_some() {
+        writeln!(out, "\nThese commands restore the former values. Check that they are still the right ones:")?;
+    }
+    for topic in topics {
+        let former = choice.image.configs.topic(topic).map(|configs| ConfigMap::clone(configs)).unwrap_or_default();
+        let (set, unset): (Vec<&str>, Vec<&str>) =
+            KEEP_ALL_RECORDS.iter().map(|(key, _)| *key).partition(|key| former.contains_key(*key));
+        let set = Vec::from_iter(set.into_iter().map(|key| format!("{key}={}", former[key].trim())));
+        write!(out, "  kedge configs --bootstrap-server $BROKERS --alter --topic={}", quoted(topic))?;
+        for (flag, list) in [("--add-config", set.join(",")), ("--delete-config", unset.join(","))] {
+            if !list.is_empty() {
+                write!(out, " {flag} {}", quoted(&list))?;
+            }
+        }
+        writeln!(out)?;
+    }
+    Ok(())
+}
+
+/// A migration copies configs without validating them.
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}

@@ -1,0 +1,233 @@
+//! `kedge metadata-quorum recover`: collects the backups, and writes the result. [`crate::recovery`] decides.
+
+use std::{
+    collections::BTreeSet,
+    fs::File,
+    io::{Read as _, Write},
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use kedge_metadata_state::{
+    BrokerId, Uuid,
+    image::Endpoint,
+    undo,
+    voters::{Voter, VoterSet},
+};
+use kedge_net::random::random_uuid;
+use kedge_raft::recovery::{self, RecoveredLog};
+use kedge_report::format::date_and_time;
+use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
+
+use super::{
+    local_node::{ChosenConnectors, Confirmation, Connectors, LocalNode, NodeArgs},
+    preview,
+};
+use crate::{
+    node::log_dirs::directory_id,
+    quorum::voters::own_endpoint,
+    recovery::{
+        api::{self, NoBackup},
+        backup::{self, Backup},
+        choice::{Choice, Place, Request, Source, choose},
+        rebuild::rebuild,
+    },
+};
+
+#[derive(Debug, Args)]
+pub(super) struct RecoverArgs {
+    #[command(flatten)]
+    node: NodeArgs,
+    /// A file that backup has written. It is used only if nothing newer is found. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    from: Vec<PathBuf>,
+    /// Continues without a broker whose disks are lost. Records that only it has are lost. Can be repeated.
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    without_broker: Vec<BrokerId>,
+    /// Keeps the topics' retention and compaction configs, even if they may be outdated.
+    #[arg(long)]
+    keep_retention: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+fn refused(reason: impl std::fmt::Display) -> ToolError {
+    ToolError(format!("{reason}.\nNothing was changed."))
+}
+
+pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut impl Write) -> Result<(), ToolError> {
+    let node = LocalNode::open_stopped(&args.node, &args.confirmation)?;
+    node.controller()?;
+    let request = Request {
+        cluster_id: node.cluster_id.clone(),
+        without_brokers: args.without_broker.iter().copied().collect(),
+        keeps_retention: args.keep_retention,
+        zookeeper_connect: node.config.zookeeper_connect.clone(),
+        now_ms: node.now_ms,
+    };
+    let mut damage = Vec::new();
+    let own_log = node.read_controller(&mut damage)?;
+    let own_broker = node.read_broker(&mut damage)?;
+    preview::print_damage(&damage, out)?;
+
+    writeln!(out, "Metadata of cluster {}:", node.cluster_id)?;
+    let mut search = Search { sources: Vec::new(), out };
+    for backup in own_log.clone().into_iter().chain(own_broker) {
+        search.add(Place::ThisNode, "on this host", backup)?;
+    }
+    for path in &args.from {
+        for backup in read_file(path).map_err(refused)? {
+            search.add(
+                Place::File,
+                &format!("in {} of {}", path.display(), date_and_time(backup.created_ms)),
+                backup,
+            )?;
+        }
+    }
+    let chosen = ChosenConnectors::read(connection)?;
+    block_on(async {
+        let connectors = node.connectors(chosen).await?;
+        search.ask_controllers(&connectors, node.controller_addresses(connection)?).await?;
+        search.ask_brokers(&connectors, &connection.bootstrap_server, &node, &request).await
+    })?;
+
+    let sources = search.sources;
+    let choice = choose(&sources, &request).map_err(refused)?;
+    let rebuilt = rebuild(&choice, &request, random_uuid()).map_err(refused)?;
+    let voters = dynamic_voters(&node, &choice)?;
+    preview::print_plan(&choice, &request, &rebuilt, out)?;
+    if !args.confirmation.execute {
+        return Ok(writeln!(out, "\nNothing was changed. To recover, add: --execute --cluster {}", node.cluster_id)?);
+    }
+
+    preview::print_former_retention(&choice, &rebuilt, out)?;
+    out.flush()?;
+    let last_step = match voters {
+        Some(_) => "This controller is the only voter, so add them with add-controller.",
+        None => "A leader is elected when a majority of the voters is running.",
+    };
+    let config = node.raft_config();
+    let log = RecoveredLog { image: &rebuilt.image, start: rebuilt.start, voters };
+    let replaced = recovery::replace(&config, &backup::encode(own_log.as_slice()), Some(log), node.now_ms);
+    let replaced = replaced.map_err(in_file(&config.metadata_log_dir))?;
+    writeln!(out, "\nThe quorum is recovered. This controller's former files are in {}.", replaced.display())?;
+    writeln!(
+        out,
+        "Start this controller. Then run reset-controller on the others that have a log, and start them all."
+    )?;
+    Ok(writeln!(out, "{last_step}")?)
+}
+
+fn read_file(path: &Path) -> Result<Vec<Backup>, ToolError> {
+    const START_SIZE_BYTES: u64 = 100;
+    let file = File::open(path).map_err(in_file(path))?;
+    let mut bytes = Vec::new();
+    (&file).take(START_SIZE_BYTES).read_to_end(&mut bytes).map_err(in_file(path))?;
+    backup::check_start(&bytes).map_err(in_file(path))?;
+    (&file).read_to_end(&mut bytes).map_err(in_file(path))?;
+    backup::decode(bytes.into()).map_err(in_file(path))
+}
+
+/// None for a static quorum. The directory IDs of the other voters may have changed, so a dynamic one begins with this controller alone.
+fn dynamic_voters(node: &LocalNode, choice: &Choice<'_>) -> Result<Option<VoterSet>, ToolError> {
+    let config = node.controller()?;
+    if !choice.metadata.is_dynamic && !config.controller_quorum_voters.is_empty() {
+        return Ok(None);
+    }
+    let image = &choice.image;
+    if undo::is_migration_open(image) || !image.features.metadata_version_or_latest().is_dynamic_quorum_supported() {
+        return Err(refused("This metadata needs a static quorum. Set controller.quorum.voters"));
+    }
+    let directory_id = directory_id(&node.config).map_err(refused)?;
+    let endpoint = own_endpoint(config).filter(|endpoint| !endpoint.is_wildcard() && directory_id != Uuid::ZERO);
+    let endpoint = endpoint
+        .ok_or_else(|| refused("A voter of a dynamic quorum needs an advertised listener and a directory.id"))?;
+    Ok(Some(VoterSet::from_iter([Voter { id: config.node_id, directory_id, endpoint }])))
+}
+
+/// Collects backups, and prints a line for each.
+struct Search<'a, W> {
+    sources: Vec<Source>,
+    out: &'a mut W,
+}
+
+impl<W: Write> Search<'_, W> {
+    fn add(&mut self, place: Place, location: &str, backup: Backup) -> Result<(), ToolError> {
+        let role = match (&backup.broker, place) {
+            (Some(_), _) => "broker",
+            (None, Place::File) => "node",
+            (None, _) => "controller",
+        };
+        let name = format!("{role} {} {location}", backup.node_id);
+        writeln!(self.out, "  {name}: {}", preview::summary(&backup))?;
+        let is_current = place != Place::File || !backup.broker.as_ref().is_some_and(|broker| broker.is_running);
+        self.sources.push(Source { name, place, is_current, backup });
+        Ok(self.out.flush()?)
+    }
+
+    async fn ask_controllers(&mut self, connectors: &Connectors, addresses: Vec<String>) -> Result<(), ToolError> {
+        for (address, answer) in api::ask_all(&connectors.to_controllers, addresses).await {
+            match answer {
+                Ok(backup) => self.add(Place::RunningNode, &format!("at {address}"), backup)?,
+                Err(error @ NoBackup::Unreachable(_)) => writeln!(self.out, "  the controller at {address}: {error}")?,
+                Err(error) => {
+                    return Err(refused(format!(
+                        "The controller at {address} cannot be asked whether it has a leader: {error}. Stop it, and pass its \
+                         metadata with --from"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Each answer may have newer metadata, with more brokers.
+    async fn ask_brokers(
+        &mut self,
+        connectors: &Connectors,
+        bootstrap_servers: &[String],
+        node: &LocalNode,
+        request: &Request,
+    ) -> Result<(), ToolError> {
+        let mut addresses = BTreeSet::from_iter(bootstrap_servers.iter().cloned());
+        let mut asked = BTreeSet::new();
+        let mut of_other_programs = BTreeSet::new();
+        loop {
+            for (address, answer) in api::ask_all(&connectors.to_brokers, addresses).await {
+                if matches!(answer, Err(NoBackup::OtherProgram)) {
+                    of_other_programs.insert(address.clone());
+                }
+                match answer {
+                    Ok(backup) => self.add(Place::RunningNode, &format!("at {address}"), backup)?,
+                    Err(error) => writeln!(self.out, "  the broker at {address}: {error}")?,
+                }
+                asked.insert(address);
+            }
+            let choice = choose(&self.sources, request).map_err(refused)?;
+            addresses = &addresses_to_ask(&choice, node, bootstrap_servers) - &asked;
+            if addresses.is_empty() {
+                let registrations = choice.image.cluster.brokers;
+                for source in &mut self.sources {
+                    let mut listeners =
+                        registrations.get(&source.backup.node_id).into_iter().flat_map(|it| &it.listeners);
+                    source.is_current |= listeners.any(|listener| of_other_programs.contains(&listener.address()));
+                }
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// The other registered brokers that have not answered, on the listener of the bootstrap servers.
+fn addresses_to_ask(choice: &Choice<'_>, node: &LocalNode, bootstrap_servers: &[String]) -> BTreeSet<String> {
+    let listener_of = |broker_id: &BrokerId| choice.brokers.get(broker_id)?.listener_name.as_ref();
+    let brokers = &choice.image.cluster.brokers;
+    let named = brokers.values().flat_map(|it| &it.listeners).find(|it| bootstrap_servers.contains(&it.address()));
+    let listener_name = choice.brokers.keys().find_map(listener_of).or(named.map(|it| &it.listener_name));
+    let listener_name = listener_name.unwrap_or(&node.config.inter_broker_listener_name);
+    brokers
+        .values()
+        .filter(|broker| broker.broker_id != node.config.node_id && listener_of(&broker.broker_id).is_none())
+        .filter_map(|broker| Endpoint::for_nodes(&broker.listeners, listener_name).map(Endpoint::address))
+        .collect()
+}

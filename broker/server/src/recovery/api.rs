@@ -1,0 +1,162 @@
+//! A private API that returns a running node's [`Backup`]. The request is empty. The response is a status byte, and then the backup or
+//! the reason why there is none.
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use kedge_log::{PartitionLog, TopicPartition};
+use kedge_metadata_state::Authority;
+use kedge_net::{
+    blocking::may_block,
+    client::{ClientError, NodeConnection},
+    clock::SharedClock,
+    connector::SharedConnector,
+    context::{Operation, RequestContext, Resource},
+    dispatch::ApiTable,
+    rights::METADATA_BACKUP_API,
+};
+use kedge_raft::{CodecError, RaftNode};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout, timeout_at},
+};
+
+use super::{
+    backup::{self, Backup, BackupError, BrokerState, Metadata, Replica},
+    broker_copy,
+};
+use crate::services::Broker;
+
+const ANSWERED: u8 = 0;
+const REFUSED: u8 = 1;
+/// A leader answers a fetch, and by default commits a record, several times in this period.
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const BACKUP_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why a node has not returned a backup.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoBackup {
+    #[error("it does not answer ({0})")]
+    Unreachable(ClientError),
+    #[error("it runs Apache Kafka or an earlier version of Kedge")]
+    OtherProgram,
+    /// The node is running.
+    #[error("{0}")]
+    Failed(String),
+}
+
+fn serve<F>(apis: &mut ApiTable, take: impl Fn(&RequestContext) -> F + Send + Sync + 'static)
+where
+    F: Future<Output = Result<Backup, CodecError>> + Send + 'static,
+{
+    apis.serve_private_checked_by_handler(METADATA_BACKUP_API, move |context, _| {
+        let taking = context.authorize(Operation::ClusterAction, Resource::Cluster).then(|| take(&context));
+        async move {
+            let taken = match taking {
+                Some(taking) => taking.await.map_err(|error| error.to_string()),
+                None => Err(format!("{} needs the permission ClusterAction on the cluster", context.principal)),
+            };
+            let (status, body) = match taken {
+                Ok(backup) => (ANSWERED, may_block(|| backup::encode(&[backup]))),
+                Err(reason) => (REFUSED, reason.into_bytes()),
+            };
+            Ok([&[status], &body[..]].concat().into())
+        }
+    });
+}
+
+pub(crate) fn serve_on_controller(apis: &mut ApiTable, raft: RaftNode, cluster_id: String, clock: SharedClock) {
+    serve(apis, move |_| {
+        let raft = raft.clone();
+        let cluster_id = cluster_id.clone();
+        let created_ms = clock.now_ms();
+        async move {
+            let has_leader = timeout(LEADER_TIMEOUT, has_leader(&raft)).await.unwrap_or(false);
+            let committed = raft.metadata_log().committed();
+            let has_metadata = committed.image.features.metadata_version.is_some();
+            let metadata = has_metadata.then(|| may_block(|| Metadata::new(&committed))).transpose()?;
+            Ok(Backup { cluster_id, node_id: raft.node_id(), created_ms, metadata, broker: None, has_leader })
+        }
+    });
+}
+
+/// A voter names a leader for some time after it is gone, so only a new sign of that leader counts.
+async fn has_leader(raft: &RaftNode) -> bool {
+    if let Some(epoch) = raft.established_epoch() {
+        return raft.confirm_leadership(epoch).await;
+    }
+    let log = raft.metadata_log();
+    let end_offset = log.high_watermark();
+    if log.leader_and_epoch().leader_id.is_some() {
+        log.wait_for_growth(end_offset, LEADER_TIMEOUT).await;
+    }
+    log.high_watermark() > end_offset
+}
+
+/// `caught_up_at` is the time of the broker's last fetch that reached the end of the metadata log.
+pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, caught_up_at: watch::Sender<Instant>) {
+    serve(apis, move |context| {
+        let broker = broker.clone();
+        let listener_name = Some(context.listener_name.to_string());
+        let mut fetches = caught_up_at.subscribe();
+        let deadline = *fetches.borrow() + LEADER_TIMEOUT;
+        async move {
+            let has_fetched = timeout_at(deadline, fetches.changed()).await.is_ok();
+            may_block(|| {
+                let published = broker.image.load();
+                let is_on_zookeeper = published.stamp.authority == Authority::ZooKeeper;
+                let replicas = broker.replicas.logs().partitions().into_iter().map(replica).collect();
+                Ok(Backup {
+                    broker: Some(BrokerState { is_running: true, is_on_zookeeper, listener_name, replicas }),
+                    has_leader: has_fetched && !is_on_zookeeper,
+                    ..broker_copy::take(&broker, &published)?
+                })
+            })
+        }
+    });
+}
+
+fn replica((TopicPartition { topic, partition }, log): (TopicPartition, Arc<PartitionLog>)) -> Replica {
+    Replica {
+        topic,
+        topic_id: log.topic_id().map(|id| id.to_string()),
+        partition,
+        last_epoch: log.latest_leader_epoch().unwrap_or(-1),
+        end_offset: log.log_end_offset(),
+        may_be_new: false,
+    }
+}
+
+/// Asks these nodes at the same time.
+pub(crate) async fn ask_all(
+    connector: &SharedConnector,
+    addresses: impl IntoIterator<Item = String>,
+) -> Vec<(String, Result<Backup, NoBackup>)> {
+    let ask_one = |address: String| async move {
+        let answer = ask(connector, &address).await;
+        (address, answer)
+    };
+    join_all(addresses.into_iter().map(ask_one)).await
+}
+
+async fn ask(connector: &SharedConnector, address: &str) -> Result<Backup, NoBackup> {
+    let not_connected = |error: ClientError| match error {
+        ClientError::NotServed { .. } => NoBackup::OtherProgram,
+        error if error.is_refusal() => NoBackup::Failed(error.to_string()),
+        error => NoBackup::Unreachable(error),
+    };
+    let connected = NodeConnection::connect(connector, address, "kedge-metadata-quorum", CONNECT_TIMEOUT).await;
+    let mut connection = connected.map_err(not_connected)?;
+    let api_version = connection.agree(METADATA_BACKUP_API, 0..=0, CONNECT_TIMEOUT).await.map_err(not_connected)?;
+    let response = connection.exchange(METADATA_BACKUP_API, api_version, Bytes::new(), BACKUP_TIMEOUT).await;
+    let response = response.map_err(|error| NoBackup::Failed(error.to_string()))?.take_rest();
+    let decoded = match &response[..] {
+        [ANSWERED, ..] => backup::decode(response.slice(1..)),
+        [REFUSED, reason @ ..] => return Err(NoBackup::Failed(String::from_utf8_lossy(reason).into_owned())),
+        _ => Err(BackupError::UnknownFormat),
+    };
+    let backup = decoded.and_then(|mut backups| backups.pop().ok_or(BackupError::NoBackup));
+    backup.map_err(|error| NoBackup::Failed(error.to_string()))
+}

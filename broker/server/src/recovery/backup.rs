@@ -1,0 +1,189 @@
+//! What one role of a node knows about the cluster, and its format in files and responses. No I/O.
+//!
+//! ```text
+//! kedge-metadata-backup 1\n
+//! the CRC32C of all that follows, as 8 hexadecimal digits\n
+//! a JSON array with an object for each role\n
+//! the metadata of each role that has any, as a snapshot in Kafka's format
+//! ```
+
+use bytes::Bytes;
+use kedge_metadata_state::{BrokerId, Image, MetadataLogId, PartitionId, Record, SidecarRecord, TimestampMs, TopicId};
+use kedge_raft::{CodecError, initial_log, recovery::StoredMetadata};
+use serde::{Deserialize, Serialize};
+
+use crate::metadata_source::Fingerprint;
+
+const NAME: &str = "kedge-metadata-backup ";
+const FORMAT: &str = "1";
+
+/// What a controller or a broker knows.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Backup {
+    pub(crate) cluster_id: String,
+    pub(crate) node_id: BrokerId,
+    pub(crate) created_ms: TimestampMs,
+    pub(crate) metadata: Option<Metadata>,
+    pub(crate) broker: Option<BrokerState>,
+    /// The node was running, and its quorum had a leader.
+    pub(crate) has_leader: bool,
+}
+
+/// The metadata at one offset. A recovery compares many of these, and decodes few.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Metadata {
+    pub(crate) log_id: Option<MetadataLogId>,
+    pub(crate) end_offset: i64,
+    pub(crate) leader_epoch: i32,
+    /// See [`StoredMetadata::leader_epochs`].
+    pub(crate) leader_epochs: Vec<(i32, i64)>,
+    pub(crate) is_dynamic: bool,
+    pub(crate) topics_count: usize,
+    pub(crate) fingerprint: Fingerprint,
+    pub(crate) sidecar: Vec<SidecarRecord>,
+    snapshot_size_bytes: usize,
+    #[serde(skip)]
+    snapshot: Bytes,
+}
+
+/// What a broker has besides its metadata.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct BrokerState {
+    pub(crate) is_running: bool,
+    /// It takes its metadata from a ZooKeeper controller.
+    pub(crate) is_on_zookeeper: bool,
+    /// The listener on which it was asked.
+    pub(crate) listener_name: Option<String>,
+    pub(crate) replicas: Vec<Replica>,
+}
+
+/// A partition's log on one broker.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Replica {
+    pub(crate) topic: String,
+    /// As Kafka prints it.
+    pub(crate) topic_id: Option<String>,
+    pub(crate) partition: PartitionId,
+    /// The latest leader epoch, or -1.
+    pub(crate) last_epoch: i32,
+    pub(crate) end_offset: i64,
+    /// Its topic may have been created after the broker's metadata was stored.
+    pub(crate) may_be_new: bool,
+}
+
+impl Replica {
+    pub(crate) fn topic_id(&self) -> Option<TopicId> {
+        self.topic_id.as_ref()?.parse().ok()
+    }
+}
+
+/// Why bytes are no usable backup.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum BackupError {
+    #[error("this is not a metadata backup. If it is compressed, unpack it first")]
+    NoBackup,
+    #[error("the backup has a format that this version of Kedge does not know")]
+    UnknownFormat,
+    #[error("the backup is damaged: {0}")]
+    Damaged(String),
+}
+
+fn damaged(problem: impl ToString) -> BackupError {
+    BackupError::Damaged(problem.to_string())
+}
+
+impl Metadata {
+    pub(crate) fn new(stored: &StoredMetadata) -> Result<Metadata, CodecError> {
+        let snapshot = initial_log::encode(&stored.image, stored.end.leader_epoch, 0)?;
+        Ok(Metadata {
+            log_id: stored.image.features.metadata_log_id.clone(),
+            end_offset: stored.end.end_offset,
+            leader_epoch: stored.end.leader_epoch,
+            leader_epochs: stored.leader_epochs.clone(),
+            is_dynamic: stored.is_dynamic,
+            topics_count: stored.image.topics.by_id.len(),
+            fingerprint: Fingerprint::of(&stored.image),
+            sidecar: stored.sidecar(),
+            snapshot_size_bytes: snapshot.len(),
+            snapshot,
+        })
+    }
+
+    pub(crate) fn image(&self) -> Result<Image, BackupError> {
+        let sidecar = self.sidecar.iter().cloned().map(Record::Sidecar);
+        initial_log::decode(&self.snapshot).map_err(damaged)?.with_records(sidecar).map_err(damaged)
+    }
+
+    /// Orders the states of a log and its successors, as an election does.
+    pub(crate) fn position(&self) -> (i32, i64) {
+        (self.leader_epoch, self.end_offset)
+    }
+
+    /// See [`MetadataLogId::origin`].
+    pub(crate) fn origin(&self) -> Option<&str> {
+        self.log_id.as_ref().map(MetadataLogId::origin)
+    }
+
+    /// Whether it can come from the log with this origin. A log without an ID can be any.
+    pub(crate) fn may_have_origin(&self, origin: Option<&str>) -> bool {
+        self.origin().zip(origin).is_none_or(|(own, other)| own == other)
+    }
+
+    pub(crate) fn is_just_recovered(&self) -> bool {
+        self.log_id.as_ref().is_some_and(|id| id.is_just_recovered(self.end_offset))
+    }
+
+    /// False if this is known to lack records of `earlier`, or if one of its topics is missing, which need not be due to a deletion.
+    pub(crate) fn may_include(&self, earlier: &Metadata) -> bool {
+        let recovery = self.log_id.as_ref().filter(|_| self.log_id != earlier.log_id).and_then(MetadataLogId::recovery);
+        let shared_end = recovery.map_or(self.end_offset, |recovery| recovery.recovered_offset);
+        let epoch_there = self.leader_epochs.iter().rfind(|(_, start_offset)| *start_offset < earlier.end_offset);
+        shared_end >= earlier.end_offset
+            && epoch_there.is_none_or(|(epoch, _)| *epoch == earlier.leader_epoch)
+            && self.fingerprint.may_follow(&earlier.fingerprint)
+            && self.fingerprint.has_topics_of(&earlier.fingerprint)
+    }
+}
+
+pub(crate) fn encode(backups: &[Backup]) -> Vec<u8> {
+    let mut body = serde_json::to_vec(backups).expect("a backup has string keys only");
+    body.push(b'\n');
+    for metadata in backups.iter().filter_map(|backup| backup.metadata.as_ref()) {
+        body.extend_from_slice(&metadata.snapshot);
+    }
+    [format!("{NAME}{FORMAT}\n{}\n", checksum(&body)).as_bytes(), &body].concat()
+}
+
+fn checksum(body: &[u8]) -> String {
+    format!("{:08x}", crc32c::crc32c(body))
+}
+
+/// Checks the first bytes of a file, which may be anything and of any size.
+pub(crate) fn check_start(bytes: &[u8]) -> Result<(), BackupError> {
+    if bytes.starts_with(NAME.as_bytes()) { Ok(()) } else { Err(BackupError::NoBackup) }
+}
+
+pub(crate) fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
+    check_start(&bytes)?;
+    match &take_line(&mut bytes)?[NAME.len()..] {
+        [.., b'\r'] => return Err(damaged("its line endings were converted; copy it as a binary file")),
+        format if format != FORMAT.as_bytes() => return Err(BackupError::UnknownFormat),
+        _ => {}
+    }
+    if take_line(&mut bytes)? != checksum(&bytes) {
+        return Err(damaged("it is incomplete or was changed, because its checksum does not match"));
+    }
+    let mut backups: Vec<Backup> = serde_json::from_slice(&take_line(&mut bytes)?).map_err(damaged)?;
+    for metadata in backups.iter_mut().filter_map(|backup| backup.metadata.as_mut()) {
+        if metadata.snapshot_size_bytes > bytes.len() {
+            return Err(damaged("it is incomplete"));
+        }
+        metadata.snapshot = bytes.split_to(metadata.snapshot_size_bytes);
+    }
+    Ok(backups)
+}
+
+fn take_line(bytes: &mut Bytes) -> Result<Bytes, BackupError> {
+    let size_bytes = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is incomplete"))?;
+    Ok(bytes.split_to(size_bytes + 1).slice(..size_bytes))
+}

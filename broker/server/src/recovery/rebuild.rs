@@ -1,0 +1,137 @@
+//! The metadata with which a recovered quorum starts. No I/O.
+//!
+//! The lost log may have gone further than the chosen copy. Brokers have also acted on the controller's responses, with new ISRs,
+//! producer IDs and broker epochs. Every number therefore skips ahead, and [`partitions`] chooses the leaders from the brokers' logs.
+
+mod partitions;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use kedge_log::{OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use kedge_metadata_state::{
+    Image, MetadataLogId, Record, Recovery, Uuid,
+    image::{ConfigResourceType, ZkMigrationState},
+    producer_ids::{PRODUCER_ID_BLOCK_SIZE, PRODUCER_IDS_SKIPPED},
+    records::{ConfigRecord, MetadataRecord},
+    sidecar::{MigrationFacts, MigrationPhase, UndoFacts},
+    undo,
+};
+use kedge_metadata_store::OffsetAndEpoch;
+
+pub(crate) use self::partitions::Findings;
+use super::choice::{Choice, Refusal, Request};
+
+/// Voters without a majority raise the epoch about once a second.
+const QUORUM_EPOCHS_SKIPPED: i32 = 1_000_000;
+const MS_PER_QUORUM_EPOCH: i64 = 10_000;
+const OFFSETS_SKIPPED: i64 = 1_000_000;
+const UNLIMITED: &str = "9223372036854775807";
+/// With these topic configs, neither retention nor compaction removes a record.
+pub(crate) const KEEP_ALL_RECORDS: [(&str, &str); 4] = [
+    ("retention.ms", "-1"),
+    ("retention.bytes", "-1"),
+    ("min.compaction.lag.ms", UNLIMITED),
+    ("max.compaction.lag.ms", UNLIMITED),
+];
+
+#[derive(Debug)]
+pub(crate) struct Rebuilt {
+    pub(crate) image: Image,
+    /// Where the recovered log begins.
+    pub(crate) start: OffsetAndEpoch,
+    pub(crate) findings: Findings,
+    /// The topics that have been given [`KEEP_ALL_RECORDS`].
+    pub(crate) topics_without_retention: BTreeSet<String>,
+}
+
+/// `random` becomes part of the log's ID.
+pub(crate) fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<Rebuilt, Refusal> {
+    choice.check_brokers(request)?;
+    let metadata = choice.metadata;
+    // The time keeps these numbers rising even if the same backup is used twice.
+    let lowest_epoch = i32::try_from(request.now_ms / MS_PER_QUORUM_EPOCH).unwrap_or(0);
+    let leader_epoch = metadata.leader_epoch.checked_add(QUORUM_EPOCHS_SKIPPED).map(|epoch| epoch.max(lowest_epoch));
+    let leader_epoch = leader_epoch.ok_or_else(|| Refusal::Invalid("the quorum's epoch cannot rise".to_owned()))?;
+    let end_offset = metadata.end_offset.saturating_add(OFFSETS_SKIPPED).max(request.now_ms);
+    let lowest_producer_id = request.now_ms * PRODUCER_ID_BLOCK_SIZE;
+
+    let recovery = Recovery {
+        recovered_offset: metadata.end_offset,
+        start_offset: end_offset,
+        without_brokers: request.without_brokers.clone(),
+    };
+    let mut image = choice.image.clone();
+    image.features.metadata_log_id =
+        Some(MetadataLogId::recovered(request.now_ms, random, metadata.log_id.as_ref(), &recovery));
+    let start = OffsetAndEpoch { end_offset, leader_epoch };
+    if !choice.is_authoritative() {
+        return Ok(Rebuilt { image, start, findings: Findings::default(), topics_without_retention: BTreeSet::new() });
+    }
+
+    image.next_producer_id = image.next_producer_id.saturating_add(PRODUCER_IDS_SKIPPED).max(lowest_producer_id);
+    image.sidecar.migration = migration_facts(choice, request);
+    for broker_id in choice.image.cluster.brokers.keys() {
+        if !choice.brokers.get(broker_id).is_some_and(|broker| broker.is_running) {
+            Arc::make_mut(&mut image.cluster.brokers[broker_id]).fenced = true;
+        }
+    }
+    let findings = partitions::rebuild(&mut image, &choice.brokers)?;
+
+    let may_be_outdated = findings.has_newer_logs() || !choice.is_confirmed;
+    let mut topics_without_retention = match may_be_outdated && !request.keeps_retention {
+        true => image.topics.by_name.keys().cloned().collect(),
+        false => findings.created_topics.clone(),
+    };
+    topics_without_retention.retain(|topic| !is_internal(topic));
+    let kept =
+        topics_without_retention.iter().flat_map(|topic| KEEP_ALL_RECORDS.map(|entry| topic_config(topic, entry)));
+    let internal = findings.created_topics.iter().filter(|topic| is_internal(topic));
+    let compacted = internal.map(|topic| topic_config(topic, ("cleanup.policy", "compact")));
+    let image = image.with_records(kept.chain(compacted)).map_err(|error| Refusal::Invalid(error.to_string()))?;
+    Ok(Rebuilt { image, start, findings, topics_without_retention })
+}
+
+fn is_internal(topic: &str) -> bool {
+    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&topic)
+}
+
+fn topic_config(topic: &str, (key, value): (&str, &str)) -> Record {
+    let record = ConfigRecord {
+        resource_type: ConfigResourceType::Topic as i8,
+        resource_name: topic.to_owned(),
+        name: key.to_owned(),
+        value: Some(value.to_owned()),
+    };
+    MetadataRecord::Config(record).into()
+}
+
+/// Brokers do not have these facts, so older ones are brought in line with what the metadata says.
+fn migration_facts(choice: &Choice<'_>, request: &Request) -> Option<MigrationFacts> {
+    let image = &choice.image;
+    if image.sidecar.migration.is_some() {
+        return image.sidecar.migration.clone();
+    }
+    let phase = match image.features.zk_migration_state {
+        ZkMigrationState::Migration => MigrationPhase::Dual,
+        ZkMigrationState::PostMigration => MigrationPhase::Final,
+        // Apache Kafka 4 leaves the state out of its snapshots.
+        _ => return choice.migration.filter(|facts| facts.phase == MigrationPhase::Final).cloned(),
+    };
+    let older = choice.migration.cloned().unwrap_or_else(|| MigrationFacts::new(1, phase));
+    let undo = undo::zookeeper_connect(image).filter(|_| phase == MigrationPhase::Dual).map(|connect| {
+        older.undo.clone().filter(|undo| undo.zookeeper_connect == connect).unwrap_or_else(|| {
+            let replaced = request.zookeeper_connect.iter().cloned().collect();
+            Box::new(UndoFacts { zookeeper_connect: connect.to_owned(), replaced, is_in_progress: false })
+        })
+    });
+    Some(MigrationFacts {
+        phase,
+        undo,
+        has_copied: true,
+        migration_zk_version: None,
+        successor: None,
+        blocked: None,
+        stored_topics_digest: None,
+        ..older
+    })
+}

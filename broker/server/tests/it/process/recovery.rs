@@ -1,0 +1,162 @@
+//! The commands of `docs/recovery.md`.
+
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
+
+use super::{
+    cluster::{
+        BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
+    },
+    copy_dir, create_topic, produce, wait_for_text,
+};
+
+fn assert_refused(cluster: &Cluster, node_id: usize, command: &str, reason: &str) {
+    let output = cluster.try_documented(node_id, command, "").unwrap_err();
+    assert!(output.contains(reason), "{output}");
+}
+
+fn assert_is_private(path: &Path) {
+    assert_eq!(fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn a_static_quorum_is_recovered_under_a_running_broker_and_old_voters_stay_out() {
+    let mut cluster = Cluster::start(false);
+    assert_refused(&cluster, 1, PREVIEW, "is running");
+    cluster.kill(&[1]);
+    cluster.assert_has_all_records();
+    assert_refused(&cluster, 1, PREVIEW, "has a leader");
+    cluster.kill(&[3]);
+    cluster.wipe(&[2]);
+    assert_refused(&cluster, 1, RESET, "No other controller");
+    let output = cluster.recover(1);
+    assert!(output.contains("The newest metadata is that of broker 4") && !output.contains("retention"), "{output}");
+
+    cluster.start_node(1);
+    assert_refused(&cluster, 3, PREVIEW, "has been recovered already");
+    cluster.start_node(3);
+    cluster.wait_for(3, "reset-controller");
+    cluster.start_node(2);
+    cluster.assert_has_all_records();
+    cluster.kill(&[3]);
+    cluster.documented(3, RESET);
+    cluster.start_node(3);
+    cluster.wait_for(3, "has caught up with the leader");
+    cluster.kill(&[1]);
+    cluster.assert_has_all_records();
+    assert!(cluster.documented(1, DESCRIBE).contains("LeaderId"));
+}
+
+#[test]
+fn a_dynamic_quorum_is_recovered_only_once() {
+    let mut cluster = Cluster::start(true);
+    cluster.kill(&[2]);
+    cluster.wipe(&[1, 3]);
+    cluster.format(1);
+    cluster.recover(1);
+    cluster.recover(2);
+    cluster.recover(2);
+    cluster.start_node(2);
+    cluster.assert_has_all_records();
+    cluster.spawn(1);
+    assert_eq!(cluster.nodes.remove(&1).unwrap().exit_code(), Some(1));
+    assert!(cluster.has_logged(1, "or was recovered too"));
+
+    cluster.documented(1, RESET);
+    for node_id in [1, 3] {
+        cluster.start_node(node_id);
+        cluster.wait_for(node_id, "has caught up with the leader");
+        let file = cluster.path(node_id, "properties");
+        cluster.run(&["metadata-quorum", "--command-config", file.to_str().unwrap(), "add-controller"]);
+    }
+    cluster.kill(&[2]);
+    cluster.start_node(BROKER);
+    cluster.assert_has_all_records();
+}
+
+#[test]
+fn a_broker_refuses_restored_directories_and_its_copy_replaces_them() {
+    let mut cluster = Cluster::start(false);
+    cluster.documented(1, BACKUP);
+    cluster.kill(&[1, 2, 3]);
+    for node_id in 1..=3 {
+        copy_dir(&cluster.path(node_id, "data"), &cluster.path(node_id, "old"));
+        cluster.start_node(node_id);
+    }
+    create_topic(&cluster.address(BROKER), "newer", 50);
+    let copy = cluster.path(BROKER, "data").join("kedge-metadata-copy");
+    wait_for_text("the copy", "newer", || String::from_utf8_lossy(&fs::read(&copy).unwrap_or_default()).into_owned());
+    assert_is_private(&copy);
+    cluster.kill(&[BROKER]);
+    cluster.wipe(&[1, 2, 3]);
+    for node_id in 1..=3 {
+        fs::rename(cluster.path(node_id, "old"), cluster.path(node_id, "data")).unwrap();
+        cluster.start_node(node_id);
+    }
+    cluster.spawn(BROKER);
+    cluster.wait_for(BROKER, "lacks metadata that this broker has applied");
+
+    cluster.kill(&[1, 2, 3, BROKER]);
+    assert_refused(&cluster, 1, PREVIEW, "have not been heard from: [4]");
+    cluster.documented(BROKER, BACKUP_OF_NODE);
+    let output = cluster.documented(1, RECOVER_FROM_FILES);
+    assert!(output.contains("The newest metadata is that of broker 4") && !output.contains("retention"), "{output}");
+    cluster.start_node(1);
+    cluster.documented(2, RESET);
+    cluster.start_node(2);
+    cluster.start_node(BROKER);
+    cluster.assert_has_all_records();
+    assert_eq!(cluster.run(&["get-offsets", "--topic", "newer"]).lines().count(), 50);
+}
+
+#[test]
+fn an_old_backup_costs_no_records() {
+    let mut cluster = Cluster::start(false);
+    let set_retention =
+        |cluster: &Cluster, value| cluster.run(&["configs", "--alter", "--topic", "orders", "--add-config", value]);
+    set_retention(&cluster, "retention.ms=600000");
+    cluster.documented(1, BACKUP);
+    assert_refused(&cluster, 1, BACKUP, "it exists");
+    set_retention(&cluster, "retention.ms=900000");
+    create_topic(&cluster.address(BROKER), "newer", 1);
+    assert!(produce(&cluster.address(BROKER), "newer", 7, 30_000));
+    cluster.nodes.remove(&BROKER).unwrap().stop();
+    fs::write(cluster.path(BROKER, "data").join("kedge-metadata-copy"), "damaged").unwrap();
+    cluster.wipe(&[1, 2, 3]);
+    cluster.format(1);
+    assert!(cluster.documented(BROKER, BACKUP_OF_NODE).contains("Warning"));
+
+    let file = cluster.dir.path().join("metadata.backup");
+    assert_is_private(&file);
+    let intact = fs::read(&file).unwrap();
+    fs::write(&file, &intact[..intact.len() - 1]).unwrap();
+    assert_refused(&cluster, 1, RECOVER_FROM_FILES, "the backup is damaged");
+    fs::write(&file, intact).unwrap();
+    assert!(cluster.documented(1, PREVIEW_FROM_FILES).contains("without their configs:\n  newer\n"));
+    assert!(!cluster.path(1, "data").join("__cluster_metadata-0").exists());
+
+    let output = cluster.documented(1, RECOVER_FROM_FILES);
+    (1..=BROKER).for_each(|node_id| cluster.start_node(node_id));
+    cluster.assert_has_all_records();
+    assert!(produce(&cluster.address(BROKER), "newer", 7, 30_000));
+    assert_eq!(cluster.run(&["get-offsets", "--topic", "newer"]), "newer:0:14\n");
+    let configs = || cluster.run(&["configs", "--describe", "--topic", "orders"]);
+    assert!(configs().contains(" retention.ms=-1 "));
+    let restore = output.lines().find(|line| line.contains("--topic='orders'")).unwrap().replace('\'', "");
+    cluster.run(&Vec::from_iter(["configs"].into_iter().chain(restore.split_whitespace().skip(4))));
+    wait_for_text("the configs", " retention.ms=600000 ", configs);
+}
+
+#[test]
+fn a_majority_of_old_voters_does_not_keep_a_leader() {
+    let mut cluster = Cluster::start(true);
+    cluster.kill(&[1, 2, 3]);
+    cluster.recover(1);
+    cluster.start_node(1);
+    cluster.assert_has_all_records();
+    cluster.spawn(2);
+    cluster.spawn(3);
+    for node_id in [2, 3] {
+        cluster.wait_for(node_id, "has a later metadata log");
+    }
+    cluster.assert_has_all_records();
+}

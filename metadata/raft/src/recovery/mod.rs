@@ -1,0 +1,128 @@
+//! What `kedge metadata-quorum recover` and `reset-controller` do in the directory of a stopped voter.
+//!
+//! Both begin with the file `kedge-replacing`, and end by renaming it. While it exists, the voter does not start. It holds the caller's
+//! backup of the former log, so that a repeated command finds the same metadata as the first one.
+
+mod read;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use kedge_metadata_state::{Image, TimestampMs, voters::VoterSet};
+use kedge_metadata_store::{OffsetAndEpoch, handover::Election};
+use openraft::Membership;
+
+pub use self::read::{StoredMetadata, read};
+use crate::{
+    config::{METADATA_LOG_DIR, RaftNodeConfig},
+    derived::DerivedLog,
+    files, newcomer,
+    quorum_state::{Access, QuorumState},
+    snapshot::{self, Point},
+    types::{Member, StoredMembership, Vote, kafka_node_id, log_id, raft_node_id, term_of},
+    wal,
+};
+
+const UNFINISHED_FILE: &str = "kedge-replacing";
+const BACKUP_FILE: &str = "kedge-former-log.backup";
+const REPLACED_PREFIX: &str = "kedge-replaced-";
+
+/// The content of a recovered log.
+pub struct RecoveredLog<'a> {
+    /// The metadata, with the new ID of the log.
+    pub image: &'a Image,
+    /// Where the log begins.
+    pub start: OffsetAndEpoch,
+    /// None for a static quorum.
+    pub voters: Option<VoterSet>,
+}
+
+/// Whether a replacement of the log below `metadata.log.dir` was interrupted.
+pub fn is_unfinished(metadata_log_dir: &Path) -> bool {
+    metadata_log_dir.join(METADATA_LOG_DIR).join(UNFINISHED_FILE).exists()
+}
+
+pub(crate) fn check_is_finished(dir: &Path) -> io::Result<()> {
+    if dir.join(UNFINISHED_FILE).try_exists()? {
+        return Err(io::Error::other(
+            "kedge metadata-quorum recover or reset-controller has not completed. Run it again",
+        ));
+    }
+    Ok(())
+}
+
+/// The backup that the last call of [`replace`] was given.
+pub fn backup_of_former_log(metadata_log_dir: &Path) -> io::Result<Option<Vec<u8>>> {
+    let name = if is_unfinished(metadata_log_dir) { UNFINISHED_FILE } else { BACKUP_FILE };
+    files::read_optional(&metadata_log_dir.join(METADATA_LOG_DIR).join(name))
+}
+
+/// Replaces a stopped voter's log with a recovered one, or else with an empty one that waits for a leader. Returns the directory that
+/// has the former files.
+pub fn replace(
+    config: &RaftNodeConfig,
+    backup: &[u8],
+    recovered: Option<RecoveredLog<'_>>,
+    now_ms: TimestampMs,
+) -> io::Result<PathBuf> {
+    let dir = config.dir();
+    files::create_dir(&dir)?;
+    // Apache Kafka creates a directory that everybody can read.
+    fs::set_permissions(&dir, fs::Permissions::from_mode(files::OWNER_ONLY))?;
+    files::replace(&dir.join(UNFINISHED_FILE), backup)?;
+    config.crash_points.hit("replace.begun")?;
+    let replaced = dir.join(format!("{REPLACED_PREFIX}{now_ms}"));
+    move_files(config, &replaced)?;
+    match recovered {
+        Some(recovered) => create(config, recovered, now_ms)?,
+        None => newcomer::mark_as_joining(&dir)?,
+    }
+    config.crash_points.hit("replace.written")?;
+    fs::rename(dir.join(UNFINISHED_FILE), dir.join(BACKUP_FILE))?;
+    files::sync_dir(&dir)?;
+    Ok(replaced)
+}
+
+fn move_files(config: &RaftNodeConfig, target: &Path) -> io::Result<()> {
+    fs::create_dir(target)?;
+    files::sync_dir(&config.dir())?;
+    for entry in fs::read_dir(config.dir())?.collect::<io::Result<Vec<_>>>()? {
+        let name = entry.file_name();
+        if name != UNFINISHED_FILE && !name.to_string_lossy().starts_with(REPLACED_PREFIX) {
+            fs::rename(entry.path(), target.join(name))?;
+            config.crash_points.hit("replace.file-moved")?;
+        }
+    }
+    files::sync_dir(target)
+}
+
+/// Writes what a follower has after it has installed a snapshot.
+fn create(config: &RaftNodeConfig, recovered: RecoveredLog<'_>, timestamp_ms: TimestampMs) -> io::Result<()> {
+    let RecoveredLog { image, start, voters } = recovered;
+    let OffsetAndEpoch { end_offset, leader_epoch } = start;
+    let dir = config.dir();
+    let members: BTreeMap<u64, Member> = match &voters {
+        Some(voters) => voters.iter().map(|voter| (raft_node_id(voter.id), voter.clone().into())).collect(),
+        None => config.voter_ids.iter().map(|id| (raft_node_id(*id), Member::default())).collect(),
+    };
+    let voter_ids: BTreeSet<i32> = members.keys().copied().map(kafka_node_id).collect();
+    let election = Election { epoch: leader_epoch, leader_id: None, voted_id: None };
+    QuorumState::write_with_voters(config, &voter_ids, election, Access::KedgeOnly)?;
+
+    let term = term_of(leader_epoch);
+    let last_entry = Some(log_id(term, end_offset.unsigned_abs()));
+    wal::create(&config.raft_log_dir(), Vote::new(term, raft_node_id(config.node_id)), last_entry, [])?;
+    config.crash_points.hit("replace.raft-log-written")?;
+
+    let membership =
+        StoredMembership::new(last_entry, Membership::new(vec![members.keys().copied().collect()], members));
+    let point = Point { log_id: last_entry, membership, end_offset, leader_epoch, timestamp_ms, voters };
+    snapshot::write(&dir, image, &point, &config.crash_points)?;
+    let mut log = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, start)?;
+    log.mend()?;
+    log.start_at(start)
+}

@@ -1,0 +1,181 @@
+//! Reads the metadata in a `__cluster_metadata-0`, and changes nothing. The directory can be that of a Kedge voter in either mode, or of
+//! any Apache Kafka node.
+
+use std::{fs, io, path::Path};
+
+use bytes::Bytes;
+use kedge_metadata_state::{
+    Dialect, Image, MetadataVersion, SidecarRecord, loader::TransactionBuffer, metadata_version::KRAFT_VERSION_FEATURE,
+};
+use kedge_metadata_store::OffsetAndEpoch;
+use openraft::EntryPayload;
+
+use crate::{
+    config::RaftNodeConfig,
+    core::{invalid, read_applied, replay_batch, with_sidecar},
+    derived::DerivedLog,
+    entry::{Effect, MetadataEntry},
+    epochs::EpochTable,
+    files,
+    mode_files::PassiveFile,
+    passive::log::check_features,
+    snapshot::{self, Point},
+    wal::recover::recover,
+};
+
+/// The metadata at one offset of a log.
+#[derive(Clone, Debug)]
+pub struct StoredMetadata {
+    /// It has no `kraft.version`.
+    pub image: Image,
+    /// The offset after the last record, and that record's epoch.
+    pub end: OffsetAndEpoch,
+    /// The leader epochs that led there, each with its first offset, as far back as they are known.
+    pub leader_epochs: Vec<(i32, i64)>,
+    /// Whether `kraft.version` is 1.
+    pub is_dynamic: bool,
+}
+
+impl StoredMetadata {
+    /// From a broker's image, which has `kraft.version` as a feature.
+    pub fn of_image(image: &Image, end: OffsetAndEpoch) -> StoredMetadata {
+        let mut image = image.clone();
+        let is_dynamic = image.features.finalized_levels.remove(KRAFT_VERSION_FEATURE).is_some();
+        StoredMetadata { image, end, leader_epochs: Vec::new(), is_dynamic }
+    }
+
+    pub(crate) fn new(image: &Image, point: &Point, leader_epochs: &[(i32, i64)]) -> StoredMetadata {
+        StoredMetadata {
+            leader_epochs: leader_epochs.to_vec(),
+            is_dynamic: point.voters.is_some(),
+            ..StoredMetadata::of_image(image, point.snapshot_id())
+        }
+    }
+
+    /// The sidecar of the image, as records.
+    pub fn sidecar(&self) -> Vec<SidecarRecord> {
+        snapshot::sidecar_records(&self.image)
+    }
+}
+
+struct Replay {
+    image: Image,
+    /// The last end of a batch outside a transaction, and the image there.
+    stable: (Point, Image),
+    transaction: TransactionBuffer,
+    epochs: EpochTable,
+}
+
+impl Replay {
+    fn new(image: Image, point: Point) -> Replay {
+        let transaction = TransactionBuffer::new(point.end_offset);
+        Replay { stable: (point, image.clone()), image, transaction, epochs: EpochTable::default() }
+    }
+
+    fn apply(&mut self, batch: &Bytes) -> io::Result<()> {
+        let (header, voters) = replay_batch(batch, &mut self.transaction, &mut self.image)?;
+        self.epochs.assign(header.partition_leader_epoch, header.base_offset);
+        let (point, image) = &mut self.stable;
+        point.voters = voters.or(point.voters.take());
+        if !self.transaction.is_in_transaction() {
+            point.end_offset = header.next_offset();
+            point.leader_epoch = header.partition_leader_epoch;
+            image.clone_from(&self.image);
+        }
+        Ok(())
+    }
+}
+
+/// The metadata at the end of the log, whose last records may not be committed. None if the log is empty. Damaged files that the rest
+/// can do without are added to `damage`.
+pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Option<StoredMetadata>> {
+    let dir = config.dir();
+    if !dir.is_dir() {
+        return Ok(None);
+    }
+    let mut replay = from_newest_snapshot(&dir, damage)?;
+    let base = replay.stable.0.snapshot_id();
+    let log = DerivedLog::open(&dir, u64::MAX, base)?;
+    if log.is_damaged() || log.start_offset() > base.end_offset {
+        damage.push(format!("{}: a part of the metadata log is damaged or missing", dir.display()));
+    }
+    if log.reaches(base) && log.start_offset() <= base.end_offset {
+        replay.epochs = log.epochs().clone();
+        log.for_each_batch(base.end_offset..log.end_offset(), |_, batch| replay.apply(&batch))?;
+    }
+
+    // The metadata log is not synced after each entry.
+    let entries = raft_entries(config, damage);
+    for entry in &entries {
+        if entry.base_offset == replay.transaction.next_offset() && entry.leader_epoch >= replay.stable.0.leader_epoch {
+            replay.apply(&entry.batch)?;
+        }
+    }
+
+    let (point, image) = replay.stable;
+    let sidecar = sidecar_at(&dir, point.end_offset, &entries).unwrap_or_else(|error| {
+        damage.push(format!("{}: {error}", dir.display()));
+        Vec::new()
+    });
+    let metadata = StoredMetadata::new(&with_sidecar(image, sidecar)?, &point, replay.epochs.starts());
+    check_features(&metadata.image)?;
+    let features = &metadata.image.features;
+    let has_records = features.metadata_version.is_some() || features.metadata_log_id.is_some();
+    Ok(has_records.then_some(metadata))
+}
+
+fn from_newest_snapshot(dir: &Path, damage: &mut Vec<String>) -> io::Result<Replay> {
+    let empty = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
+    for path in files::with_extensions(dir, &["checkpoint"])?.iter().rev() {
+        // The snapshot at offset 0 is written by formatting.
+        let Some(OffsetAndEpoch { end_offset: end_offset @ 1.., leader_epoch }) = snapshot::id_of(path) else {
+            continue;
+        };
+        match fs::read(path).and_then(|bytes| snapshot::read_records(&bytes.into()).map_err(invalid)) {
+            Ok((records, voters)) => {
+                let point = Point { end_offset, leader_epoch, voters, ..Point::default() };
+                return Ok(Replay::new(empty.with_records(records).map_err(invalid)?, point));
+            }
+            Err(error) if snapshot::is_damage(&error) => damage.push(format!("{}: {error}", path.display())),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Replay::new(empty, Point::default()))
+}
+
+/// The entries of the Raft log that can add records, up to a seal.
+fn raft_entries(config: &RaftNodeConfig, damage: &mut Vec<String>) -> Vec<MetadataEntry> {
+    let dir = config.raft_log_dir();
+    let mut entries = Vec::new();
+    if !dir.exists() {
+        return entries;
+    }
+    let Ok(recovered) = recover(&dir) else {
+        damage.push(format!("{}: the Raft log cannot be read", dir.display()));
+        return entries;
+    };
+    for entry in recovered.entries.into_values() {
+        let EntryPayload::Normal(metadata) = entry.payload else { continue };
+        match metadata.effect(entry.log_id.leader_id.term, metadata.base_offset) {
+            Effect::Append => entries.push(metadata),
+            Effect::Seal => break,
+            Effect::Nothing | Effect::Refuse => {}
+        }
+    }
+    entries
+}
+
+fn sidecar_at(dir: &Path, end_offset: i64, entries: &[MetadataEntry]) -> io::Result<Vec<SidecarRecord>> {
+    if let Some(file) = PassiveFile::read(dir)? {
+        return Ok(file.sidecar);
+    }
+    let mut stored = Vec::from_iter(read_applied(dir)?.map(|file| (file.point.end_offset, file.sidecar)));
+    for snapshot in snapshot::list(dir)?.snapshots {
+        stored.push((snapshot.point.end_offset, snapshot::read_sidecar(&snapshot)?));
+    }
+    let newest = stored.into_iter().filter(|(offset, _)| *offset <= end_offset).max_by_key(|(offset, _)| *offset);
+    let (stored_offset, mut sidecar) = newest.unwrap_or_default();
+    let later = entries.iter().filter(|entry| (stored_offset..end_offset).contains(&entry.base_offset));
+    sidecar.extend(later.flat_map(|entry| &entry.sidecar).map(|at| at.record.clone()));
+    Ok(sidecar)
+}

@@ -12,7 +12,7 @@ use crate::{
     cluster_view::after,
     deletion::withdraw_deletions,
     election::{leave_isrs, repair_leadership},
-    features, metadata_log_id,
+    features,
 };
 
 /// What the log looks like to the controller that takes over. Meaningless under ZooKeeper.
@@ -44,7 +44,11 @@ pub fn activate(context: &mut Context<'_>, log: LogState) -> Decision<()> {
     } else if has_lost_final_state(context) {
         units.extend(features::set_zk_migration_state(context, ZkMigrationState::PostMigration).units);
     }
-    units.extend(metadata_log_id::assign(context.image, context.settings));
+    if context.image.features.metadata_log_id.is_none()
+        && let Some(id) = &context.settings.new_metadata_log_id
+    {
+        units.push(DecisionUnit::new(Subject::Cluster, [id.to_record()]));
+    }
     Decision { units, response: () }
 }
 

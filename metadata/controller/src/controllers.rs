@@ -2,7 +2,7 @@
 
 use kedge_metadata_state::{BrokerId, Image, image::ControllerRegistration};
 
-use crate::{Context, Decision, DecisionUnit, Subject, cluster_view::after, metadata_log_id};
+use crate::{Context, Decision, DecisionUnit, Subject};
 
 /// The features of Apache Kafka 4.4.
 const APACHE_FEATURES: [&str; 7] = [
@@ -22,10 +22,8 @@ pub fn register_controller(context: &mut Context<'_>, registration: &ControllerR
     if known.is_some_and(|known| **known == ControllerRegistration::from_record(&record)) {
         return Decision::unchanged(());
     }
-    let mut units = vec![DecisionUnit::new(Subject::Controller(registration.controller_id), [record])];
-    // This may be the last controller of a rolling upgrade.
-    units.extend(metadata_log_id::assign(&after(context.image, &units), context.settings));
-    Decision { units, response: () }
+    let unit = DecisionUnit::new(Subject::Controller(registration.controller_id), [record]);
+    Decision { units: vec![unit], response: () }
 }
 
 /// New registrations for the controllers that are no longer voters, which allow every level of every feature.

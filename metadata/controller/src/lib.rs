@@ -42,7 +42,6 @@ pub mod leadership_transfer;
 pub mod limits;
 pub mod liveness;
 pub mod log_comparison;
-mod metadata_log_id;
 pub mod partitions;
 pub mod placement;
 pub mod producer_ids;

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
+    undo,
     voters::VoterSet,
 };
 use kedge_metadata_store::{Observed, OffsetAndEpoch, Position};
@@ -89,6 +90,8 @@ pub(crate) struct Core {
     pub(crate) is_sealed: bool,
     /// The files have damage before this offset. The next snapshot that reaches it replaces them.
     damaged_before: Option<i64>,
+    /// The last end offset at which the image had the address of an undo.
+    undo_end_offset: Option<i64>,
     closed: bool,
 }
 
@@ -153,8 +156,10 @@ impl Core {
             refused_entries: 0,
             is_sealed: false,
             damaged_before: None,
+            undo_end_offset: None,
             closed: false,
         };
+        core.note_undo();
         core.replay_log(applied_file)?;
         core.applied = target.clone();
         core.stable = target;
@@ -165,7 +170,10 @@ impl Core {
 
     /// Replays the derived log from the snapshot's end on.
     fn replay_log(&mut self, applied_file: Option<AppliedFile>) -> io::Result<()> {
-        let since_snapshot = |header: &BatchHeader, _| {
+        let since_snapshot = |header: &BatchHeader, _, image: &Image| {
+            if undo::zookeeper_connect(image).is_some() {
+                self.undo_end_offset = Some(header.next_offset());
+            }
             self.bytes_since_snapshot += header.size_bytes() as u64;
             Ok(())
         };
@@ -204,6 +212,7 @@ impl Core {
     pub(crate) fn apply(&mut self, entry: Entry) -> io::Result<Applied> {
         self.check_open()?;
         self.crash.hit("apply.before-append")?;
+        self.note_undo();
         let log_id = *entry.get_log_id();
         let applied = match entry.payload {
             EntryPayload::Blank => Applied::NoRecords,
@@ -332,6 +341,20 @@ impl Core {
 
     fn note_log_id(&self) {
         *self.stored_log_id.lock() = self.log_id();
+    }
+
+    fn note_undo(&mut self) {
+        if undo::zookeeper_connect(&self.image).is_some() {
+            self.undo_end_offset = Some(self.applied.end_offset);
+        }
+    }
+
+    /// Whether an undo has ended since the latest snapshot. Apache Kafka starts from that snapshot, and its controller exits when it
+    /// replays the records of an undo.
+    pub(crate) fn needs_snapshot_after_undo(&self) -> bool {
+        let snapshot_end_offset = self.latest_snapshot_id().map_or(0, |id| id.end_offset);
+        self.undo_end_offset.is_some_and(|offset| offset >= snapshot_end_offset)
+            && undo::zookeeper_connect(&self.image).is_none()
     }
 
     fn note_index(&mut self) {
@@ -526,16 +549,16 @@ pub(crate) fn replay_batch(
     Ok((header, voters))
 }
 
-/// Replays a log on an image from where the buffer stands; `each` sees the batches.
+/// Replays a log on an image from where the buffer stands; `each` sees every batch, and the image after it.
 pub(crate) fn replay_from(
     log: &DerivedLog,
     transaction: &mut TransactionBuffer,
     mut image: Image,
-    mut each: impl FnMut(&BatchHeader, Option<VoterSet>) -> io::Result<()>,
+    mut each: impl FnMut(&BatchHeader, Option<VoterSet>, &Image) -> io::Result<()>,
 ) -> io::Result<Image> {
     log.for_each_batch(transaction.next_offset()..log.end_offset(), |_, batch| {
         let (header, voters) = replay_batch(&batch, transaction, &mut image)?;
-        each(&header, voters)
+        each(&header, voters, &image)
     })?;
     Ok(image)
 }

@@ -222,7 +222,7 @@ impl ForeignLog {
         }
         let mut transaction = TransactionBuffer::new(base.end_offset);
         let mut point = Point { end_offset: base.end_offset, leader_epoch: base.leader_epoch, ..Point::default() };
-        let image = replay_from(&self.log, &mut transaction, image, |header, voters| {
+        let image = replay_from(&self.log, &mut transaction, image, |header, voters, _| {
             point.end_offset = header.next_offset();
             point.leader_epoch = header.partition_leader_epoch;
             point.timestamp_ms = header.max_timestamp;

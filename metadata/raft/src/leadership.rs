@@ -376,12 +376,15 @@ impl Housekeeping {
     }
 
     async fn maybe_snapshot(&self, last_snapshot: &mut Instant) {
+        const RETRY_INTERVAL: Duration = Duration::from_secs(1);
         let due = {
             let core = self.shared.core();
             let grown = core.stable.end_offset > core.latest_snapshot_id().map_or(0, |id| id.end_offset);
+            let age = last_snapshot.elapsed();
+            let is_after_undo = core.needs_snapshot_after_undo() && age >= RETRY_INTERVAL;
             grown
                 && !core.is_in_transaction()
-                && self.config.is_snapshot_due(core.bytes_since_snapshot, last_snapshot.elapsed())
+                && (is_after_undo || self.config.is_snapshot_due(core.bytes_since_snapshot, age))
         };
         if due {
             *last_snapshot = Instant::now();

@@ -66,7 +66,7 @@ impl OtherLogs {
             self.0.lock().remove(&sender_id);
             return Ok(());
         }
-        let advice = if own.origin() == other.origin() { ADVICE_AFTER_RECOVERY } else { ADVICE };
+        let advice = if own.max(other).recovery().is_some() { ADVICE_AFTER_RECOVERY } else { ADVICE };
         let problem = format!(
             "controller {sender_id} has the metadata log {other}, but this controller has the log {own}. {advice}"
         );

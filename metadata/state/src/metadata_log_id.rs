@@ -1,13 +1,13 @@
 //! The ID of a metadata log. It tells apart two logs of one cluster, for example after controllers were formatted again.
 //!
-//! It is stored as a config of an internal resource, because Apache Kafka and earlier versions of Kedge keep that record in their
+//! It is stored as a config of a broker that cannot exist, because Apache Kafka and earlier versions of Kedge keep that record in their
 //! snapshots. See `docs/decisions/0036-the-id-of-a-metadata-log.md`.
 
 use std::{collections::BTreeSet, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{BrokerId, TimestampMs, Uuid, image::ConfigResourceType, records::ConfigRecord, undo};
+use crate::{BrokerId, TimestampMs, Uuid, image::ConfigResourceType, records::ConfigRecord};
 
 const KEY: &str = "metadata.log.id";
 
@@ -31,6 +31,9 @@ pub struct Recovery {
 impl MetadataLogId {
     /// The file in a broker's log directory that names its metadata log.
     pub const FILE_NAME: &str = "kedge-metadata-log-id";
+    /// The name of the broker resource that holds the ID. Apache Kafka parses it as a number. Earlier versions of Kedge write it to
+    /// ZooKeeper like any other, so the readers of ZooKeeper skip it.
+    pub const RESOURCE_NAME: &str = "-32000";
 
     /// A new ID.
     pub fn new(now_ms: TimestampMs, random: Uuid) -> MetadataLogId {
@@ -91,7 +94,7 @@ impl MetadataLogId {
     pub fn to_record(&self) -> ConfigRecord {
         ConfigRecord {
             resource_type: ConfigResourceType::Broker as i8,
-            resource_name: undo::RESOURCE_NAME.to_owned(),
+            resource_name: Self::RESOURCE_NAME.to_owned(),
             name: KEY.to_owned(),
             value: Some(self.0.clone()),
         }
@@ -99,10 +102,14 @@ impl MetadataLogId {
 
     /// None for any other config record.
     pub fn from_record(record: &ConfigRecord) -> Option<MetadataLogId> {
-        let is_id = record.resource_type == ConfigResourceType::Broker as i8
-            && record.resource_name == undo::RESOURCE_NAME
-            && record.name == KEY;
-        record.value.as_deref().filter(|_| is_id).map(MetadataLogId::from)
+        record.value.as_deref().filter(|_| Self::is_changed_by(record)).map(MetadataLogId::from)
+    }
+
+    /// Whether the record sets or deletes the ID. An earlier version of Kedge deletes it when it copies ZooKeeper.
+    pub fn is_changed_by(record: &ConfigRecord) -> bool {
+        record.resource_type == ConfigResourceType::Broker as i8
+            && record.resource_name == Self::RESOURCE_NAME
+            && record.name == KEY
     }
 }
 

@@ -11,9 +11,8 @@ use crate::{
 };
 
 /// The name of the broker resource that holds the address. It is not a broker ID, so clients can neither describe nor alter it, and
-/// Apache Kafka brokers ignore it.
-/// It also holds the [ID of the metadata log](crate::MetadataLogId).
-pub(crate) const RESOURCE_NAME: &str = "kedge.undo";
+/// Apache Kafka brokers ignore it. An Apache Kafka 4 controller cannot replay it, so the voters take a snapshot after its deletion.
+const RESOURCE_NAME: &str = "kedge.undo";
 const ZOOKEEPER_CONNECT: &str = "zookeeper.connect";
 
 /// The last undo, if there was one since the last finalization.

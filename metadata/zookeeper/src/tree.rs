@@ -180,7 +180,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     for (parent, kind) in [(znodes::TOPIC_CONFIGS, "topics"), (znodes::BROKER_CONFIGS, "brokers")] {
         for name in tree.children(parent) {
             let path = format!("{parent}/{name}");
-            let resource = znodes::config_resource(&format!("{kind}/{name}")).expect("both kinds have resources");
+            let Some(resource) = znodes::config_resource(&format!("{kind}/{name}")) else { continue };
             let config = read_config(tree, &resource).unwrap_or_else(|problem| {
                 unusable.push(problem.at(&path));
                 without_unclean_elections(BTreeMap::new())

@@ -14,7 +14,7 @@ use std::{
 };
 
 use kedge_config::zookeeper_connect;
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_metadata_store::{BadContent, Progress};
 use kedge_migration::{
     node_api::NodeDescription,
@@ -292,7 +292,7 @@ pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
             Some(("topics", name)) if tree.topics.contains_key(name) => {
                 tree.topic_configs.insert(name.to_owned(), config.clone());
             }
-            Some(("brokers", name)) => {
+            Some(("brokers", name)) if name != MetadataLogId::RESOURCE_NAME => {
                 let name = if name == DEFAULT_ENTITY { "" } else { name };
                 tree.broker_configs.insert(name.to_owned(), config.clone());
             }

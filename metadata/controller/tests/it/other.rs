@@ -102,25 +102,10 @@ fn a_controller_registers_once() {
 }
 
 #[test]
-fn a_log_gets_one_id_when_no_controller_would_write_it_to_zookeeper() {
-    for state in [ZkMigrationState::Migration, ZkMigrationState::PostMigration] {
-        let mut cluster = Cluster::kraft();
-        cluster.image.features.zk_migration_state = state;
-        let mut registration = ControllerRegistration {
-            controller_id: 3_000,
-            incarnation_id: uuid(1, 1),
-            zk_migration_ready: true,
-            listeners: vec![endpoint(3)],
-            features: [("metadata.version".to_owned(), (17, 21))].into(),
-        };
-        cluster.quietly(|context, _| register_controller(context, &registration));
-        cluster.settings.new_metadata_log_id = Some("first".into());
-        cluster.quietly(|context, _| activate(context, LogState::default()));
-        assert_eq!(cluster.image.features.metadata_log_id.is_some(), state == ZkMigrationState::PostMigration);
-
-        registration.features.insert("kraft.version".to_owned(), (0, 1));
-        cluster.quietly(|context, _| register_controller(context, &registration));
-        cluster.settings.new_metadata_log_id = Some("second".into());
+fn a_log_keeps_its_first_id() {
+    let mut cluster = Cluster::kraft();
+    for id in ["first", "second"] {
+        cluster.settings.new_metadata_log_id = Some(id.into());
         cluster.quietly(|context, _| activate(context, LogState::default()));
         assert_eq!(cluster.image.features.metadata_log_id, Some("first".into()));
     }

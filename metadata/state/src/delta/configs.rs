@@ -12,8 +12,8 @@ use crate::{
 
 impl Delta {
     pub(super) fn replay_config(&mut self, record: &ConfigRecord) -> Result<(), ReplayError> {
-        if let Some(id) = MetadataLogId::from_record(record) {
-            self.image.features.metadata_log_id = Some(id);
+        if MetadataLogId::is_changed_by(record) {
+            self.image.features.metadata_log_id = MetadataLogId::from_record(record);
             self.touched.features = true;
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Where every znode is. Pure.
 
 use kedge_metadata_state::{
-    BrokerId, PartitionId,
+    BrokerId, MetadataLogId, PartitionId,
     image::{ConfigResource, ConfigResourceType},
 };
 
@@ -155,12 +155,12 @@ pub fn config_entity(resource: &ConfigResource) -> Option<String> {
     }
 }
 
-/// The resource behind `<type>/<sanitized name>`; none for users, clients and ips.
+/// The resource behind `<type>/<sanitized name>`; none for users, clients, ips and the ID of a metadata log.
 pub fn config_resource(entity: &str) -> Option<ConfigResource> {
     let (kind, name) = entity.split_once('/')?;
     let resource_type = match kind {
         "topics" => ConfigResourceType::Topic,
-        "brokers" => ConfigResourceType::Broker,
+        "brokers" if name != MetadataLogId::RESOURCE_NAME => ConfigResourceType::Broker,
         _ => return None,
     };
     let resource_name = if name == DEFAULT_ENTITY && resource_type == ConfigResourceType::Broker { "" } else { name };

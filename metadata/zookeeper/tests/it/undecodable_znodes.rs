@@ -75,6 +75,13 @@ async fn a_controller_starts_beside_an_undecodable_config_of_a_deleted_topic() {
 }
 
 #[tokio::test]
+async fn the_log_id_that_an_earlier_version_has_written_is_not_read() {
+    let data = r#"{"version":1,"config":{"metadata.log.id":"former"}}"#;
+    let (_store, _, image) = controller(&cluster_with("/config/brokers/-32000", data)).await;
+    assert!(image.configs.by_resource.is_empty() && image.features.metadata_log_id.is_none());
+}
+
+#[tokio::test]
 async fn an_undecodable_config_disables_unclean_elections() {
     for entity in ["topics/orders", "brokers/<default>"] {
         for data in UNDECODABLE {

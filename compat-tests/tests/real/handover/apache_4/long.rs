@@ -104,6 +104,26 @@ fn assert_kedge_refuses(handover: &Handover, id: i32) {
     assert!(content() == before, "the directory was changed");
 }
 
+/// With the default interval between snapshots, the records of the undo are still in the log.
+#[test]
+fn apache_kafka_gets_the_quorum_after_an_undo_and_a_second_finalization() {
+    let site = TestSite::new("apache_4_after_undo").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 2 };
+    let mut subject = MigrationCluster::prepare_unarmed(&site, shape, &default_sessions());
+    let load = start_load(&subject.cluster);
+    subject.forward();
+    subject.finalize();
+    subject.undo(&subject.cluster.zookeeper.as_ref().unwrap().connect_string("/second"));
+    subject.finalize();
+    subject.stop_zookeeper();
+    let mut journey = Journey::of_cluster(subject.cluster, &subject.cluster_id, NEWEST, load);
+    journey.write_files();
+    journey.hand_quorum_over();
+    journey.watching(|journey| journey.handover.replace_passive_voters());
+    journey.assert_healthy();
+    journey.end();
+}
+
 #[test]
 fn the_cluster_ends_on_4_0() {
     ends_on_apache_kafka(ClassPath::Kafka4_0_2, "4.0");

@@ -97,7 +97,7 @@ fn choose_source(evidence: BootEvidence) -> Boot {
         (Some(TreeRule::Nobody), _) => Boot::ZooKeeper,
         (Some(TreeRule::Quorum), _) if !evidence.is_armed => Boot::Wait(
             "a KRaft quorum controls this cluster, but this broker does not know its voters. If the controllers run \
-             on the brokers, start those. Otherwise set \
+             on the brokers, start those, or see docs/recovery.md if most of them have lost their disks. Otherwise set \
              controller.quorum.voters, \
              controller.listener.names=CONTROLLER, \
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT \

@@ -96,8 +96,7 @@ pub fn run(args: &QuorumConnection, command: &QuorumCommand, out: &mut impl Writ
         }
         QuorumCommand::RemoveController(remove) => return block_on(voters::remove(&cluster, remove, out)),
     };
-    let (cluster_id, described) = block_on(ask(&connector, &addresses, endpoint_type))?;
-    let quorum = Quorum::read(cluster_id, described)?;
+    let (quorum, _) = block_on(find_leader(&connector, &addresses, endpoint_type))?;
     let text = if describe.status {
         quorum.status()
     } else {
@@ -115,14 +114,15 @@ pub async fn leader_at(connector: &SharedConnector, address: &str, cluster_id: &
     Ok(Quorum::read(found, leader.describe_quorum().await?)?.partition.leader_id)
 }
 
-async fn ask(
+/// The quorum, and the node that has described it. A controller that is cut off, or has an outdated log, names a former leader or none.
+async fn find_leader(
     connector: &SharedConnector,
     addresses: &[String],
     endpoint_type: i8,
-) -> Result<(String, DescribeQuorumResponse), ToolError> {
+) -> Result<(Quorum, Peer), ToolError> {
     first_answer(addresses, async |address| {
         let (cluster_id, mut node) = reach(connector, address, endpoint_type, CLIENT_ID).await?;
-        Ok((cluster_id, node.describe_quorum().await?))
+        Ok((Quorum::read(cluster_id, node.describe_quorum().await?)?, node))
     })
     .await
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::{
-    BrokerId, Image, TopicIdPartition,
+    BrokerId, Image, MetadataLogId, TopicIdPartition,
     image::{LeaderRecoveryState, PartitionImage},
     records::PartitionChangeRecord,
 };
@@ -137,8 +137,9 @@ impl Election<'_> {
         }
         let leader = self.most_complete_available();
         let awaited = self.may_have_more_than(leader);
-        if may_wait && !awaited.is_empty() {
-            return Err(awaited);
+        let expected = Vec::from_iter(awaited.iter().copied().filter(|replica| !self.is_declared_lost(*replica)));
+        if may_wait && !expected.is_empty() {
+            return Err(expected);
         }
         if self.comparison.waited_ms < ACTIVE_REPLICA_WAIT_MS.min(self.comparison.timeout_ms) {
             let mut active = self.silent(self.electable());
@@ -148,6 +149,16 @@ impl Election<'_> {
             }
         }
         Ok((leader, if awaited.is_empty() { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering }))
+    }
+
+    /// The operator has recovered the quorum without this broker, and it has not registered since.
+    fn is_declared_lost(&self, broker_id: BrokerId) -> bool {
+        let recovery = self.image.features.metadata_log_id.as_ref().and_then(MetadataLogId::recovery);
+        let registration = self.image.cluster.brokers.get(&broker_id);
+        recovery.is_some_and(|recovery| {
+            recovery.without_brokers.contains(&broker_id)
+                && registration.is_none_or(|broker| broker.fenced && broker.broker_epoch < recovery.start_offset)
+        })
     }
 
     /// The ISR has had one member since the partition was created, or since an unclean election.

@@ -24,6 +24,8 @@ pub(super) struct ExpectedLog {
     pub(super) directory_ids: Vec<Uuid>,
     /// The topics of which they have a partition.
     pub(super) topic_ids: BTreeSet<TopicId>,
+    /// They are all online, and none has a partition.
+    pub(super) is_empty: bool,
 }
 
 impl ExpectedLog {
@@ -36,8 +38,11 @@ impl ExpectedLog {
             return is_registered || self.topic_ids.iter().any(|topic_id| image.topics.by_id.contains_key(topic_id));
         };
         let id = image.features.metadata_log_id.as_ref();
+        // A combined node that was formatted again may have joined an empty quorum before the recovery.
+        let is_recovered =
+            id.is_some_and(|id| id.origin() == stored.origin() || (self.is_empty && id.recovery().is_some()));
         // Apache Kafka and earlier versions of Kedge do not update the stored ID, for example in a second migration.
-        (is_registered || id.is_some_and(|id| id.origin() == stored.origin()))
+        (is_registered || is_recovered)
             && id.is_none_or(|id| id > stored)
             && image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
@@ -65,6 +70,12 @@ impl OtherLog {
 
 fn end_of(stamp: SourceStamp) -> OffsetAndEpoch {
     OffsetAndEpoch { end_offset: stamp.metadata_offset + 1, leader_epoch: stamp.controller_epoch }
+}
+
+/// An earlier version of Kedge does that when it copies ZooKeeper.
+fn deletes_id(record: &Record) -> bool {
+    let Record::Metadata(MetadataRecord::Config(config)) = record else { return false };
+    MetadataLogId::is_changed_by(config) && config.value.is_none()
 }
 
 /// The check of one log, from its beginning.
@@ -179,6 +190,11 @@ impl LogCheck {
 
     /// Fails if an accepted log continues as one that this broker cannot follow, which takes a controller that cannot be asked for its ID.
     fn note_id(&mut self, event: &SourceEvent) -> Result<(), OtherLog> {
+        if let SourceEvent::Records { records, .. } = event
+            && records.iter().any(deletes_id)
+        {
+            self.id = None;
+        }
         let found = match event {
             SourceEvent::Records { records, .. } => records.iter().find_map(|record| match record {
                 Record::Metadata(MetadataRecord::Config(config)) => MetadataLogId::from_record(config),
@@ -205,7 +221,7 @@ impl LogCheck {
 mod tests {
     use kedge_metadata_state::{
         Authority, Recovery,
-        records::{NoOpRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
+        records::{ConfigRecord, NoOpRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
     };
 
     use super::*;
@@ -233,6 +249,7 @@ mod tests {
                 id: Some("2-own".into()),
                 topic_ids: BTreeSet::new(),
                 directory_ids: vec![DIRECTORY_ID],
+                is_empty: false,
             }),
             None,
         )
@@ -254,8 +271,12 @@ mod tests {
     #[test]
     fn without_a_stored_id_the_log_has_to_know_a_directory_or_a_topic() {
         let topic = |byte| event(TopicRecord { name: "orders".to_owned(), topic_id: Uuid::from_bytes([byte; 16]) });
-        let expected =
-            ExpectedLog { id: None, directory_ids: vec![DIRECTORY_ID], topic_ids: [Uuid::from_bytes([1; 16])].into() };
+        let expected = ExpectedLog {
+            id: None,
+            directory_ids: vec![DIRECTORY_ID],
+            is_empty: false,
+            topic_ids: [Uuid::from_bytes([1; 16])].into(),
+        };
         for (record, is_accepted) in [(topic(1), true), (topic(2), false), (registration(DIRECTORY_ID), true)] {
             assert_eq!(LogCheck::new(1, Some(expected.clone()), None).filter(vec![record, END]).is_ok(), is_accepted);
         }
@@ -275,6 +296,23 @@ mod tests {
         ] {
             let passed = check().filter(events.clone()).map(|passed| passed.len());
             assert_eq!(passed.ok(), is_accepted.then_some(2), "{events:?}");
+        }
+    }
+
+    #[test]
+    fn a_log_may_get_another_id_after_its_first_was_deleted() {
+        let deletion = event(ConfigRecord { value: None, ..MetadataLogId::from("").to_record() });
+        assert!(check().filter(vec![id("2-own"), deletion, id("3-later")]).is_ok());
+    }
+
+    #[test]
+    fn only_a_broker_without_partitions_leaves_its_log_for_the_recovery_of_another() {
+        let recovered = "3-recovered;1-first;1-first;5;1000;";
+        for (is_empty, found, is_accepted) in
+            [(true, recovered, true), (false, recovered, false), (true, "3-later", false)]
+        {
+            let expected = ExpectedLog { is_empty, ..check().pending.unwrap().expected.unwrap() };
+            assert_eq!(LogCheck::new(1, Some(expected), None).filter(vec![id(found), END]).is_ok(), is_accepted);
         }
     }
 

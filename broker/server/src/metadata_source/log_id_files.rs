@@ -20,6 +20,7 @@ pub struct LogIdFiles {
     log_dirs: Vec<PathBuf>,
     directory_ids: Vec<Uuid>,
     topic_ids: BTreeSet<TopicId>,
+    is_empty: bool,
     /// The ID in each file that is intact.
     stored: Mutex<Vec<Option<MetadataLogId>>>,
     /// From the copy of the metadata that the previous process has left.
@@ -50,7 +51,13 @@ impl LogIdFiles {
         if logs.dirs().into_iter().filter_map(|dir| dir.meta_properties).any(|it| it.format_version == 0) {
             return self;
         }
-        LogIdFiles { topic_ids: logs.partitions().into_iter().filter_map(|(_, log)| log.topic_id()).collect(), ..self }
+        let partitions = logs.partitions();
+        let is_empty = partitions.is_empty() && logs.dirs().iter().all(|dir| dir.online);
+        LogIdFiles {
+            topic_ids: partitions.into_iter().filter_map(|(_, log)| log.topic_id()).collect(),
+            is_empty,
+            ..self
+        }
     }
 
     /// For a ZooKeeper-mode broker. While its migration can be rolled back, ZooKeeper has the metadata too, and the controllers may be
@@ -72,6 +79,7 @@ impl LogIdFiles {
             id,
             directory_ids: self.directory_ids.clone(),
             topic_ids: self.topic_ids.clone(),
+            is_empty: self.is_empty,
         })
     }
 

@@ -580,6 +580,7 @@ impl ControllerNodeApi {
             is_armed: self.migration.get().is_some(),
             zookeeper_connect: self.nodes.zookeeper.config.zookeeper_connect.clone(),
             metadata_offset: self.raft.metadata_log().high_watermark() - 1,
+            voters_on_brokers: if self.voters.is_on_brokers { self.voters.addresses() } else { BTreeMap::new() },
             ..description(self.node_id, &self.cluster_id, self.started_ms)
         }
     }

@@ -48,7 +48,9 @@ impl Source {
 pub(crate) enum Refusal {
     #[error("{name} belongs to cluster {found}, but this controller belongs to cluster {expected}")]
     OtherCluster { name: String, found: String, expected: String },
-    #[error("No metadata was found. Pass --bootstrap-server, or a backup with --from")]
+    #[error(
+        "No metadata was found. Pass a backup with --from, or name running brokers: --bootstrap-server HOST:PORT recover …"
+    )]
     NoMetadata,
     #[error(
         "{0} and {1} have different metadata logs. Leave the wrong one out: omit its file, stop that controller, or pass \
@@ -65,7 +67,8 @@ pub(crate) enum Refusal {
     #[error(
         "These brokers may have newer metadata or records, and have not been heard from: {0:?}. Stop those that do not \
          serve clients. On the host of each, run kedge metadata-quorum backup --config FILE --out FILE, and pass the result with \
-         --from within an hour. If a broker's disks are lost, pass --without-broker ID"
+         --from within an hour. A file from before a broker has stopped does not count. \
+         If a broker's disks are lost, pass --without-broker ID"
     )]
     MissingBrokers(Vec<BrokerId>),
     #[error("Broker {0} is running and follows this metadata log. Remove --without-broker {0}")]

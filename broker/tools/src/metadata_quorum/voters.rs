@@ -12,7 +12,7 @@ use kedge_protocol::{
     messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_raft_voter_request::Listener},
 };
 
-use super::{CLIENT_ID, check, first_answer, reach};
+use super::{check, find_leader};
 use crate::{ToolError, in_file, read_properties};
 
 /// The default `request.timeout.ms` of Kafka's tool.
@@ -48,8 +48,7 @@ pub(super) struct Cluster<'a> {
 impl Cluster<'_> {
     /// Sends the request once, because one without a response may have been carried out.
     async fn send<R: Request>(&self, request: R) -> Result<R::Response, ToolError> {
-        let reach = async |address: &str| reach(self.connector, address, self.endpoint_type, CLIENT_ID).await;
-        let (_, mut node) = first_answer(self.addresses, reach).await?;
+        let (_, mut node) = find_leader(self.connector, self.addresses, self.endpoint_type).await?;
         Ok(node.call(ANY_VERSION, |_| request, CHANGE_TIMEOUT).await?)
     }
 }

@@ -72,6 +72,10 @@ fn two_brokers_are_lost_in_dual_and_all_metadata_logs_in_final() {
     let incomplete = operator.try_recover(&brokers[0].config, &["--without-broker", "2"]);
     assert_eq!(incomplete.exit_code(), Some(1), "broker 3 is missing: {incomplete:?}");
     operator.recover(&brokers[0].config, &["--without-broker", "2", "--without-broker", "3"]);
+    let recovered = subject.controllers.split(',').next().unwrap();
+    for broker in &mut brokers[1..] {
+        broker.config = broker.config.clone().with("controller.quorum.bootstrap.servers", recovered);
+    }
     start_brokers(&mut subject);
     subject.wait_for_state(&["dual"], SOON, |_| ());
     assert_usable(&bootstrap, &mut load, "recovered-in-dual");

@@ -7,7 +7,9 @@ use kedge_controller::{
     election::{ElectLeadersRequest, elect_leaders_and_end_waits},
     log_comparison::{Comparison, LogEnd, Verdict, Waits, compare_logs},
 };
-use kedge_metadata_state::{BrokerId, ErrorCode, TopicIdPartition, image::LeaderRecoveryState};
+use kedge_metadata_state::{
+    BrokerId, ErrorCode, MetadataLogId, Recovery, TopicIdPartition, Uuid, image::LeaderRecoveryState,
+};
 
 use crate::cluster::{Cluster, unclean_elections};
 
@@ -98,6 +100,16 @@ fn only_the_replica_that_left_the_isr_last_is_waited_for() {
     let mut case = Case::after_an_outage(&[3]);
     assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50), (3, 0, 40)]), Err(vec![2]));
     assert_eq!(Case::after_an_outage(&[2]).compare(0, &[(1, 1, 50), (2, 1, 50)]), Ok(1));
+}
+
+#[test]
+fn a_broker_that_a_recovery_has_left_out_is_waited_for_only_after_it_has_registered_again() {
+    for (running, without, expected) in [(&[][..], 2, Ok(1)), (&[], 3, Err(vec![2])), (&[2], 2, Err(vec![2]))] {
+        let mut case = Case::after_an_outage(running);
+        let recovery = Recovery { recovered_offset: 1, start_offset: 1_999, without_brokers: [without].into() };
+        case.cluster.image.features.metadata_log_id = Some(MetadataLogId::recovered(1, Uuid::ZERO, None, &recovery));
+        assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50)]), expected);
+    }
 }
 
 #[test]

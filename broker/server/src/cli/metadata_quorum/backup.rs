@@ -38,7 +38,8 @@ pub(super) fn run(connection: &QuorumConnection, args: &BackupArgs, out: &mut im
     create(&args.out, &backup::encode(&backups))?;
     writeln!(out, "Wrote {}, a backup of cluster {}:", args.out.display(), backups[0].cluster_id)?;
     for backup in &backups {
-        writeln!(out, "  node {}: {}", backup.node_id, preview::summary(backup))?;
+        let role = if backup.broker.is_some() { "broker" } else { "node" };
+        writeln!(out, "  {role} {}: {}", backup.node_id, preview::summary(backup))?;
     }
     Ok(())
 }

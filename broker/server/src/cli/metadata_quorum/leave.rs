@@ -17,7 +17,8 @@ pub(super) struct LeaveArgs {
 }
 
 pub(super) fn run(args: &LeaveArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let node = LocalNode::open_stopped(&args.node, &args.confirmation)?;
+    let mut node = LocalNode::open(&args.node)?;
+    node.keep_stopped(&args.confirmation)?;
     let refused = |reason| ToolError(format!("{reason}.\nNothing was changed."));
     block_on(async { leaving::check(&node.config, &node.cluster_id).await.map_err(refused) })?;
     if !args.confirmation.execute {

@@ -132,23 +132,22 @@ impl LocalNode {
         })
     }
 
-    /// Opens a node that is stopped. With `--execute`, it cannot start until the result is dropped.
-    pub(super) fn open_stopped(args: &NodeArgs, confirmation: &Confirmation) -> Result<LocalNode, ToolError> {
-        let mut node = LocalNode::open(args)?;
-        if let Some(other) = confirmation.cluster.as_ref().filter(|cluster_id| **cluster_id != node.cluster_id) {
+    /// Fails unless the node is stopped. With `--execute`, it cannot start until this value is dropped.
+    pub(super) fn keep_stopped(&mut self, confirmation: &Confirmation) -> Result<(), ToolError> {
+        if let Some(other) = confirmation.cluster.as_ref().filter(|cluster_id| **cluster_id != self.cluster_id) {
             return Err(ToolError(format!(
                 "--cluster is {other}, but this node belongs to cluster {}.",
-                node.cluster_id
+                self.cluster_id
             )));
         }
-        if node.is_running {
-            return Err(ToolError(format!("Node {} is running. Stop it first.", node.config.node_id)));
+        if self.is_running {
+            return Err(ToolError(format!("Node {} is running. Stop it first.", self.config.node_id)));
         }
-        for dir in &node.dirs {
+        for dir in &self.dirs {
             check_owner(&dir.join(META_PROPERTIES))?;
-            node.locks.extend(confirmation.execute.then(|| lock_log_dir(dir)).transpose().map_err(ToolError::new)?);
+            self.locks.extend(confirmation.execute.then(|| lock_log_dir(dir)).transpose().map_err(ToolError::new)?);
         }
-        Ok(node)
+        Ok(())
     }
 
     pub(super) fn controller(&self) -> Result<&KafkaConfig, ToolError> {

@@ -52,7 +52,11 @@ pub(super) fn print_plan(
     }
     print_list("Brokers that are left out. Records that only they have are lost", &request.without_brokers, out)?;
     print_list("Topics that are created from the brokers' logs, without their configs", &findings.created_topics, out)?;
-    print_list("Partitions with newer logs. The most complete replica leads", &findings.newer_partitions, out)?;
+    print_list(
+        "Partitions with newer logs. Every broker with such a log is a replica, and the most complete one leads",
+        &findings.newer_partitions,
+        out,
+    )?;
     print_list("Partitions without their leader's log. The most complete replica leads", &findings.lost_leaders, out)?;
     print_list(
         "Partitions whose whole ISR is lost. The most complete replica leads, and may lack records",
@@ -100,7 +104,9 @@ pub(super) fn print_former_retention(choice: &Choice<'_>, rebuilt: &Rebuilt, out
         }
         writeln!(out)?;
     }
-    Ok(())
+    let created = Vec::from_iter(rebuilt.topics_without_retention.intersection(&rebuilt.findings.created_topics));
+    let keys = KEEP_ALL_RECORDS.map(|(key, _)| key).join(", ");
+    print_list(&format!("\nThe former values of these topics are unknown. Set cleanup.policy, {keys}"), created, out)
 }
 
 /// A migration copies configs without validating them.

@@ -56,8 +56,9 @@ fn refused(reason: impl std::fmt::Display) -> ToolError {
 }
 
 pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let node = LocalNode::open_stopped(&args.node, &args.confirmation)?;
+    let mut node = LocalNode::open(&args.node)?;
     node.controller()?;
+    node.keep_stopped(&args.confirmation)?;
     let request = Request {
         cluster_id: node.cluster_id.clone(),
         without_brokers: args.without_broker.iter().copied().collect(),
@@ -102,19 +103,38 @@ pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut i
 
     preview::print_former_retention(&choice, &rebuilt, out)?;
     out.flush()?;
-    let last_step = match voters {
-        Some(_) => "This controller is the only voter, so add them with add-controller.",
-        None => "A leader is elected when a majority of the voters is running.",
-    };
+    let is_dynamic = voters.is_some();
     let config = node.raft_config();
     let log = RecoveredLog { image: &rebuilt.image, start: rebuilt.start, voters };
     let replaced = recovery::replace(&config, &backup::encode(own_log.as_slice()), Some(log), node.now_ms);
     let replaced = replaced.map_err(in_file(&config.metadata_log_dir))?;
     writeln!(out, "\nThe quorum is recovered. This controller's former files are in {}.", replaced.display())?;
-    writeln!(
-        out,
-        "Start this controller. Then run reset-controller on the others that have a log, and start them all."
-    )?;
+    print_next_steps(&node, is_dynamic, undo::is_migration_open(&rebuilt.image), out)
+}
+
+fn print_next_steps(
+    node: &LocalNode,
+    is_dynamic: bool,
+    is_migrating: bool,
+    out: &mut impl Write,
+) -> Result<(), ToolError> {
+    let voters = &node.controller()?.controller_quorum_voters;
+    writeln!(out, "Start this controller.")?;
+    if !is_dynamic && voters.len() == 1 {
+        return Ok(());
+    }
+    writeln!(out, "Run reset-controller on the other controllers that have a log, and start them.")?;
+    match voters.get(&node.config.node_id).filter(|_| is_migrating && !node.config.is_kraft()) {
+        Some(address) => writeln!(
+            out,
+            "Start those with empty disks with: --override controller.quorum.bootstrap.servers={address}"
+        )?,
+        None => writeln!(out, "Format those with empty disks, and start them.")?,
+    }
+    let last_step = match is_dynamic {
+        true => "This controller is the only voter, so add them with add-controller.",
+        false => "A leader is elected when a majority of the voters is running.",
+    };
     Ok(writeln!(out, "{last_step}")?)
 }
 

@@ -28,8 +28,9 @@ pub(super) struct ResetArgs {
 }
 
 pub(super) fn run(connection: &QuorumConnection, args: &ResetArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let node = LocalNode::open_stopped(&args.node, &args.confirmation)?;
+    let mut node = LocalNode::open(&args.node)?;
     node.controller()?;
+    node.keep_stopped(&args.confirmation)?;
     let mut damage = Vec::new();
     // The command is also for logs that cannot be read.
     let own = node.read_controller(&mut damage).unwrap_or_else(|error| {

@@ -117,7 +117,9 @@ fn add_partitions(image: &mut Image, topic_id: TopicId, logs: &TopicLogs<'_>) {
             continue;
         }
         let (_, next_logs) = logs.range(partition_id..).next().expect("the last one has logs");
-        let replicas = Vec::from_iter(next_logs.keys().copied());
+        let mut replicas = Vec::from_iter(next_logs.keys().copied());
+        // This spreads the preferred leaders.
+        replicas.rotate_left(partition_id.unsigned_abs() as usize % next_logs.len());
         let record = PartitionRecord {
             isr: replicas.clone(),
             replicas,

@@ -37,6 +37,9 @@ fn a_static_quorum_is_recovered_under_a_running_broker_and_old_voters_stay_out()
     cluster.wait_for(3, "reset-controller");
     cluster.start_node(2);
     cluster.assert_has_all_records();
+    let old_voter_first = [3, 1].map(|node_id| cluster.address(node_id)).join(",");
+    let described = kedge(&["metadata-quorum", "--bootstrap-controller", &old_voter_first, "describe", "--status"]);
+    assert!(described.status.success(), "{described:?}");
     cluster.kill(&[3]);
     cluster.documented(3, RESET);
     cluster.start_node(3);

@@ -305,7 +305,9 @@ mod tests {
         });
         apis.serve(0..=2, move |_, _: DescribeQuorumRequest| async move {
             let error = if leader.is_none() { ErrorCode::NONE } else { ErrorCode::NOT_LEADER_OR_FOLLOWER };
-            DescribeQuorumResponse { error_code: error.0, ..Default::default() }.into()
+            let partitions = vec![response::PartitionData { error_code: error.0, ..quorum().partition }];
+            let topics = vec![response::TopicData { partitions, ..Default::default() }];
+            DescribeQuorumResponse { topics, ..Default::default() }.into()
         });
         listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
     }
@@ -314,10 +316,12 @@ mod tests {
     async fn the_leader_is_found_from_any_controller() {
         let leader = controller(None).await;
         let follower = controller(Some(leader.local_address)).await;
-        for asked in [&follower, &leader] {
-            let answer = ask(&connector::plain(), &[asked.local_address.to_string()], CONTROLLERS).await;
-            let (cluster_id, described) = answer.unwrap_or_else(|error| panic!("{error}"));
-            assert_eq!((cluster_id.as_str(), ErrorCode(described.error_code)), ("c", ErrorCode::NONE));
+        let outdated = controller(Some(follower.local_address)).await;
+        for asked in [&[&follower][..], &[&leader], &[&outdated, &follower]] {
+            let addresses = Vec::from_iter(asked.iter().map(|it| it.local_address.to_string()));
+            let answer = find_leader(&connector::plain(), &addresses, CONTROLLERS).await;
+            let (quorum, _) = answer.unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!(quorum.cluster_id, "c");
         }
     }
 

@@ -6,7 +6,7 @@ use super::{
     cluster::{
         BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
     },
-    copy_dir, create_topic, produce, wait_for_text,
+    copy_dir, create_topic, kedge, produce, wait_for_text,
 };
 
 fn assert_refused(cluster: &Cluster, node_id: usize, command: &str, reason: &str) {

@@ -137,7 +137,10 @@ impl Election<'_> {
         }
         let leader = self.most_complete_available();
         let awaited = self.may_have_more_than(leader);
-        let expected = Vec::from_iter(awaited.iter().copied().filter(|replica| !self.is_declared_lost(*replica)));
+        let mut expected = Vec::from_iter(awaited.iter().copied().filter(|replica| !self.is_declared_lost(*replica)));
+        if expected.is_empty() {
+            expected = self.have_reported_more_than(leader);
+        }
         if may_wait && !expected.is_empty() {
             return Err(expected);
         }
@@ -172,6 +175,10 @@ impl Election<'_> {
         if !self.has_enough_reports() {
             return self.silent(&self.holders());
         }
+        self.have_reported_more_than(leader)
+    }
+
+    fn have_reported_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
         let leader_end = self.candidates().find(|(replica, _)| *replica == leader).map(|(_, end)| end);
         self.candidates().filter(|(_, end)| Some(*end) > leader_end).map(|(replica, _)| replica).collect()
     }

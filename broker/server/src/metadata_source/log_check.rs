@@ -39,10 +39,11 @@ impl ExpectedLog {
         };
         let id = image.features.metadata_log_id.as_ref();
         // A combined node that was formatted again may have joined an empty quorum before the recovery.
-        let is_recovered =
-            id.is_some_and(|id| id.origin() == stored.origin() || (self.is_empty && id.recovery().is_some()));
+        if self.is_empty && id.is_some_and(|id| id.recovery().is_some() && id.origin() != stored.origin()) {
+            return true;
+        }
         // Apache Kafka and earlier versions of Kedge do not update the stored ID, for example in a second migration.
-        (is_registered || is_recovered)
+        (is_registered || id.is_some_and(|id| id.origin() == stored.origin()))
             && id.is_none_or(|id| id > stored)
             && image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
@@ -307,7 +308,7 @@ mod tests {
 
     #[test]
     fn only_a_broker_without_partitions_leaves_its_log_for_the_recovery_of_another() {
-        let recovered = "3-recovered;1-first;1-first;5;1000;";
+        let recovered = "1-recovered;0-first;0-first;5;1000;";
         for (is_empty, found, is_accepted) in
             [(true, recovered, true), (false, recovered, false), (true, "3-later", false)]
         {

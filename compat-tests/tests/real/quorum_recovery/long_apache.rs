@@ -12,7 +12,7 @@ use kedge_harness::{
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
     topics::{create_in_sync, topic_id},
 };
-use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID, TestSite};
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
 
 use super::{assert_usable, operator::Operator};
 
@@ -25,8 +25,15 @@ fn builder(site: &TestSite) -> ClusterBuilder<'static> {
     ClusterBuilder::new(site, Route::KRaft, shape).properties(&sessions)
 }
 
+fn lose_disks(handover: &mut Handover, voters: &[KafkaConfig]) {
+    for config in voters {
+        handover.node(node_id(config)).process().kill_hard();
+        fs::remove_dir_all(config.log_dir()).unwrap();
+    }
+}
+
 #[test]
-fn both_kedge_voters_are_lost_while_apache_kafka_leads() {
+fn two_voters_and_then_all_are_lost_while_apache_kafka_leads() {
     let site = TestSite::new("recovery_in_handover").unwrap();
     let cluster = builder(&site).start();
     let bootstrap = cluster.bootstrap();
@@ -40,11 +47,9 @@ fn both_kedge_voters_are_lost_while_apache_kafka_leads() {
 
     let kedge_ids = handover.voter_ids.iter().filter(|id| **id != apache_id);
     let lost: Vec<_> = kedge_ids.map(|id| handover.config(*id).clone()).collect();
-    for config in &lost {
-        handover.node(node_id(config)).process().kill_hard();
-        fs::remove_dir_all(config.log_dir()).unwrap();
-    }
+    lose_disks(&mut handover, &lost);
     handover.node(apache_id).stop();
+    let old_backup = operator.back_up_node(handover.config(apache_id));
     operator.recover(handover.config(apache_id), &[]);
     for controller in operator.start_quorum(handover.config(apache_id), &lost) {
         let id = node_id(&controller.config);
@@ -56,6 +61,13 @@ fn both_kedge_voters_are_lost_while_apache_kafka_leads() {
     let (_, second_changes) = handover.hand_quorum_over();
     handover.replace_with_kedge(1);
     assert_usable(&bootstrap, &mut load, "under-apache-again");
+
+    let voters: Vec<_> = handover.voter_ids.iter().map(|id| handover.config(*id).clone()).collect();
+    lose_disks(&mut handover, &voters);
+    Kedge::format(&site, &voters[0], TEST_CLUSTER_ID, &[]);
+    operator.recover(&voters[0], &["--from", &old_backup]);
+    let _controllers = operator.start_quorum(&voters[0], &voters[1..]);
+    assert_usable(&bootstrap, &mut load, "recovered-again");
     assert_eq!(topic_id(&bootstrap, "under-apache"), id_under_apache);
     first_changes.assert_nothing_is_lost(&bootstrap);
     second_changes.assert_nothing_is_lost(&bootstrap);

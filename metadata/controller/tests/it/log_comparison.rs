@@ -64,6 +64,11 @@ impl Case {
         }
     }
 
+    fn recover_without(&mut self, broker_id: BrokerId) {
+        let recovery = Recovery { recovered_offset: 1, start_offset: 1_999, without_brokers: [broker_id].into() };
+        self.cluster.image.features.metadata_log_id = Some(MetadataLogId::recovered(1, Uuid::ZERO, None, &recovery));
+    }
+
     fn leader(&self) -> BrokerId {
         self.cluster.partition("t", 0).leader
     }
@@ -106,10 +111,17 @@ fn only_the_replica_that_left_the_isr_last_is_waited_for() {
 fn a_broker_that_a_recovery_has_left_out_is_waited_for_only_after_it_has_registered_again() {
     for (running, without, expected) in [(&[][..], 2, Ok(1)), (&[], 3, Err(vec![2])), (&[2], 2, Err(vec![2]))] {
         let mut case = Case::after_an_outage(running);
-        let recovery = Recovery { recovered_offset: 1, start_offset: 1_999, without_brokers: [without].into() };
-        case.cluster.image.features.metadata_log_id = Some(MetadataLogId::recovered(1, Uuid::ZERO, None, &recovery));
+        case.recover_without(without);
         assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50)]), expected);
     }
+}
+
+#[test]
+fn a_lost_broker_does_not_end_the_wait_for_a_longer_log() {
+    let mut case = Case::after_an_outage(&[]);
+    case.cluster.set_partition("t", 0, |partition| partition.previous_isr = Default::default());
+    case.recover_without(3);
+    assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50), (2, 1, 100)]), Err(vec![2]));
 }
 
 #[test]

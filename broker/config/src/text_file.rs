@@ -63,6 +63,6 @@ pub fn read_text(file: &Path) -> io::Result<String> {
 /// The file exists, or cannot be written.
 pub fn create_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    file.write_all(content)?;
-    file.sync_all()
+    // The disk may be full, and a part of the file must not pass for the whole. The first error is the one to report.
+    file.write_all(content).and_then(|()| file.sync_all()).inspect_err(|_| drop(std::fs::remove_file(path)))
 }

@@ -357,6 +357,15 @@ impl Core {
             && undo::zookeeper_connect(&self.image).is_none()
     }
 
+    /// Takes that snapshot, if it is needed. It blocks, so openraft must have stopped.
+    pub(crate) fn snapshot_after_undo(&mut self) -> io::Result<()> {
+        if !self.needs_snapshot_after_undo() {
+            return Ok(());
+        }
+        let (image, point) = self.begin_snapshot()?;
+        self.finish_snapshot(snapshot::write(&self.dir, &image, &point, &self.crash)?)
+    }
+
     fn note_index(&mut self) {
         let Some(log_id) = self.applied.log_id else { return };
         if self.index_offsets.len() == INDEX_OFFSETS_MAX {

@@ -48,7 +48,7 @@ pub(crate) struct Newcomer {
     is_closed: Mutex<bool>,
 }
 
-fn says_something(last_log_id: Option<LogId>) -> bool {
+pub(crate) fn says_something(last_log_id: Option<LogId>) -> bool {
     last_log_id.is_some_and(|log_id| log_id.index > FORMING_INDEX)
 }
 

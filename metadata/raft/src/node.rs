@@ -419,6 +419,10 @@ impl RaftNode {
             }
             return Ok(rpc::refused("the receiver has another metadata log"));
         }
+        if matches!(rpc, RaftRpc::Append | RaftRpc::Snapshot) {
+            let is_log_empty = || self.openraft().is_some_and(|voter| voter.has_empty_log());
+            self.inner.other_logs.note_leader(&address.senders_log, is_log_empty);
+        }
         if let (Some(_), Some(voter)) = (address.senders_log.id(), self.openraft()) {
             voter.newcomer.note_existing_quorum().map_err(|error| error.to_string())?;
         }

@@ -214,6 +214,10 @@ impl OpenraftVoter {
         }
     }
 
+    pub(crate) fn has_empty_log(&self) -> bool {
+        self.newcomer.holds_back() && !newcomer::says_something(self.wal.last_log_id())
+    }
+
     /// Whether this node belongs to a dynamic quorum, or waits to join one.
     pub(crate) fn is_dynamic(&self) -> bool {
         self.config.voter_ids.is_empty() || self.leadership.members().is_dynamic()
@@ -279,7 +283,8 @@ impl OpenraftVoter {
                     return Ok(rpc::answered(&()));
                 }
                 validation::append_request(&request, address.from).map_err(text)?;
-                let has_caught_up = newcomer::completes_the_log(&request);
+                // Empty voters vote for a log that was just recovered, so no other voter may lead while this leader could still claim that.
+                let has_caught_up = newcomer::completes_the_log(&request) && !address.senders_log.is_just_recovered();
                 elections.heard_leader(raft, request.vote.leader_id().term);
                 let sent = request.entries.iter().map(|entry| entry.log_id);
                 self.check_history(&request.vote, sent.chain(request.prev_log_id).chain(request.leader_commit))?;
@@ -294,7 +299,8 @@ impl OpenraftVoter {
                 let request = rpc::read_vote(body).map_err(text)?;
                 validation::senders_vote(&request.vote, address.from, false).map_err(text)?;
                 if let Some(reason) = newcomer.refuses(&request).filter(|_| !address.senders_log.is_just_recovered()) {
-                    return Err(reason);
+                    // The candidate asks again and again, and this voter has logged the reason when it started.
+                    return Ok(rpc::refused(&reason));
                 }
                 if self.is_former_voter(address, &request) {
                     return Ok(rpc::not_a_voter());
@@ -363,6 +369,7 @@ impl OpenraftVoter {
     /// Nothing writes to its directory after this returns.
     pub(crate) async fn shutdown(&self) {
         self.stop().await;
+        self.snapshot_after_undo().await;
         if let Err(error) = self.shared.core().write_applied() {
             tracing::warn!(%error, "cannot write the file kedge-applied at shutdown; the next start replays more of the Raft log");
         }
@@ -372,6 +379,7 @@ impl OpenraftVoter {
     /// Stops the voter for a change of its mode. The controller runtime ends its term, and keeps running.
     pub(crate) async fn step_aside(&self) {
         self.stop().await;
+        self.snapshot_after_undo().await;
         let controller_epoch = self.status().epoch;
         self.shared.core().tell(Observed::Deposed { controller_epoch });
         self.close_files().await;
@@ -389,6 +397,14 @@ impl OpenraftVoter {
         self.leadership.shutting_down.store(true, Ordering::Relaxed);
         self.tasks.stop().await;
         stop_consensus(&self.raft).await;
+    }
+
+    /// Apache Kafka may be the next to use the directory, before the periodic check has seen that an undo has ended.
+    async fn snapshot_after_undo(&self) {
+        let _built = self.shared.building.lock().await;
+        if let Err(error) = self.shared.core().snapshot_after_undo() {
+            tracing::error!(%error, "cannot write the snapshot that Apache Kafka needs after an undo");
+        }
     }
 
     /// Locks out the writers that cannot be joined: RPC handlers and openraft's state machine tasks.

@@ -49,11 +49,40 @@ impl SendersLog {
     }
 }
 
-/// The controllers whose last request came from another log. They send several a second, and each is logged once.
+/// The leaders from which this process has had requests.
 #[derive(Default)]
-pub(crate) struct OtherLogs(Mutex<BTreeSet<i32>>);
+enum Leaders {
+    #[default]
+    None,
+    /// The voter's log was empty before the first request, and all of them have named this ID.
+    OfOneLog(MetadataLogId),
+    Any,
+}
+
+#[derive(Default)]
+pub(crate) struct OtherLogs {
+    /// The controllers whose last request came from another log. They send several a second, and each is logged once.
+    reported: Mutex<BTreeSet<i32>>,
+    leaders: Mutex<Leaders>,
+}
 
 impl OtherLogs {
+    /// Notes a leader's request before Raft gets it.
+    pub(crate) fn note_leader(&self, of_leader: &SendersLog, is_log_empty: impl FnOnce() -> bool) {
+        let mut leaders = self.leaders.lock();
+        *leaders = match (&*leaders, of_leader.id()) {
+            (Leaders::None, Some(id)) if is_log_empty() => Leaders::OfOneLog(id.clone()),
+            (Leaders::OfOneLog(only), Some(id)) if only == id => return,
+            _ => Leaders::Any,
+        };
+    }
+
+    /// Whether all of this voter's entries come from that log. They may still have a former ID of it, because an earlier version of
+    /// Kedge deletes the ID when it copies ZooKeeper.
+    fn is_copy_of(&self, id: &MetadataLogId) -> bool {
+        matches!(&*self.leaders.lock(), Leaders::OfOneLog(only) if only == id)
+    }
+
     /// Fails if the two logs are known to differ.
     pub(crate) fn check(
         &self,
@@ -62,15 +91,15 @@ impl OtherLogs {
         of_sender: &SendersLog,
     ) -> Result<(), String> {
         let (Some(own), Some(other)) = (own, of_sender.id()) else { return Ok(()) };
-        if own == other {
-            self.0.lock().remove(&sender_id);
+        if own == other || self.is_copy_of(other) {
+            self.reported.lock().remove(&sender_id);
             return Ok(());
         }
         let advice = if own.max(other).recovery().is_some() { ADVICE_AFTER_RECOVERY } else { ADVICE };
         let problem = format!(
             "controller {sender_id} has the metadata log {other}, but this controller has the log {own}. {advice}"
         );
-        if self.0.lock().insert(sender_id) {
+        if self.reported.lock().insert(sender_id) {
             tracing::error!("rejecting Raft requests: {problem}");
         }
         Err(problem)

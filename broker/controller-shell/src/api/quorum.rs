@@ -27,6 +27,7 @@ use kedge_protocol::{
 
 /// Name of the metadata topic; FetchSnapshot uses the name, Fetch the id (`Uuid::ONE`).
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
+const APACHE_SOFTWARE: &str = "apache-kafka-java ";
 /// Bytes of the log in one answer, whatever the request says (Kafka ignores the request's limits, too).
 const FETCH_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Responses name the leader's endpoint from this version on.
@@ -62,6 +63,11 @@ pub trait Quorum: Send + Sync + Debug {
     fn voters(&self) -> Vec<BrokerId>;
     /// The cluster this quorum belongs to.
     fn cluster_id(&self) -> &str;
+    /// Whether an Apache Kafka broker that sends this fetch may have its records from a former log of the cluster. If so, this has
+    /// waited for a while.
+    async fn may_have_former_log(&self, _broker_id: BrokerId, _ask: FetchAsk) -> bool {
+        false
+    }
     /// The finalized `kraft.version`. This method and the next two default to a quorum that is always static.
     fn kraft_version(&self) -> i16 {
         0
@@ -104,6 +110,11 @@ pub(crate) async fn fetch(
         last_fetched_epoch: partition.last_fetched_epoch,
         max_wait_ms: request.max_wait_ms,
     };
+    // Apache Kafka exits on an answer that contradicts its own copy of the log. After this error, it only asks again.
+    let is_apache_kafka = context.client_software.as_ref().is_some_and(|name| name.starts_with(APACHE_SOFTWARE));
+    if is_apache_kafka && quorum.may_have_former_log(replica_id, ask).await {
+        return refused(ErrorCode::BROKER_NOT_AVAILABLE);
+    }
     let (mut verdict, mut records, mut state) = quorum.fetch(replica_id, ask, FETCH_MAX_BYTES);
     if verdict == FetchVerdict::Records && records.is_empty() && request.max_wait_ms > 0 {
         quorum.wait_beyond(ask.fetch_offset, Duration::from_millis(request.max_wait_ms as u64)).await;

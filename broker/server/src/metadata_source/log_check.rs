@@ -73,10 +73,17 @@ fn end_of(stamp: SourceStamp) -> OffsetAndEpoch {
     OffsetAndEpoch { end_offset: stamp.metadata_offset + 1, leader_epoch: stamp.controller_epoch }
 }
 
-/// An earlier version of Kedge does that when it copies ZooKeeper.
-fn deletes_id(record: &Record) -> bool {
-    let Record::Metadata(MetadataRecord::Config(config)) = record else { return false };
-    MetadataLogId::is_changed_by(config) && config.value.is_none()
+/// When an earlier version of Kedge copies ZooKeeper, it deletes the ID, or replaces it with the one that it finds there.
+fn gives_up_id(records: &[Record]) -> bool {
+    let is_copy = || {
+        records.iter().any(|record| {
+        matches!(record, Record::Metadata(MetadataRecord::ZkMigrationState(it)) if it.zk_migration_state == ZkMigrationState::Migration as i8)
+    })
+    };
+    records.iter().any(|record| {
+        let Record::Metadata(MetadataRecord::Config(config)) = record else { return false };
+        MetadataLogId::is_changed_by(config) && (config.value.is_none() || is_copy())
+    })
 }
 
 /// The check of one log, from its beginning.
@@ -192,7 +199,7 @@ impl LogCheck {
     /// Fails if an accepted log continues as one that this broker cannot follow, which takes a controller that cannot be asked for its ID.
     fn note_id(&mut self, event: &SourceEvent) -> Result<(), OtherLog> {
         if let SourceEvent::Records { records, .. } = event
-            && records.iter().any(deletes_id)
+            && gives_up_id(records)
         {
             self.id = None;
         }
@@ -304,6 +311,15 @@ mod tests {
     fn a_log_may_get_another_id_after_its_first_was_deleted() {
         let deletion = event(ConfigRecord { value: None, ..MetadataLogId::from("").to_record() });
         assert!(check().filter(vec![id("2-own"), deletion, id("3-later")]).is_ok());
+    }
+
+    #[test]
+    fn the_copy_of_zookeeper_may_replace_the_id() {
+        let migration = ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 };
+        let records = [MetadataLogId::from("1-stale").to_record().into(), migration.into()].map(Record::Metadata);
+        let mut check = check();
+        check.filter(vec![id("2-own"), SourceEvent::Records { stamp: STAMP, records: records.into() }]).unwrap();
+        assert_eq!(check.accepted_id(), Some(&"1-stale".into()));
     }
 
     #[test]

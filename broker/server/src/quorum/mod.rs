@@ -6,6 +6,7 @@
 //! - [`new_metadata_log`] and [`static_quorum`] refuse a start or an upgrade that would endanger existing data.
 //! - `other_controllers` asks whether the cluster has a metadata log already.
 
+mod former_log;
 pub(crate) mod new_metadata_log;
 mod other_controllers;
 pub(crate) mod raft_connections;

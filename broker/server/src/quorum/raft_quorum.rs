@@ -16,7 +16,7 @@ use kedge_protocol::{ErrorCode, Uuid};
 use kedge_raft::{MetadataLog, RaftNode};
 use tracing::warn;
 
-use super::voters::Voters;
+use super::{former_log::FormerLogBrokers, voters::Voters};
 
 pub(crate) struct RaftQuorum {
     pub(crate) raft: RaftNode,
@@ -24,6 +24,7 @@ pub(crate) struct RaftQuorum {
     pub(crate) cluster_id: String,
     pub(crate) voters: Voters,
     pub(crate) own: (BrokerId, Uuid),
+    pub(crate) former_log_brokers: FormerLogBrokers,
 }
 
 impl std::fmt::Debug for RaftQuorum {
@@ -95,6 +96,10 @@ impl Quorum for RaftQuorum {
 
     fn cluster_id(&self) -> &str {
         &self.cluster_id
+    }
+
+    async fn may_have_former_log(&self, broker_id: BrokerId, ask: FetchAsk) -> bool {
+        !self.voters().contains(&broker_id) && self.former_log_brokers.refuses(&self.log, broker_id, ask).await
     }
 
     fn kraft_version(&self) -> i16 {

@@ -136,11 +136,7 @@ fn write(broker: &Broker, published: &Published) -> io::Result<()> {
 fn replace(dir: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = dir.join(FILE_NAME).with_extension("tmp");
     remove_if_present(&temporary)?;
-    if let Err(error) = create_private_file(&temporary, content) {
-        // The disk may be full.
-        remove_if_present(&temporary)?;
-        return Err(error);
-    }
+    create_private_file(&temporary, content)?;
     fs::rename(&temporary, dir.join(FILE_NAME))?;
     fs::File::open(dir)?.sync_all()
 }

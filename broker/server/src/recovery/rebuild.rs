@@ -7,7 +7,7 @@ mod partitions;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kedge_log::{OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use kedge_coordinator::internal_topics::is_internal;
 use kedge_metadata_state::{
     Image, MetadataLogId, Record, Recovery, Uuid,
     image::{ConfigResourceType, ZkMigrationState},
@@ -89,10 +89,6 @@ pub(crate) fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> R
     let compacted = internal.map(|topic| topic_config(topic, ("cleanup.policy", "compact")));
     let image = image.with_records(kept.chain(compacted)).map_err(|error| Refusal::Invalid(error.to_string()))?;
     Ok(Rebuilt { image, start, findings, topics_without_retention })
-}
-
-fn is_internal(topic: &str) -> bool {
-    [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&topic)
 }
 
 fn topic_config(topic: &str, (key, value): (&str, &str)) -> Record {

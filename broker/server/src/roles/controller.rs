@@ -154,6 +154,7 @@ pub(crate) async fn start(
     let migration = common.controller_threads.adopt(migration).await;
     tasks.push(tokio::spawn(migration.clone().start_on_undo()));
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
+        former_log_brokers: Default::default(),
         raft: raft.clone(),
         log: raft.metadata_log().clone(),
         cluster_id: cluster_id.to_owned(),

@@ -8,6 +8,7 @@ use kedge_metadata_state::{
     Dialect, Image, MetadataVersion, SidecarRecord,
     loader::TransactionBuffer,
     metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
+    undo,
 };
 use kedge_metadata_store::{OffsetAndEpoch, truncation_offset};
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
@@ -53,16 +54,19 @@ struct Replay {
     image: Image,
     transaction: TransactionBuffer,
     size_bytes: u64,
+    /// The image has had the address of an undo, and no snapshot was taken since it was deleted.
+    has_seen_undo: bool,
 }
 
 impl Replay {
     fn from(stable: Committed) -> Replay {
         let transaction = TransactionBuffer::new(stable.point.end_offset);
-        Replay { image: Image::clone(&stable.image), transaction, stable, size_bytes: 0 }
+        Replay { image: Image::clone(&stable.image), transaction, stable, size_bytes: 0, has_seen_undo: false }
     }
 
     fn advance(&mut self, log: &DerivedLog, end_offset: i64) -> io::Result<()> {
         log.for_each_batch(self.transaction.next_offset()..end_offset, |_, batch| {
+            self.has_seen_undo |= undo::zookeeper_connect(&self.image).is_some();
             let (header, voters) = replay_batch(&batch, &mut self.transaction, &mut self.image)?;
             require_static(voters).map_err(invalid)?;
             self.size_bytes += batch.len() as u64;
@@ -227,7 +231,14 @@ impl PassiveLog {
 
     /// Applies the log up to the leader's high watermark.
     pub(crate) fn commit(&mut self, high_watermark: i64) -> io::Result<()> {
-        self.replay.advance(&self.segments, high_watermark)
+        self.replay.advance(&self.segments, high_watermark)?;
+        let Committed { image, point } = self.committed();
+        // Apache Kafka starts from the latest snapshot, and its controller exits when it replays the records of an undo.
+        if self.replay.has_seen_undo && undo::zookeeper_connect(image).is_none() {
+            self.add_snapshot(point.snapshot_id(), &snapshot::checkpoint_bytes(image, point).map_err(invalid)?)?;
+            self.replay.has_seen_undo = false;
+        }
+        Ok(())
     }
 
     /// Cuts off what the leader does not have. `on_leader` is where an epoch ends there.

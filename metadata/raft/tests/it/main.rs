@@ -14,4 +14,5 @@ mod permissions;
 mod recovery;
 mod sidecar_and_copies;
 mod support;
+mod undo;
 mod voters;

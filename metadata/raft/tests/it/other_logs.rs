@@ -7,7 +7,10 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{MetadataLogId, records::MetadataRecord};
+use kedge_metadata_state::{
+    MetadataLogId,
+    records::{ConfigRecord, MetadataRecord},
+};
 use kedge_metadata_store::Unit;
 
 use crate::support::{Cluster, commit, timeouts, topic_unit, unit, until};
@@ -98,4 +101,26 @@ async fn an_empty_voter_that_has_heard_of_the_log_never_forms_a_quorum() {
     cluster.start_node(lost[1]).await;
     tokio::time::sleep(several_elections()).await;
     assert!(cluster.running().iter().all(|node| node.next_offset() == 0));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_voter_copies_a_log_that_had_another_id_before() {
+    let cluster = Cluster::start(&[1, 2, 3]).await;
+    let (leader, store, term) = cluster.crown().await;
+    let follower = leader % 3 + 1;
+    commit(&store, &term, vec![id_unit("first")]).await;
+    // More entries than one request carries.
+    for number in 1..700 {
+        commit(&store, &term, vec![topic_unit(number)]).await;
+    }
+    let deletion = ConfigRecord { value: None, ..MetadataLogId::from("").to_record() };
+    commit(&store, &term, vec![unit(vec![MetadataRecord::Config(deletion).into()])]).await;
+    cluster.converge().await;
+    commit(&store, &term, vec![id_unit("second")]).await;
+    cluster.converge().await;
+    cluster.kill(follower).await;
+    cluster.wipe(follower);
+    let node = cluster.start_node(follower).await;
+    cluster.converge().await;
+    assert_eq!(node.metadata_log().id(), Some("second".into()));
 }

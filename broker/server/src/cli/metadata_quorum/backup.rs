@@ -96,10 +96,6 @@ fn create(path: &Path, content: &[u8]) -> Result<(), ToolError> {
     match create_private_file(path, content) {
         Ok(()) => fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(in_file(dir)),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(in_file(path)("it exists; choose another name")),
-        Err(error) => {
-            // It may not have been created.
-            let _ = fs::remove_file(path);
-            Err(in_file(path)(error))
-        }
+        Err(error) => Err(in_file(path)(error)),
     }
 }

@@ -5,7 +5,10 @@ use std::io::Write;
 use clap::Args;
 use kedge_tools::{ToolError, block_on};
 
-use super::local_node::{Confirmation, LocalNode, NodeArgs};
+use super::{
+    local_node::{Confirmation, LocalNode, NodeArgs},
+    recover::refused,
+};
 use crate::zookeeper_mode::leaving;
 
 #[derive(Debug, Args)]
@@ -19,7 +22,6 @@ pub(super) struct LeaveArgs {
 pub(super) fn run(args: &LeaveArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let mut node = LocalNode::open(&args.node)?;
     node.keep_stopped(&args.confirmation)?;
-    let refused = |reason| ToolError(format!("{reason}.\nNothing was changed."));
     block_on(async { leaving::check(&node.config, &node.cluster_id).await.map_err(refused) })?;
     if !args.confirmation.execute {
         writeln!(

@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use kedge_metadata_state::image::ConfigMap;
 use kedge_migration::plural::counted;
+use kedge_report::view::quoted;
 
 use crate::recovery::{
     backup::Backup,
@@ -107,9 +108,4 @@ pub(super) fn print_former_retention(choice: &Choice<'_>, rebuilt: &Rebuilt, out
     let created = Vec::from_iter(rebuilt.topics_without_retention.intersection(&rebuilt.findings.created_topics));
     let keys = KEEP_ALL_RECORDS.map(|(key, _)| key).join(", ");
     print_list(&format!("\nThe former values of these topics are unknown. Set cleanup.policy, {keys}"), created, out)
-}
-
-/// A migration copies configs without validating them.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

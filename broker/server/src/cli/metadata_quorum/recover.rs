@@ -51,7 +51,7 @@ pub(super) struct RecoverArgs {
     confirmation: Confirmation,
 }
 
-fn refused(reason: impl std::fmt::Display) -> ToolError {
+pub(super) fn refused(reason: impl std::fmt::Display) -> ToolError {
     ToolError(format!("{reason}.\nNothing was changed."))
 }
 

@@ -144,7 +144,7 @@ fn an_old_backup_costs_no_records() {
     assert_eq!(cluster.run(&["get-offsets", "--topic", "newer"]), "newer:0:14\n");
     let configs = || cluster.run(&["configs", "--describe", "--topic", "orders"]);
     assert!(configs().contains(" retention.ms=-1 "));
-    let restore = output.lines().find(|line| line.contains("--topic='orders'")).unwrap().replace('\'', "");
+    let restore = output.lines().find(|line| line.contains("--topic=orders ")).unwrap().replace('\'', "");
     cluster.run(&Vec::from_iter(["configs"].into_iter().chain(restore.split_whitespace().skip(4))));
     wait_for_text("the configs", " retention.ms=600000 ", configs);
 }

@@ -1,4 +1,4 @@
-//! The canary: a client on the active controller that writes records to one partition on each broker, and reads them back.
+//! The canary: a client that writes records to one partition on each broker, and reads them back.
 //!
 //! It uses only Kafka's own APIs, so it works before the copy and with Apache Kafka brokers. This module maintains the topic and
 //! reports the measurements. `partition` is the producer and consumer of one partition. `kedge_migration::canary` has the rules.
@@ -13,10 +13,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, history::CanaryTotals};
-use kedge_migration::{
-    canary::{CanaryReport, REPLICATION_FACTOR, TOPIC, missing_partitions},
-    runtime::MigrationHandle,
-};
+use kedge_migration::canary::{CanaryReport, REPLICATION_FACTOR, TOPIC, missing_partitions};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     clock::SharedClock,
@@ -96,18 +93,23 @@ struct State {
     topic_error: Option<String>,
 }
 
-/// Runs the canary for as long as `migration` wants it.
-pub async fn run(migration: &MigrationHandle, connector: SharedConnector, clock: SharedClock) {
+/// Runs the canary for as long as `brokers` returns their addresses.
+pub async fn run(
+    brokers: impl Fn() -> Option<Vec<String>>,
+    report: impl Fn(CanaryReport),
+    connector: SharedConnector,
+    clock: SharedClock,
+) {
     let canary = Arc::new(Canary { connector, clock, state: Mutex::default(), needs_metadata: Notify::new() });
     let reporting = async {
-        while migration.canary_brokers().is_some() {
+        while brokers().is_some() {
             sleep(REPORT_INTERVAL).await;
-            migration.report_canary(canary.take_report());
+            report(canary.take_report());
         }
     };
     tokio::select! {
         () = reporting => {}
-        never = canary.maintain_topic(migration) => match never {},
+        never = canary.maintain_topic(&brokers) => match never {},
     }
 }
 
@@ -131,13 +133,13 @@ impl Canary {
         }
     }
 
-    async fn maintain_topic(self: &Arc<Self>, migration: &MigrationHandle) -> Infallible {
+    async fn maintain_topic(self: &Arc<Self>, brokers: impl Fn() -> Option<Vec<String>>) -> Infallible {
         let mut running = Running::default();
         // Each round asks another broker, so that one with outdated metadata cannot stall the canary.
         let mut round: usize = 0;
         loop {
             round += 1;
-            let brokers = migration.canary_brokers().unwrap_or_default();
+            let brokers = brokers().unwrap_or_default();
             let result = match round.checked_rem(brokers.len()) {
                 Some(index) => self.refresh(&brokers[index], &mut running).await,
                 None => Err(CanaryError::Unknown("broker")),

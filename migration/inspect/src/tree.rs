@@ -119,13 +119,13 @@ pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result
     read_roots(&ensemble.clone().into(), &[CONSUMERS], time_limit).await
 }
 
-/// The cluster's id and its registered brokers, and nothing else.
+/// The cluster's ID, its registered brokers and its active controller, and nothing else.
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
 pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, InspectError> {
     probe(ensemble).await?;
-    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], time_limit).await
+    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster", "/controller"], time_limit).await
 }
 
 /// The znodes that [`read_tree`] decodes, as they are and with their Stats. It sends no write, not even one that must fail.

@@ -21,6 +21,8 @@ use super::{cluster::Broker, controller_listener::Credentials, layout::Layout, r
 /// The file for `--controller-config`.
 pub const CLIENT_FILE_NAME: &str = "controller-client.properties";
 pub const SECRET_FILE_NAME: &str = "controller-secret.properties";
+/// The name of the config provider that reads a broker's file.
+pub const BROKER_PROVIDER: &str = "brokerfile";
 const PASSWORD_KEY: &str = "password";
 const JAAS: &str = "sasl.jaas.config";
 const SUPER_USERS: &str = "super.users";

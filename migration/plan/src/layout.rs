@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_config::{address, host_and_port, kraft::ControllerListener};
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
+use serde::{Deserialize, Serialize};
 
 use super::{
     cluster::{Cluster, Endpoint},
     controller_listener::{self, Credentials},
     routes::Route,
+    steps::Target,
 };
 
 /// Stands for the broker ID in [`Paths::broker_file`].
@@ -16,7 +18,7 @@ pub const ID: &str = "{id}";
 const FIRST_CONTROLLER_PORT: u16 = 9093;
 
 /// Absolute paths.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Paths {
     pub plan: String,
     pub broker_file: String,
@@ -55,6 +57,7 @@ pub enum LayoutError {
 pub struct Layout<'a> {
     pub cluster: &'a Cluster,
     pub route: Route,
+    pub target: Target,
     pub voters: BTreeMap<BrokerId, String>,
     pub inter_broker: BTreeMap<BrokerId, &'a Endpoint>,
     pub listener: ControllerListener,
@@ -66,6 +69,7 @@ impl<'a> Layout<'a> {
     pub fn new(
         cluster: &'a Cluster,
         route: Route,
+        target: Target,
         voters: Option<BTreeMap<BrokerId, String>>,
         paths: Paths,
     ) -> Result<Layout<'a>, LayoutError> {
@@ -107,7 +111,7 @@ impl<'a> Layout<'a> {
         if let Some(text) = of_cluster.chain(addresses).chain(of_listeners).find(|text| !is_plain(text)) {
             return Err(LayoutError::UnsafeText(text.clone()));
         }
-        Ok(Layout { cluster, route, voters, inter_broker, listener, credentials, paths })
+        Ok(Layout { cluster, route, target, voters, inter_broker, listener, credentials, paths })
     }
 
     /// As in `controller.quorum.voters`.
@@ -118,6 +122,18 @@ impl<'a> Layout<'a> {
     /// The voters that are not brokers.
     pub fn separate_controllers(&self) -> Vec<BrokerId> {
         self.voters.keys().copied().filter(|id| !self.cluster.brokers.contains_key(id)).collect()
+    }
+
+    /// Whether a node runs Apache Kafka throughout a live migration.
+    pub fn keeps_apache_kafka(&self, node_id: BrokerId) -> bool {
+        self.route == Route::ApacheBrokers
+            && self.cluster.brokers.get(&node_id).is_some_and(|it| it.apache_release.is_some())
+    }
+
+    /// The `--release-version` of the controllers, if a broker does not support the default.
+    pub fn release_version(&self) -> Option<&'static str> {
+        let oldest = self.cluster.brokers.values().filter_map(|broker| broker.apache_release).min()?;
+        (self.route == Route::ApacheBrokers && oldest < Release(3, 9)).then_some("3.7")
     }
 
     pub fn host(&self, node_id: BrokerId) -> String {

@@ -2,8 +2,8 @@
 //! decides what they contain.
 //!
 //! Start with [`cluster`], the input, and [`routes`], which compares the routes and recommends one. [`refusals`] finds settings that Kedge
-//! cannot run, [`layout`] places the voters, and `controller_listener` secures them. [`files`] and [`runbook`] produce what `--out`
-//! writes, and [`screen`] what is printed.
+//! cannot run, [`layout`] places the voters, and `controller_listener` secures them. [`steps`] lists what has to be done.
+//! [`files`], [`procedure`] and [`runbook`] produce what `--out` writes, and [`screen`] what is printed.
 
 pub mod cluster;
 pub mod controller_listener;
@@ -11,9 +11,11 @@ pub mod controller_listener;
 pub mod example_clusters;
 pub mod files;
 pub mod layout;
+pub mod procedure;
 pub mod refusals;
 pub mod routes;
 pub mod runbook;
 pub mod screen;
+pub mod steps;
 #[cfg(test)]
 mod tests;

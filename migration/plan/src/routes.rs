@@ -11,14 +11,14 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_report::{exit_code::Exit, format::thousands};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{cluster::Cluster, controller_listener};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Route {
     /// Keep the Apache Kafka brokers, with separate Kedge controllers.

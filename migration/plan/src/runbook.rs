@@ -15,6 +15,7 @@ use super::{
     files::{CLIENT_FILE_NAME, Files, SECRET_FILE_NAME, additions_file_name},
     layout::Layout,
     routes::{Plan, Route},
+    steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName},
 };
 
 pub const FILE_NAME: &str = "runbook.md";
@@ -22,8 +23,6 @@ pub const FILE_NAME: &str = "runbook.md";
 const BOOTSTRAP_SERVERS: usize = 3;
 const CONTROLLERS: &str = "--bootstrap-controller \"$CONTROLLERS\"";
 const EXECUTE: &str = "--execute --cluster \"$CLUSTER\"";
-/// With fewer voters, the quorum has no majority while one of them restarts.
-const FAULT_TOLERANT_VOTERS: usize = 3;
 
 /// What a node is started as.
 #[derive(Clone, Copy, Debug)]
@@ -48,19 +47,23 @@ struct Runbook<'a> {
     layout: &'a Layout<'a>,
     files: &'a Files,
     text: String,
-    steps: usize,
     phase: &'static str,
     /// The mark of commands that apply only to one outcome of an earlier command.
     condition: String,
 }
 
 pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
-    let mut book = Runbook { layout, files, text: String::new(), steps: 0, phase: "prepare", condition: String::new() };
+    let mut book = Runbook { layout, files, text: String::new(), phase: "prepare", condition: String::new() };
     book.introduction(plan);
     book.preparations(plan);
+    for (number, step) in (1..).zip(steps::steps(layout)) {
+        book.heading(&format!("{number}. {} (`{}`)", step.name.title(), step.name));
+        book.step(&step);
+    }
+    book.phase = "back";
     match layout.route {
-        Route::Offline => book.offline(),
-        _ => book.live(),
+        Route::Offline => book.cancel(),
+        _ => book.roll_back(),
     }
     book.text
 }
@@ -75,6 +78,10 @@ impl Runbook<'_> {
             route.route.name(),
             route.summary
         ));
+        self.say(
+            "`kedge migrate run` executes these steps for you, and `docs/run.md` explains it. Use either that command or \
+             this runbook, because they keep the new files in different places.",
+        );
         let downtime = &route.downtime;
         let handover = route.handover_restarts().map(|it| format!("\n- To end on Apache Kafka 4: another {it}"));
         let handover = handover.unwrap_or_default();
@@ -214,9 +221,39 @@ impl Runbook<'_> {
         self.say(&format!("## {title}"));
     }
 
-    fn step(&mut self, title: &str) {
-        self.steps += 1;
-        self.heading(&format!("{}. {title}", self.steps));
+    fn step(&mut self, step: &Step) {
+        let nodes = step.nodes.as_slice();
+        self.phase = match step.name {
+            StepName::Migrate | StepName::StopBrokers => "migrate",
+            StepName::KraftBrokers | StepName::Finalize | StepName::StartKraft => "finish",
+            StepName::ConvertFiles => "handover",
+            _ => self.phase,
+        };
+        match step.name {
+            StepName::Rehearse => self.rehearse(),
+            StepName::StartControllers => self.start_controllers(nodes),
+            StepName::FirstBroker => self.restart_first_broker(nodes[0]),
+            StepName::OtherBrokers => self.restart_other_brokers(&nodes[1..]),
+            StepName::Prepare => self.make_brokers_voters(),
+            StepName::Migrate => self.migrate(),
+            StepName::KraftBrokers => self.restart_in_kraft_mode(nodes),
+            StepName::Finalize => self.finalize(),
+            StepName::ConvertFiles => self.convert_files(nodes),
+            StepName::ReplaceBrokers => self.replace_brokers(nodes),
+            StepName::OnlyVoter => self.replace_only_voter(nodes[0]),
+            StepName::FirstVoter => self.replace_first_voter(nodes),
+            StepName::Handover => self.hand_over(),
+            StepName::OtherVoters => self.replace_other_voters(nodes),
+            StepName::UpgradeFeatures => self.upgrade_features(nodes[0]),
+            StepName::CheckBrokers => self.check_brokers(nodes),
+            StepName::StopBrokers => self.stop_brokers(nodes),
+            StepName::Export => self.export(nodes[0]),
+            StepName::Adopt => self.adopt(nodes),
+            StepName::StartKraft => {
+                let is_apache = step.restart.is_some_and(|restart| restart.to == Setup::Apache4);
+                self.start_converted_nodes(nodes, if is_apache { Program::Apache4 } else { Program::Kedge });
+            }
+        }
     }
 
     /// Begins the commands for one node's host.

@@ -32,7 +32,9 @@ pub fn screen(plan: &Plan) -> String {
     text.extend(plan.to_do.iter().map(|to_do| view::wrapped("to do    ", &to_do.replace('`', ""))));
     let next = match plan.written.is_empty() {
         _ if plan.is_blocked() => "Fix the obstacles and the blocking problems, and run this command again.",
-        false => "Read runbook.md, and follow it.",
+        false => {
+            "Check inventory.properties, and pass the directory to kedge migrate run. Or follow runbook.md by hand."
+        }
         true if plan.route.has_separate_controllers() => {
             "For a runbook, add --out DIR, and --voters ID@HOST:PORT,... with three new controllers."
         }

@@ -64,7 +64,8 @@ fn layout<'a>(cluster: &'a Cluster, route: Route, voters: &str) -> Result<Layout
         command_config: None,
         login_options: Vec::new(),
     };
-    Layout::new(cluster, route, Some(quorum_voters(voters).unwrap()), paths).map_err(|error| error.to_string())
+    Layout::new(cluster, route, Default::default(), Some(quorum_voters(voters).unwrap()), paths)
+        .map_err(|error| error.to_string())
 }
 
 fn files_of(layout: &Layout<'_>, broker_file: Option<&str>) -> Result<Files, NeedsBrokerFile> {

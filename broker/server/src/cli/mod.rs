@@ -219,7 +219,11 @@ pub fn main() -> ExitCode {
         Command::LeaderElection(args) => tool(|out| leader_election::run(&args, out)),
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),
-        Command::Migrate(command) => migrate::main(&command, kedge_controller_shell::crash_points::hit),
+        Command::Migrate(command) => {
+            // `run` keeps several connections open for each node.
+            crate::descriptors::raise_limit();
+            migrate::main(&command, kedge_controller_shell::crash_points::hit)
+        }
         Command::SafeToRestart(args) => migrate::main(&MigrateCommand::SafeToRestart(args), |_| ()),
         Command::Handover(command) => handover::main(&command),
         Command::Explain(args) => tool(|out| explain::run(&args, out)),

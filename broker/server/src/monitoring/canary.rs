@@ -18,8 +18,10 @@ pub(crate) async fn run_when_wanted(mut controller: CurrentController, connector
             Err(_) => return,
         };
         if let Some(migration) = migration.filter(|migration| migration.canary_brokers().is_some()) {
+            let brokers = || migration.canary_brokers();
+            let report = |report| migration.report_canary(report);
             tokio::select! {
-                () = kedge_inspect::canary::run(&migration, connector.clone(), clock.clone()) => {}
+                () = kedge_inspect::canary::run(brokers, report, connector.clone(), clock.clone()) => {}
                 // A broker has lost its controller role.
                 Ok(()) = controller.changed() => {}
             }

@@ -8,7 +8,7 @@
 
 mod check;
 mod command;
-mod quorum;
+pub(crate) mod quorum;
 mod status;
 
 use std::{process::ExitCode, time::Duration};

@@ -25,15 +25,15 @@ pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<An
 }
 
 /// The quorum, and how to reach its voters.
-pub(super) struct Quorum {
+pub(crate) struct Quorum {
     pub(super) connector: SharedConnector,
-    pub(super) cluster_id: String,
+    pub(crate) cluster_id: String,
     pub(super) addresses: BTreeMap<BrokerId, String>,
 }
 
 /// The voters' answers to one round of queries.
-pub(super) struct Survey {
-    pub(super) voters: Voters,
+pub(crate) struct Survey {
+    pub(crate) voters: Voters,
     pub(super) log_end_offsets: BTreeMap<BrokerId, i64>,
     /// The answer of each Kedge voter.
     pub(super) facts: BTreeMap<BrokerId, VoterFacts>,
@@ -41,7 +41,7 @@ pub(super) struct Survey {
 
 impl Quorum {
     /// Gets the cluster ID and the voters from the first controller that answers.
-    pub(super) async fn find(places: &Places) -> Result<Quorum, ToolError> {
+    pub(crate) async fn find(places: &Places) -> Result<Quorum, ToolError> {
         places.find_controllers()?;
         let connector = places.logins.controllers.clone();
         let mut reasons = Vec::new();
@@ -61,7 +61,7 @@ impl Quorum {
     }
 
     /// Asks all voters at once.
-    pub(super) async fn survey(&self) -> Survey {
+    pub(crate) async fn survey(&self) -> Survey {
         let asked = self.addresses.iter().map(async |(id, address)| (*id, ask(&self.connector, address).await));
         let mut voters = BTreeMap::new();
         let mut log_end_offsets = BTreeMap::new();

@@ -7,6 +7,18 @@ pub(super) const PLAN: &str = r"Examples:
 
 Exit codes: 0 the route is possible, 2 possible with warnings, 3 blocked, 4 could not read the cluster or write the files.";
 
+pub(super) const RUN: &str = r"Examples:
+  # Check the hosts, and show the steps
+  kedge migrate run plan
+  # Migrate, or continue after an interruption
+  kedge migrate run plan --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
+  # Return to the original programs and files
+  kedge migrate run plan --back --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
+
+Without --command-config and --controller-config, it uses the files of the plan.
+
+Exit codes: 0 done or possible, 3 refused or paused by a failure, 4 unknown outcome, 5 a step needs approval. It is always safe to repeat.";
+
 pub(super) const REHEARSE: &str = "Examples:
   kedge migrate rehearse --zookeeper zk1:2181/kafka
   kedge migrate rehearse --from /etc/kafka/server.properties --json

@@ -94,7 +94,7 @@ fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
-fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
+pub(super) fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
     for dir in &file.log_dirs {
         let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
         if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {

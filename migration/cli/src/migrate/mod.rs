@@ -1,6 +1,6 @@
 //! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
-//! - [`plan`] recommends a route, and writes its runbook. [`rehearse`] migrates a copy of the znodes.
+//! - [`plan`] recommends a route, and writes its steps, which [`mod@run`] executes. [`rehearse`] migrates a copy of the znodes.
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
 //! - [`safe_to_restart`] says whether a node can be restarted now.
 //! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_commands`].
@@ -28,6 +28,7 @@ pub mod prepare;
 pub mod rehearse;
 pub mod report;
 pub mod role_commands;
+pub mod run;
 pub mod safe_to_restart;
 pub mod status;
 pub mod verify;
@@ -75,6 +76,13 @@ pub enum MigrateCommand {
     /// Recommends a route from ZooKeeper to KRaft, and writes a runbook for this cluster. Changes nothing.
     #[command(after_help = help::PLAN)]
     Plan(plan::PlanArgs),
+    /// Executes a plan: restarts the nodes on their hosts, and migrates the cluster. Without --execute, only checks the
+    /// hosts and shows the steps.
+    #[command(after_help = help::RUN)]
+    Run(run::RunArgs),
+    /// Acts for kedge migrate run on the host of one node.
+    #[command(hide = true)]
+    Host,
     /// Runs a migration, a rollback and a finalization on a copy of the cluster's znodes. Changes nothing.
     #[command(after_help = help::REHEARSE)]
     Rehearse(rehearse::RehearseArgs),
@@ -331,6 +339,13 @@ impl MigrateCommand {
 
 /// Runs a command, and returns the exit code of the process. Tests can end the process in `crash_point`.
 pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
+    match command {
+        MigrateCommand::Run(args) => return run::main(args).code().into(),
+        MigrateCommand::Host => {
+            return kedge_run::host::serve(run::tasks::perform).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+        }
+        _ => {}
+    }
     let (confirmation, _) = command.change_options();
     if confirmation.is_some_and(|confirmation| confirmation.execute) {
         crate::interrupt::explain_on_interrupt("kedge migrate status");
@@ -364,6 +379,9 @@ async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Wri
 async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match command {
         MigrateCommand::Plan(args) => plan::run(args, out).await,
+        MigrateCommand::Run(_) | MigrateCommand::Host => {
+            unreachable!("they block, so main runs them without a runtime")
+        }
         MigrateCommand::Rehearse(args) => rehearse::run(args, out).await,
         MigrateCommand::SafeToRestart(args) => safe_to_restart::run(args, out).await,
         MigrateCommand::Monitor(args) => monitor::run(args, out).await,

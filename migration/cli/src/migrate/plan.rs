@@ -14,18 +14,21 @@ use clap::Args;
 use kedge_config::{Properties, create_private_file, kraft::NodeFile, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
-use kedge_net::random::random_bytes;
+use kedge_net::random::{random_bytes, random_uuid};
 use kedge_plan::{
     cluster::Cluster,
     files,
     files::{Inputs, Login},
     layout,
     layout::{Layout, Paths},
+    procedure::{self, Procedure},
     refusals,
     routes::{Plan, Route},
     runbook, screen,
+    steps::Target,
 };
 use kedge_report::exit_code::{CheckReport, Exit};
+use kedge_run::inventory;
 use kedge_security::{Secret, sasl::jaas::jvm_property};
 use kedge_tools::{ToolError, in_file, read_properties};
 
@@ -49,7 +52,10 @@ pub struct PlanArgs {
     /// Plans this route instead of the recommended one.
     #[arg(long, value_name = "ROUTE")]
     route: Option<Route>,
-    /// Writes runbook.md and the nodes' files into this directory, which must be new or empty.
+    /// What the cluster runs at the end.
+    #[arg(long, value_name = "PROGRAM", value_enum, default_value_t)]
+    to: Target,
+    /// Writes the plan for kedge migrate run, its inventory, runbook.md and the nodes' files into this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// The future controllers, as in controller.quorum.voters. Required for the routes with separate controllers. For
@@ -105,7 +111,7 @@ fn write_files(
         command_config: command_config.as_deref().map(absolute).transpose()?,
         login_options: login_options(&jvm_options())?,
     };
-    let layout = Layout::new(cluster, plan.route, args.voters.clone(), paths).map_err(ToolError::new)?;
+    let layout = Layout::new(cluster, plan.route, args.to, args.voters.clone(), paths).map_err(ToolError::new)?;
     for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
         comparison.set_separate_controllers(layout.separate_controllers().len());
     }
@@ -114,6 +120,11 @@ fn write_files(
     let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
     let runbook = runbook::runbook(&layout, plan, &files);
     files.texts.insert(runbook::FILE_NAME.to_owned(), runbook);
+    let procedure = Procedure::new(&layout, &files, random_uuid().to_string());
+    files.texts.insert(inventory::FILE_NAME.to_owned(), inventory::template(&procedure));
+    files
+        .texts
+        .insert(procedure::FILE_NAME.to_owned(), serde_json::to_string_pretty(&procedure).map_err(ToolError::new)?);
 
     std::fs::create_dir_all(directory)
         .map_err(|error| in_file(directory)(format!("cannot create the directory: {error}")))?;

@@ -48,11 +48,21 @@ pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<Exit,
         return command::refused(&[problem], out);
     }
     let report = Report::new(&status, KEDGE_VERSION, SystemClock.now_ms());
-    // Nothing is replaced unless both files could be signed.
+    let files = [(".html", report.to_html()), (".json", report.to_json())];
+    write_signed(files.map(|(suffix, text)| (with_suffix(&name, suffix), text)), args.sign.as_deref(), out)?;
+    Ok(Exit::Success)
+}
+
+/// Nothing is replaced unless all files could be signed.
+pub(super) fn write_signed(
+    texts: impl IntoIterator<Item = (PathBuf, String)>,
+    key: Option<&Path>,
+    out: &mut impl std::io::Write,
+) -> Result<(), ToolError> {
     let mut files = Vec::new();
-    for (suffix, text) in [(".html", report.to_html()), (".json", report.to_json())] {
-        let signature = args.sign.as_deref().map(|key| sign(key, &text)).transpose()?;
-        files.push((with_suffix(&name, suffix), text, signature));
+    for (path, text) in texts {
+        let signature = key.map(|key| sign(key, &text)).transpose()?;
+        files.push((path, text, signature));
     }
     for (path, text, signature) in files {
         let signature_path = with_suffix(&path, ".sig");
@@ -69,7 +79,7 @@ pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<Exit,
             writeln!(out, "wrote    {}", view::printable(path.display()))?;
         }
     }
-    Ok(Exit::Success)
+    Ok(())
 }
 
 async fn status_with_hashes(controllers: &Controllers) -> Result<MigrationStatus, ToolError> {

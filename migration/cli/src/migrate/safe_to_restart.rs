@@ -17,7 +17,7 @@ use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
-use self::verdict::{Facts, Partition, Verdict};
+use self::verdict::{Facts, Partition, Quorum, Verdict};
 use crate::{
     logins::{LoginArgs, Logins},
     output::print_json,
@@ -66,7 +66,8 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
     let began = Instant::now();
     let mut last_reason = String::new();
     let verdict = loop {
-        let checked = match check(args, &logins, &brokers, &controllers).await.transpose() {
+        let facts = read_facts(args.node_id, &logins, &brokers, Some(&controllers)).await;
+        let checked = match facts.map(|facts| facts.verdict(args.accept_downtime)).transpose() {
             Some(checked) => checked,
             None => return Err(unknown_node(args.node_id)),
         };
@@ -93,26 +94,28 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
     Ok(if verdict.is_safe { Exit::Success } else { Exit::Blocked })
 }
 
-/// None if the cluster does not know the node.
-async fn check(
-    args: &SafeToRestartArgs,
+/// With an empty list of controllers, the brokers are asked for the quorum. With None, the quorum is left out.
+pub(super) async fn read_facts(
+    node_id: BrokerId,
     logins: &Logins,
     brokers: &[String],
-    controllers: &[String],
-) -> Result<Option<Verdict>, ToolError> {
-    let node_id = args.node_id;
+    controllers: Option<&[String]>,
+) -> Result<Facts, ToolError> {
     let cluster = partitions::Cluster::connect(&logins.brokers, brokers, node_id).await?;
     // The quorum takes a second to measure, so the partitions come last and are the more recent.
-    let quorum = quorum::read(logins, &cluster, controllers, node_id).await?;
+    let quorum = match controllers {
+        Some(controllers) => quorum::read(logins, &cluster, controllers, node_id).await?,
+        None => Quorum::None,
+    };
     let broker = cluster.read_broker(node_id).await?;
-    Ok(Facts { node_id, broker, quorum }.verdict(args.accept_downtime))
+    Ok(Facts { node_id, broker, quorum })
 }
 
 fn unknown_node(node_id: BrokerId) -> ToolError {
     ToolError(format!("the cluster has no node {node_id}; if it is a controller, pass --bootstrap-controller"))
 }
 
-fn screen(verdict: &Verdict) -> String {
+pub(super) fn screen(verdict: &Verdict) -> String {
     let node_id = verdict.node_id;
     let mut text = match verdict.is_safe {
         true => format!("Node {node_id} is safe to restart.\n"),

@@ -6,53 +6,36 @@
 use kedge_metadata_state::BrokerId;
 
 use super::{CONTROLLERS, EXECUTE, FAULT_TOLERANT_VOTERS, Program, Runbook, live::HOW_TO_RESTART, quoted};
-use crate::{files::controller_file_name, routes::Route};
+use crate::files::controller_file_name;
 
 const HOW_TO_REPLACE_A_VOTER: &str = "After the stop, wait until the process has exited. Kedge must shut down cleanly: after a \
     crash or `kill -9`, start and stop it once more. Where a step lists under-replicated partitions, repeat that command \
     until it prints nothing.";
 
 impl Runbook<'_> {
-    pub(super) fn hand_over(&mut self) {
-        let layout = self.layout;
-        self.phase = "handover";
-        let voters: Vec<BrokerId> = layout.voters.keys().copied().collect();
-        let runs_kedge =
-            |id: &BrokerId| layout.route != Route::ApacheBrokers || layout.cluster.brokers[id].apache_release.is_none();
-        let brokers = layout.cluster.brokers.keys().copied().filter(|id| runs_kedge(id) && !voters.contains(id));
-        let brokers: Vec<BrokerId> = brokers.collect();
-
-        self.step("Write the files for Apache Kafka 4");
+    pub(super) fn convert_files(&mut self, nodes: &[BrokerId]) {
         self.say(
             "**To stay on Kedge, stop here.** The remaining steps replace Kedge with Apache Kafka 4, which needs Java 17 \
              and rejects clients older than Kafka 2.1. `docs/apache-4.md` explains them, and the way back to Kedge. Write \
              all files now: this command needs an active Kedge controller.",
         );
-        for &node_id in brokers.iter().chain(&voters) {
+        for &node_id in nodes {
             let (present, new) = self.handover_files(node_id);
             self.on(node_id);
             let arguments = format!("handover check {CONTROLLERS} \\\n    --from {present} --write {new}");
             self.kedge_with_controllers("exit=0,2", &arguments);
         }
-        if !brokers.is_empty() {
-            self.step("Replace the Kedge brokers that are not voters");
-            self.say(HOW_TO_RESTART);
-            for &broker_id in &brokers {
-                self.replace(broker_id);
-            }
+        if self.layout.voters.len() == FAULT_TOLERANT_VOTERS - 1 {
+            self.say(
+                "A quorum of two voters cannot be handed over. Add a third one as `docs/controllers.md` describes, \
+                 and continue with `docs/apache-4.md`.",
+            );
         }
-        match voters[..] {
-            [only] => self.replace_only_voter(only),
-            _ if voters.len() < FAULT_TOLERANT_VOTERS => {
-                self.say(
-                    "A quorum of two voters cannot be handed over. Add a third one as `docs/controllers.md` describes, \
-                     and continue with `docs/apache-4.md`.",
-                );
-                return;
-            }
-            _ => self.replace_voters(&voters),
-        }
-        self.upgrade_features(voters[0]);
+    }
+
+    pub(super) fn replace_brokers(&mut self, brokers: &[BrokerId]) {
+        self.say(HOW_TO_RESTART);
+        brokers.iter().for_each(|broker_id| self.replace(*broker_id));
     }
 
     /// The file that a Kedge node runs with, and the one for Apache Kafka 4, both quoted for the shell.
@@ -73,16 +56,14 @@ impl Runbook<'_> {
         self.restart(node_id, Program::Kedge, Program::Apache4, &file);
     }
 
-    fn replace_only_voter(&mut self, node_id: BrokerId) {
-        self.step("Replace the voter");
+    pub(super) fn replace_only_voter(&mut self, node_id: BrokerId) {
         self.say(&format!("Metadata cannot change until Apache Kafka has started. {HOW_TO_REPLACE_A_VOTER}"));
         self.replace(node_id);
         self.wait_for_voter(node_id, "leader");
     }
 
-    fn replace_voters(&mut self, voters: &[BrokerId]) {
+    pub(super) fn replace_first_voter(&mut self, voters: &[BrokerId]) {
         let candidates = &voters[..2];
-        self.step("Release one voter, and replace it");
         self.say(&format!(
             "Only a follower can be released. If voter {} is the leader, the first command is refused, and the second \
              one releases voter {}. Until the next step, metadata changes may stop if another voter fails.",
@@ -101,12 +82,14 @@ impl Runbook<'_> {
             self.wait_for_voter(node_id, "follower");
         }
         self.condition.clear();
+    }
 
-        self.step("Make Apache Kafka the leader");
+    pub(super) fn hand_over(&mut self) {
         self.say("Metadata changes pause for one election.");
         self.kedge_with_controllers("", &format!("handover start {CONTROLLERS} {EXECUTE}"));
+    }
 
-        self.step("Replace the other voters");
+    pub(super) fn replace_other_voters(&mut self, voters: &[BrokerId]) {
         self.say(
             "Skip the voter that was released. **Until a second voter runs Apache Kafka, no other voter can take over if \
              the leader fails.**",
@@ -127,8 +110,7 @@ impl Runbook<'_> {
         self.say(&format!("```expected\n…\n{} …\n```", line.trim_end()));
     }
 
-    fn upgrade_features(&mut self, voter_id: BrokerId) {
-        self.step("Upgrade the features");
+    pub(super) fn upgrade_features(&mut self, voter_id: BrokerId) {
         self.say(
             "**After this step, you cannot return to Kedge.** Wait until you trust the new nodes, and replace 4.4 with \
              your version of Apache Kafka.",

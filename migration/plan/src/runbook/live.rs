@@ -1,7 +1,7 @@
 //! The steps of the three routes without downtime. Pure.
 
 use kedge_config::host_and_port;
-use kedge_metadata_state::oldest_peer_version::Release;
+use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 
 use super::{CONTROLLERS, EXECUTE, Program, Runbook, quoted};
 use crate::{cluster::Broker, files::controller_file_name, routes::Route};
@@ -10,44 +10,22 @@ pub(super) const HOW_TO_RESTART: &str = "Restart one broker at a time. After the
     repeat the last command until it prints nothing.";
 
 impl Runbook<'_> {
-    pub(super) fn live(&mut self) {
-        let route = self.layout.route;
-        self.step("Rehearse");
+    pub(super) fn rehearse(&mut self) {
         self.say(
             "This migrates a copy of the metadata, and tells how long the real migration will take. It changes \
              nothing.",
         );
         self.kedge("exit=0,2", &format!("migrate rehearse {}", self.zookeeper()));
-        if route == Route::ApacheBrokers {
-            self.start_controllers();
-        }
-        self.restart_brokers();
-        match route {
-            Route::Kedge => self.start_controllers(),
-            Route::Combined => self.make_brokers_voters(),
-            Route::ApacheBrokers | Route::Offline => {}
-        }
-        self.migrate();
-        self.phase = "finish";
-        if route == Route::ApacheBrokers {
-            self.restart_in_kraft_mode();
-        }
-        self.finalize();
-        self.hand_over();
-        self.roll_back();
     }
 
-    fn start_controllers(&mut self) {
+    pub(super) fn start_controllers(&mut self, controllers: &[BrokerId]) {
         let layout = self.layout;
-        self.step("Start the controllers");
         self.say(
             "Without an authorizer, anyone who reaches a controller's port can change all metadata. Restrict that \
              port first.",
         );
-        let oldest = layout.cluster.brokers.values().filter_map(|broker| broker.apache_release).min();
-        let is_limited = layout.route == Route::ApacheBrokers && oldest.is_some_and(|release| release < Release(3, 9));
-        let release = if is_limited { " --release-version 3.7" } else { "" };
-        for node_id in layout.separate_controllers() {
+        let release = layout.release_version().map(|it| format!(" --release-version {it}")).unwrap_or_default();
+        for &node_id in controllers {
             let file = format!("\"$PLAN/{}\"", controller_file_name(node_id));
             self.on(node_id);
             self.run("", &format!("kedge server --check-config {file}"));
@@ -56,8 +34,7 @@ impl Runbook<'_> {
         }
     }
 
-    fn make_brokers_voters(&mut self) {
-        self.step("Make the brokers the voters");
+    pub(super) fn make_brokers_voters(&mut self) {
         self.say(
             "No broker restarts. Without an authorizer, anyone who reaches a voter's port can change all metadata, so restrict \
              that port first.",
@@ -71,27 +48,12 @@ impl Runbook<'_> {
         );
     }
 
-    fn restart_brokers(&mut self) {
+    pub(super) fn restart_first_broker(&mut self, broker_id: BrokerId) {
         let layout = self.layout;
-        let brokers: Vec<_> = layout
-            .cluster
-            .brokers
-            .iter()
-            .filter(|(id, it)| it.apache_release.is_some() || layout.needs_additions(**id))
-            .collect();
-        if brokers.is_empty() {
-            return;
-        }
-        match layout.route {
-            Route::ApacheBrokers => self.step("Restart the brokers in migration mode"),
-            _ => {
-                self.step("Replace the brokers with Kedge");
-                self.say(
-                    "Read `docs/legacy.md` and `docs/limits.md` first. Let the first broker run for a while before \
-                     you go on.",
-                );
-            }
-        }
+        self.say(match layout.route {
+            Route::ApacheBrokers => "The brokers restart in migration mode.",
+            _ => "Kedge replaces the brokers. Read `docs/legacy.md` and `docs/limits.md` first.",
+        });
         self.say(HOW_TO_RESTART);
         if layout.cluster.partitions_without_spare_replica > 0 {
             self.say(
@@ -99,22 +61,26 @@ impl Runbook<'_> {
                  accepts that. Run `safe-to-restart` without it to list them.",
             );
         }
-        for (&broker_id, _) in brokers {
-            let file = quoted(&layout.migration_file(broker_id));
-            let program =
-                if layout.route == Route::ApacheBrokers { self.original_program(broker_id) } else { Program::Kedge };
-            self.on(broker_id);
-            self.append_additions(broker_id);
-            if matches!(program, Program::Kedge) {
-                self.run("", &format!("kedge server --check-config {file}"));
-            }
-            self.restart(broker_id, self.original_program(broker_id), program, &file);
-        }
+        self.restart_for_migration(broker_id);
     }
 
-    fn migrate(&mut self) {
-        self.phase = "migrate";
-        self.step("Migrate");
+    pub(super) fn restart_other_brokers(&mut self, brokers: &[BrokerId]) {
+        self.say("Let the first broker run for a while before you go on.");
+        brokers.iter().for_each(|broker_id| self.restart_for_migration(*broker_id));
+    }
+
+    fn restart_for_migration(&mut self, broker_id: BrokerId) {
+        let file = quoted(&self.layout.migration_file(broker_id));
+        let program = if self.layout.keeps_apache_kafka(broker_id) { Program::Apache } else { Program::Kedge };
+        self.on(broker_id);
+        self.append_additions(broker_id);
+        if matches!(program, Program::Kedge) {
+            self.run("", &format!("kedge server --check-config {file}"));
+        }
+        self.restart(broker_id, self.original_program(broker_id), program, &file);
+    }
+
+    pub(super) fn migrate(&mut self) {
         self.say("Check the cluster and the quorum. If a node has just started, repeat the command.");
         self.kedge_with_controllers("again exit=0,2", &format!("migrate preflight {} {CONTROLLERS}", self.zookeeper()));
         self.say(
@@ -134,15 +100,14 @@ impl Runbook<'_> {
         );
     }
 
-    fn restart_in_kraft_mode(&mut self) {
+    pub(super) fn restart_in_kraft_mode(&mut self, brokers: &[BrokerId]) {
         let layout = self.layout;
-        self.step("Restart the brokers in KRaft mode");
         self.say(
             "This step starts Apache Kafka 4, which rejects clients older than Kafka 2.1. To stay on your version, set \
              `KAFKA_4_HOME=$KAFKA_HOME`. Keep the earlier files, and do not format any directory.",
         );
         self.say(HOW_TO_RESTART);
-        for (&broker_id, _) in layout.cluster.brokers.iter().filter(|(_, broker)| broker.apache_release.is_some()) {
+        for &broker_id in brokers {
             let file = quoted(&layout.sibling_file(broker_id, "kraft"));
             let files = format!("--from {} --write {file}", quoted(&layout.migration_file(broker_id)));
             self.on(broker_id);
@@ -151,8 +116,7 @@ impl Runbook<'_> {
         }
     }
 
-    fn finalize(&mut self) {
-        self.step("Finalize");
+    pub(super) fn finalize(&mut self) {
         self.say("Back up the metadata. The file contains credentials. `docs/recovery.md` explains how to use it.");
         let tool = self.command_with_controllers(&format!("metadata-quorum {CONTROLLERS}"));
         self.run("", &format!("{tool} \\\n    {}", Self::backup_arguments("finalize")));
@@ -175,8 +139,7 @@ impl Runbook<'_> {
         }
     }
 
-    fn roll_back(&mut self) {
-        self.phase = "back";
+    pub(super) fn roll_back(&mut self) {
         self.heading("Roll back");
         self.say("Until you finalize, this command makes a ZooKeeper-mode broker the controller again:");
         self.kedge_with_controllers("", &format!("migrate rollback {CONTROLLERS} {EXECUTE} --wait"));

@@ -3,91 +3,101 @@
 use kedge_metadata_state::BrokerId;
 
 use super::{EXECUTE, Program, Runbook, quoted};
+use crate::steps::Target;
 
 const BUNDLE: &str = "--bundle \"$PLAN/cluster.bundle\"";
 
-/// A node of the converted cluster.
-struct Node {
-    id: BrokerId,
-    /// The options that tell `adopt` and `cancel` which node it is.
-    options: String,
-    kraft_file: String,
-}
-
 impl Runbook<'_> {
-    pub(super) fn offline(&mut self) {
+    /// The options that tell the offline commands which node it is.
+    fn node_options(&self, id: BrokerId) -> String {
         let layout = self.layout;
-        let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().collect();
         let from = |broker_id| format!("--from {}", quoted(&layout.migration_file(broker_id)));
-        let voters = format!("--voters {}", quoted(&layout.voters_text()));
-        let first = layout.first_broker();
-        let broker =
-            |&id: &BrokerId| Node { id, options: from(id), kraft_file: quoted(&layout.sibling_file(id, "kraft")) };
-        let controller = |id: BrokerId| Node {
-            id,
-            options: format!("{} --controller {id} --log-dir {}", from(first), quoted(&layout.controller_dir(id))),
-            kraft_file: quoted(&layout.sibling_file(first, &format!("controller-{id}"))),
-        };
-        let nodes: Vec<Node> =
-            brokers.iter().map(broker).chain(layout.separate_controllers().into_iter().map(controller)).collect();
+        match layout.cluster.brokers.contains_key(&id) {
+            true => from(id),
+            false => format!(
+                "{} --controller {id} --log-dir {}",
+                from(layout.first_broker()),
+                quoted(&layout.controller_dir(id))
+            ),
+        }
+    }
 
-        self.step("Check every broker");
+    fn quorum_options(&self) -> String {
+        let target = if self.layout.target == Target::Kedge { " --to kedge" } else { "" };
+        format!("--voters {}{target}", quoted(&self.layout.voters_text()))
+    }
+
+    fn kraft_file(&self, id: BrokerId) -> String {
+        let layout = self.layout;
+        match layout.cluster.brokers.contains_key(&id) {
+            true => quoted(&layout.sibling_file(id, "kraft")),
+            false => quoted(&layout.sibling_file(layout.first_broker(), &format!("controller-{id}"))),
+        }
+    }
+
+    pub(super) fn check_brokers(&mut self, brokers: &[BrokerId]) {
         self.say(
             "Apache Kafka 4 rejects clients older than Kafka 2.1. `docs/offline.md` shows how to find them. These \
              commands change nothing in the cluster. Run them on every broker, because each has its own settings.",
         );
-        for &broker_id in &brokers {
+        for &broker_id in brokers {
             self.on(broker_id);
             self.append_additions(broker_id);
-            self.run("exit=0,2", &format!("kedge migrate offline plan {} {voters}", from(broker_id)));
+            self.run(
+                "exit=0,2",
+                &format!("kedge migrate offline plan {} {}", self.node_options(broker_id), self.quorum_options()),
+            );
         }
+    }
 
-        self.phase = "migrate";
-        self.step("Stop the brokers, and export the metadata");
+    pub(super) fn stop_brokers(&mut self, brokers: &[BrokerId]) {
         self.say(
             "**The downtime begins here.** Stop the producers first. Wait until each process has exited, and keep it \
              from starting again.",
         );
-        for &broker_id in &brokers {
+        for &broker_id in brokers {
             self.on(broker_id);
             self.stop(broker_id, self.original_program(broker_id));
         }
+    }
+
+    pub(super) fn export(&mut self, broker_id: BrokerId) {
         self.say(
             "**Back up every directory in `log.dirs` on every broker now**, for example with a snapshot of its volume, \
-             and keep ZooKeeper's data. Once Apache Kafka 4 has started, this backup is the only way back.",
+             and keep ZooKeeper's data. Once a node has started in KRaft mode, this backup is the only way back.",
         );
-        self.on(first);
-        self.run("", &format!("kedge migrate offline export {} {voters} \\\n    {BUNDLE} {EXECUTE}", from(first)));
+        self.on(broker_id);
+        let options = format!("{} {}", self.node_options(broker_id), self.quorum_options());
+        self.run("", &format!("kedge migrate offline export {options} \\\n    {BUNDLE} {EXECUTE}"));
+    }
 
-        self.step("Adopt the metadata on every node");
+    pub(super) fn adopt(&mut self, nodes: &[BrokerId]) {
+        let layout = self.layout;
+        let first = layout.first_broker();
         self.say("`cluster.bundle` contains secrets. Copy it to every host over a secure channel.");
-        if nodes.len() > brokers.len() {
+        if nodes.len() > layout.cluster.brokers.len() {
             let mut files = vec![layout.broker_file(first), layout.migration_file(first)];
             files.dedup();
             self.say(&format!("Also copy `{}` from broker {first} to each controller's host.", files.join("` and `")));
         }
-        for Node { id, options, kraft_file } in &nodes {
+        for id in nodes {
+            let options = self.node_options(*id);
+            let kraft_file = self.kraft_file(*id);
             self.on(*id);
             self.run(
                 "",
                 &format!("kedge migrate offline adopt {options} {BUNDLE} \\\n    --write {kraft_file} {EXECUTE}"),
             );
         }
-
-        self.phase = "finish";
-        self.start_converted_nodes(&nodes);
-        self.phase = "back";
-        self.cancel(&nodes);
     }
 
-    fn start_converted_nodes(&mut self, nodes: &[Node]) {
-        self.step("Start Apache Kafka 4");
+    pub(super) fn start_converted_nodes(&mut self, nodes: &[BrokerId], program: Program) {
         self.say(
             "**There is no [way back](#go-back-to-zookeeper) once a node has started.** Do not format any directory.",
         );
-        for node in nodes {
-            self.on(node.id);
-            self.start(node.id, Program::Apache4, &node.kraft_file);
+        for &id in nodes {
+            self.on(id);
+            self.start(id, program, &self.kraft_file(id));
         }
         self.say(
             "Repeat this command until it prints nothing. Then stop ZooKeeper, and delete every copy of \
@@ -100,18 +110,21 @@ impl Runbook<'_> {
         );
     }
 
-    fn cancel(&mut self, nodes: &[Node]) {
+    pub(super) fn cancel(&mut self) {
         let layout = self.layout;
         self.heading("Go back to ZooKeeper");
         self.say(
             "Until a node has started with its new file, cancel the conversion on every node that you have adopted. \
              If there is none, cancel it once on any broker, which unlocks the cluster.",
         );
-        for node in nodes {
-            self.on(node.id);
+        for id in layout.cluster.brokers.keys().copied().chain(layout.separate_controllers()) {
+            self.on(id);
             self.run(
                 "",
-                &format!("kedge migrate offline cancel {} {EXECUTE}\nrm -f \"$PLAN/cluster.bundle\"", node.options),
+                &format!(
+                    "kedge migrate offline cancel {} {EXECUTE}\nrm -f \"$PLAN/cluster.bundle\"",
+                    self.node_options(id)
+                ),
             );
         }
         self.say("Then start the brokers with their original files.");

@@ -33,6 +33,7 @@ const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
 const CLIENT: &str = "kedge-client";
 const PLAN: &str = "kedge-plan";
+const RUN: &str = "kedge-run";
 const MIGRATION_CLI: &str = "kedge-migration-cli";
 const TOOLS: &str = "kedge-tools";
 pub(crate) const SERVER: &str = "kedge-server";
@@ -80,6 +81,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (SHELL, &[AUTHORIZER, BALANCE, CONTROLLER, SECURITY, NET, PROTOCOL, LOG, STATE, STORE]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
+    (RUN, &[CONFIG, PROTOCOL, STATE, MIGRATION, PLAN, REPORT]),
     (PLAN, &[CONFIG, SECURITY, STATE, MIGRATION, INSPECT, REPORT]),
     (
         MIGRATION_CLI,
@@ -97,6 +99,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             INSPECT,
             OFFLINE,
             PLAN,
+            RUN,
             REHEARSAL,
             REPORT,
             TOOLS,

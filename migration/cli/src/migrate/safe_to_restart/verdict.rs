@@ -130,6 +130,26 @@ impl Facts {
         Some(verdict)
     }
 
+    /// What a node that has restarted still lacks.
+    pub(crate) fn reason_not_in_sync(&self, is_broker: bool) -> Option<String> {
+        let partitions = match &self.broker {
+            Some(broker) if broker.is_alive => broker.partitions.as_slice(),
+            _ if is_broker => return Some("it has not registered yet".to_owned()),
+            _ => &[],
+        };
+        let lagging: Vec<&Partition> = partitions.iter().filter(|it| !it.in_sync.contains(&self.node_id)).collect();
+        if let Some(Partition { topic, partition, .. }) = lagging.first() {
+            let counts = format!("{} of its {}", thousands(lagging.len()), thousands(partitions.len()));
+            return Some(format!("{counts} replicas are not in sync, such as {topic}-{partition}"));
+        }
+        match &self.quorum {
+            Quorum::None => None,
+            Quorum::Voters { caught_up, .. } if caught_up.contains(&self.node_id) => None,
+            Quorum::Leaderless(why) => Some(format!("the quorum has no leader that answers: {why}")),
+            Quorum::Voters { .. } | Quorum::OfOtherNodes => Some("it has not caught up with the quorum".to_owned()),
+        }
+    }
+
     fn check_partitions(&self, broker: &Broker, accept_downtime: bool, verdict: &mut Verdict) {
         if !broker.is_alive {
             verdict.reasons.push("The broker is not running, so no partition depends on it.".to_owned());

@@ -1,0 +1,172 @@
+//! `kedge migrate run`: executes a plan on the hosts of the cluster. `kedge_run` has the engine.
+//!
+//! `world` connects the engine to the `hosts`, the `cluster`, the `commands` and the `canary`. `screen` prints the progress, and
+//! `report` writes the record. On each host, [`tasks`] runs with the rights of the node's service.
+
+mod canary;
+mod cluster;
+mod commands;
+mod hosts;
+mod report;
+mod screen;
+pub(super) mod tasks;
+mod world;
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::Args;
+use kedge_config::read_text;
+use kedge_plan::{
+    procedure::{self, Procedure},
+    steps::StepName,
+};
+use kedge_report::exit_code::Exit;
+use kedge_run::{
+    engine::{Engine, Options, Outcome},
+    state::Direction,
+    world::{Failure, World as _},
+};
+use kedge_tools::{ToolError, in_file};
+
+use self::{screen::Screen, world::RealWorld};
+use crate::{execute::ExecuteArgs, logins::LoginArgs};
+
+const NEEDS_APPROVAL: Exit = Exit::Answer(5);
+
+/// Arguments of `kedge migrate run`.
+#[derive(Clone, Debug, Args)]
+pub struct RunArgs {
+    /// The directory that kedge migrate plan --out has written.
+    #[arg(value_name = "PLAN")]
+    plan: PathBuf,
+    #[command(flatten)]
+    confirmation: ExecuteArgs,
+    /// Stops after this step. With --back, stops when this step has been taken back.
+    #[arg(long, value_name = "STEP", hide_possible_values = true)]
+    until: Option<StepName>,
+    /// Takes the steps back, to the original programs and files or to the last irreversible step.
+    #[arg(long)]
+    back: bool,
+    /// Runs these steps without asking, separated by commas. The preview shows which steps ask.
+    #[arg(long, value_name = "STEP", value_delimiter = ',', hide_possible_values = true)]
+    approve: Vec<StepName>,
+    /// Accepts the downtime of partitions that have no more replicas than min.insync.replicas, and of a single voter.
+    #[arg(long)]
+    accept_downtime: bool,
+    /// Restarts the brokers of one rack at the same time, as far as they share no partition.
+    #[arg(long)]
+    by_rack: bool,
+    /// How long a restarted node must keep running before the next one stops.
+    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
+    quiet_period: u32,
+    /// How long each wait may take. After the timeout, the run pauses and the nodes keep running.
+    #[arg(long, value_name = "SECONDS", default_value_t = 1800)]
+    wait_timeout: u32,
+    /// Does not write test records to the topic __kedge_canary.
+    #[arg(long)]
+    no_canary: bool,
+    /// Signs the reports with this SSH key, as kedge migrate report does.
+    #[arg(long, value_name = "KEY")]
+    sign: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
+    /// Prints one JSON event on each line.
+    #[arg(long)]
+    json: bool,
+}
+
+impl RunArgs {
+    fn options(&self) -> Options {
+        Options {
+            direction: if self.back { Direction::Back } else { Direction::Forward },
+            until: self.until,
+            restarts_racks: self.by_rack,
+            timeout: Duration::from_secs(self.wait_timeout.into()),
+            quiet_period: Duration::from_secs(self.quiet_period.into()),
+        }
+    }
+
+    /// Reads the plan, and checks that the options fit it.
+    fn procedure(&self) -> Result<Procedure, ToolError> {
+        let path = self.plan.join(procedure::FILE_NAME);
+        let text = read_text(&path)
+            .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
+        let procedure: Procedure = serde_json::from_str(&text).map_err(in_file(&path))?;
+        procedure.validate().map_err(in_file(&path))?;
+        if let Some(meant) = self.confirmation.cluster.as_ref().filter(|meant| **meant != procedure.cluster_id) {
+            return Err(ToolError(format!("this plan is for cluster {}, not {meant}", procedure.cluster_id)));
+        }
+        if let Some(until) = self.until.filter(|until| procedure.position(*until).is_none()) {
+            let names: Vec<String> = procedure.steps.iter().map(|step| step.name.to_string()).collect();
+            return Err(ToolError(format!("this plan has no step {until}; its steps are {}", names.join(", "))));
+        }
+        Ok(procedure)
+    }
+}
+
+fn failed(error: impl ToString) -> Failure {
+    Failure::Failed(error.to_string())
+}
+
+/// It blocks, so it must not be called inside an async runtime.
+pub(super) fn main(args: &RunArgs) -> Exit {
+    let mut screen = Screen::new(args.json);
+    let mut has_begun = false;
+    let (exit, message) = run(args, &mut screen, &mut has_begun).unwrap_or_else(|failure| {
+        let advice = match (has_begun, args.back) {
+            (false, _) => "Nothing was changed.",
+            (true, false) => "The run is paused. Repeat the command to continue, or add --back to go back.",
+            (true, true) => "The run is paused. Repeat the command to continue.",
+        };
+        let exit = if matches!(failure, Failure::Unknown(_)) { Exit::NoAnswer } else { Exit::Blocked };
+        (exit, format!("{failure}\n{advice}"))
+    });
+    screen.end(exit, &message);
+    exit
+}
+
+fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exit, String), Failure> {
+    let procedure = args.procedure().map_err(failed)?;
+    let options = args.options();
+    let mut world = RealWorld::open(args, &procedure, screen)?;
+    if args.confirmation.execute {
+        world.hosts.lock()?;
+    }
+    let observed = Engine::new(&procedure, options, &mut world).observe()?;
+    world.screen.steps(&observed);
+    world.check_hosts(&observed)?;
+    if procedure.has_downtime && !args.accept_downtime && !args.back {
+        return Err(failed(
+            "Some partitions have no spare replica, or the quorum has only one voter, so the restarts cause downtime. Pass \
+             --accept-downtime, or add replicas or voters and write the plan again.",
+        ));
+    }
+    if !args.confirmation.execute {
+        let proceed = format!("Nothing was changed. To proceed, add: --execute --cluster {}", procedure.cluster_id);
+        return Ok((Exit::Success, format!("All hosts have passed their checks. {proceed}")));
+    }
+    // A wrong key or a read-only directory must not fail the run at its end.
+    report::write(args, &procedure, &observed.journal).map_err(failed)?;
+    *has_begun = true;
+    crate::interrupt::explain_on_interrupt("the preview, without --execute");
+    let outcome = Engine::new(&procedure, options, &mut world).run();
+    let summary = world.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
+    let (exit, message) = match outcome? {
+        Outcome::Complete if args.back => {
+            (Exit::Success, "Every broker runs its original program and file.".to_owned())
+        }
+        Outcome::Complete => (Exit::Success, world.finish()?),
+        Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
+        Outcome::NeedsApproval(step) => {
+            let reason = step.approval().map_or("", |approval| approval.reason);
+            (
+                NEEDS_APPROVAL,
+                format!("The step {step} needs your approval. {reason}\nTo continue, add: --approve {step}"),
+            )
+        }
+        Outcome::Irreversible(step) => {
+            (Exit::Blocked, format!("The way back ends at the step {step}. See \"Go back\" in docs/run.md."))
+        }
+    };
+    Ok((exit, format!("{}\n{message}", summary?)))
+}

@@ -1,0 +1,164 @@
+//! What a run asks the brokers, the controllers and ZooKeeper.
+
+use std::{collections::BTreeSet, path::Path};
+
+use kedge_inspect::tree::{self, Ensemble};
+use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
+use kedge_metadata_store::handover::VoterMode;
+use kedge_migration::{
+    handover::{
+        ClusterFacts,
+        voters::{Leader, Voter},
+    },
+    node_api::MigrationStatus,
+    state::MigrationState,
+};
+use kedge_plan::{procedure::Procedure, steps::Phase};
+use kedge_run::{state::ClusterStatus, world::Failure};
+use kedge_tools::ToolError;
+
+use super::{commands::Commands, failed};
+use crate::{
+    handover::quorum::Quorum,
+    migrate::{
+        Places, TREE_TIMEOUT,
+        safe_to_restart::{self, verdict::Facts},
+    },
+};
+
+pub(super) struct Cluster<'a> {
+    procedure: &'a Procedure,
+    pub places: Places,
+    pub brokers: Vec<String>,
+    zookeeper: Ensemble,
+}
+
+fn phase_of(status: &MigrationStatus) -> Phase {
+    let last_recorded = status.history.entries.last().map(|entry| entry.state);
+    match status.state_without_hold() {
+        MigrationState::Final => Phase::Final,
+        MigrationState::Dual => Phase::Dual,
+        MigrationState::Blocked(_) if last_recorded == Some(MigrationPhase::Dual) => Phase::Dual,
+        MigrationState::Zk | MigrationState::Prepared if status.rollback_pending.is_empty() => Phase::ZooKeeper,
+        _ => Phase::Changing,
+    }
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn new(procedure: &'a Procedure, commands: &Commands<'_>) -> Result<Cluster<'a>, ToolError> {
+        let mut places = Places::read(procedure.paths.from.as_deref().map(Path::new), &commands.logins)?;
+        places.controllers = procedure.voters().map(|(_, address)| address.to_owned()).collect();
+        let zookeeper = places.ensemble(&procedure.zookeeper)?;
+        let brokers = procedure.nodes.values().filter_map(|node| node.broker_address.clone()).collect();
+        Ok(Cluster { procedure, places, brokers, zookeeper })
+    }
+
+    /// A node that has just started may reject a login until it has its metadata, so that is a reason to wait too.
+    fn not_yet(&self, reason: impl ToString) -> Failure {
+        Failure::NotYet(self.places.logins.check().err().map_or_else(|| reason.to_string(), |rejection| rejection.0))
+    }
+
+    fn check_identity<'b>(
+        &self,
+        cluster_id: &str,
+        mut broker_ids: impl Iterator<Item = &'b BrokerId>,
+    ) -> Result<(), Failure> {
+        if cluster_id != self.procedure.cluster_id {
+            return Err(failed(format!(
+                "The addresses in the plan lead to cluster {cluster_id}, not {}.",
+                self.procedure.cluster_id
+            )));
+        }
+        match broker_ids.find(|id| !self.procedure.nodes.contains_key(id)) {
+            Some(id) => Err(failed(format!(
+                "Broker {id} is not in the plan. Remove it from the cluster, or write the plan again."
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) async fn status(&self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
+        if !has_quorum {
+            return self.status_on_zookeeper().await;
+        }
+        let quorum = Quorum::find(&self.places).await.map_err(|error| self.not_yet(error))?;
+        self.check_identity(&quorum.cluster_id, [].iter())?;
+        let voters = quorum.survey().await.voters;
+        let (phase, leader_id) = match voters.leader() {
+            None => return Err(self.not_yet("the quorum has no leader")),
+            Some(Leader::ApacheKafka(id)) => (Phase::HandedOver, id),
+            Some(Leader::Kedge(id)) => {
+                let controllers = self.places.find_controllers().map_err(failed)?;
+                let status = controllers.find_active().await.map_err(|error| self.not_yet(error))?.status;
+                self.check_identity(
+                    &status.cluster_id,
+                    status.brokers.iter().filter(|(_, it)| it.is_alive).map(|(id, _)| id),
+                )?;
+                if matches!(status.state, MigrationState::RollingBack | MigrationState::Undoing) {
+                    return Err(Failure::NotYet(format!("the state is {}; see kedge migrate status", status.state)));
+                }
+                (phase_of(&status), id)
+            }
+        };
+        if phase == Phase::ZooKeeper {
+            return self.status_on_zookeeper().await;
+        }
+        let is_released = |voter: &Voter| matches!(voter, Voter::Kedge(it) if matches!(it.mode, VoterMode::Passive { is_released: true, .. }));
+        let released_voter = voters.0.iter().find(|(_, voter)| is_released(voter)).map(|(id, _)| *id);
+        Ok(ClusterStatus { phase, active_controller: Some(leader_id), released_voter })
+    }
+
+    async fn status_on_zookeeper(&self) -> Result<ClusterStatus, Failure> {
+        let summary = tree::read_brokers(&self.zookeeper, TREE_TIMEOUT)
+            .await
+            .map_err(|error| Failure::NotYet(error.to_string()))?;
+        self.check_identity(summary.cluster_id.as_deref().unwrap_or("without an ID"), summary.brokers.keys())?;
+        if summary.controller.as_ref().is_some_and(|controller| controller.kraft_epoch >= 0) {
+            return Err(failed(
+                "A quorum that this plan has not started controls the cluster. Continue with the runbook, or roll that migration back.",
+            ));
+        }
+        Ok(ClusterStatus {
+            phase: Phase::ZooKeeper,
+            active_controller: summary.controller.map(|it| it.node_id),
+            released_voter: None,
+        })
+    }
+
+    pub(super) async fn facts(&self) -> Result<ClusterFacts, Failure> {
+        self.places.find_controllers().map_err(failed)?.cluster_facts().await.map_err(|error| self.not_yet(error))
+    }
+
+    async fn node_facts(&self, id: BrokerId, asks_quorum: bool) -> Result<Facts, Failure> {
+        let controllers = asks_quorum.then_some(self.places.controllers.as_slice());
+        // The node itself comes last, because it may accept connections long before it answers.
+        let mut brokers = self.brokers.clone();
+        brokers.sort_by_key(|address| Some(address) == self.procedure.nodes[&id].broker_address.as_ref());
+        let facts = safe_to_restart::read_facts(id, &self.places.logins, &brokers, controllers).await;
+        facts.map_err(|error| self.not_yet(format!("{}: {error}", self.procedure.node_name(id))))
+    }
+
+    pub(super) async fn check_restart(
+        &self,
+        id: BrokerId,
+        has_quorum: bool,
+        accepts_downtime: bool,
+    ) -> Result<BTreeSet<BrokerId>, Failure> {
+        let facts = self.node_facts(id, has_quorum).await?;
+        // Without a verdict, the node is not registered, has no replica and is no voter.
+        if let Some(verdict) = facts.verdict(accepts_downtime).filter(|verdict| !verdict.is_safe) {
+            let text = safe_to_restart::screen(&verdict).trim_end().to_owned();
+            return Err(if verdict.needs_accept_downtime { Failure::Failed(text) } else { self.not_yet(text) });
+        }
+        Ok(facts.broker.iter().flat_map(|broker| &broker.partitions).flat_map(|it| &it.replicas).copied().collect())
+    }
+
+    pub(super) async fn check_in_sync(&self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
+        let node = &self.procedure.nodes[&id];
+        let is_voter = has_quorum && node.voter_address.is_some();
+        match self.node_facts(id, is_voter).await?.reason_not_in_sync(node.is_broker()) {
+            Some(reason) => Err(self.not_yet(format!("{}: {reason}", self.procedure.node_name(id)))),
+            None => Ok(()),
+        }
+    }
+}

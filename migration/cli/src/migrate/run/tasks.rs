@@ -1,0 +1,114 @@
+//! The tasks of `kedge migrate host`. This process has the user and the environment of the node's service.
+
+mod apache;
+mod check;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kedge_config::kraft::property_line;
+use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
+use kedge_plan::{
+    files::{BROKER_PROVIDER, SECRET_FILE_NAME},
+    steps::Setup,
+};
+use kedge_report::view;
+use kedge_run::{
+    child,
+    host::files::{self, Access},
+    protocol::{BUNDLE_FILE, Job, KRAFT_FILE, MIGRATION_FILE, Response, Task, TaskOutput},
+};
+use kedge_tools::{ToolError, in_file};
+
+use super::commands;
+use crate::migrate::kraft_properties;
+
+pub(crate) fn perform(job: &Job) -> Response<TaskOutput> {
+    let mut output = TaskOutput::default();
+    perform_task(job, &mut output).map(|()| output).map_err(|error| error.0)
+}
+
+fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let dir = job.assignment.files_dir();
+    let bundle = dir.join(BUNDLE_FILE);
+    match &job.task {
+        Task::Check { is_prepared, is_going_back } => check::check(job, *is_prepared, *is_going_back, output)?,
+        // A file that the node already uses may have the operator's corrections.
+        Task::WriteMigrationFile if job.setup >= Setup::Migration => {}
+        Task::WriteKraftFile(_) if job.setup >= Setup::KedgeKraft => {}
+        Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
+        Task::WriteKraftFile(cluster) => write_kraft_file(&dir, cluster, output)?,
+        Task::Kedge(words) => {
+            let result = child::run(Command::new(&job.assignment.host.kedge).args(words), &[], Duration::MAX)
+                .map_err(ToolError::new)?;
+            match result.code {
+                Some(0) => {}
+                Some(2) => output.warnings.push(result.stdout),
+                _ => return Err(ToolError(format!("{} has failed:\n{}", commands::name(words), result.text()))),
+            }
+        }
+        Task::ReadBundle => output.text = STANDARD.encode(fs::read(&bundle).map_err(in_file(&bundle))?),
+        Task::WriteBundle(text) => replace(&bundle, &STANDARD.decode(text).map_err(ToolError::new)?)?,
+        Task::DeleteConversion => remove(&bundle).and_then(|()| remove(&dir.join(KRAFT_FILE)))?,
+        Task::DeleteBundle => remove(&bundle)?,
+        Task::ListFeatures => output.text = apache::feature_levels(job)?.join("\n"),
+    }
+    Ok(())
+}
+
+/// Writes the original file, followed by the overrides of the command line and the settings of the plan.
+fn write_migration_file(job: &Job, dir: &Path) -> Result<PathBuf, ToolError> {
+    let Job { assignment, launch, .. } = job;
+    // The plan's references have paths of the machine on which it was written, and know nothing of the overrides.
+    let planned = format!("${{{BROKER_PROVIDER}:{}:", assignment.node.broker_file);
+    let mut replacements: Vec<(String, String)> =
+        launch.overrides.iter().map(|(key, value)| (format!("{planned}{key}}}"), value.clone())).collect();
+    let mut content = Vec::new();
+    if let Some(original) = &launch.properties_file {
+        replacements.push((planned, format!("${{{BROKER_PROVIDER}:{}:", original.display())));
+        content = fs::read(original).map_err(in_file(original))?;
+        // Two line breaks end the last line, even if it has no line break or ends with a backslash.
+        content.extend(b"\n\n");
+    }
+    if let Some((planned, text)) = &assignment.secret_file {
+        let path = dir.join(SECRET_FILE_NAME);
+        replace(&path, text.as_bytes())?;
+        replacements.push((planned.clone(), path.display().to_string()));
+    }
+    content.extend(b"# Added by kedge migrate run.\n");
+    for (key, value) in launch.overrides.iter().chain(&assignment.settings) {
+        let value = replacements.iter().fold(value.clone(), |value, (from, to)| value.replace(from, to));
+        content.extend(property_line(key, value.trim()).bytes());
+    }
+    let path = dir.join(MIGRATION_FILE);
+    replace(&path, &content).map(|()| path)
+}
+
+fn write_kraft_file(dir: &Path, cluster: &ClusterFacts, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let from = dir.join(MIGRATION_FILE);
+    let converted = kraft_properties::convert(&from, cluster)?.converted;
+    report_problems(&cluster.problems, output)?;
+    report_problems(&kraft_properties::problems(&converted), output).map_err(in_file(&from))?;
+    replace(&dir.join(KRAFT_FILE), converted.text().as_bytes())
+}
+
+fn report_problems(problems: &[ProblemView], output: &mut TaskOutput) -> Result<(), ToolError> {
+    if problems.iter().any(|problem| problem.is_blocking) {
+        return Err(ToolError(format!("Apache Kafka 4 cannot start:\n{}", view::problems(problems))));
+    }
+    output.warnings.extend(problems.iter().map(view::problem));
+    Ok(())
+}
+
+fn replace(path: &Path, content: &[u8]) -> Result<(), ToolError> {
+    files::replace_file(path, content, Access::Private).map_err(ToolError::new)
+}
+
+fn remove(path: &Path) -> Result<(), ToolError> {
+    files::remove_file(path).map_err(ToolError::new)
+}

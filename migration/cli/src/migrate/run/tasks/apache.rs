@@ -1,0 +1,94 @@
+//! Asks an installation of Apache Kafka about itself, with the Java and the JVM options that the node will have.
+
+use std::{path::Path, process::Command, time::Duration};
+
+use kedge_metadata_state::metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE};
+use kedge_plan::steps::Setup;
+use kedge_run::{child, host::script, protocol::Job};
+use kedge_tools::ToolError;
+
+const JVM_TIMEOUT: Duration = Duration::from_secs(180);
+
+fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) -> Result<String, ToolError> {
+    let mut variables = script::environment(&job.assignment, &job.launch, setup);
+    // The running broker has the ports of JMX and of the agents, the log files, and most of the memory.
+    for name in ["JMX_PORT", "KAFKA_JMX_OPTS", "KAFKA_DEBUG", "KAFKA_LOG4J_OPTS", "KAFKA_GC_LOG_OPTS"] {
+        variables.remove(name);
+    }
+    let is_taken = |word: &&str| {
+        ["-javaagent", "-agentlib", "-Dcom.sun.management", "-Xms", "-Xlog", "-XX:+AlwaysPreTouch"]
+            .iter()
+            .any(|it| word.starts_with(it))
+    };
+    for (_, options) in variables.iter_mut().filter(|(name, _)| name.ends_with("_OPTS") || name.ends_with("_OPTIONS")) {
+        *options = options.split_whitespace().filter(|word| !is_taken(word)).collect::<Vec<_>>().join(" ");
+    }
+    let logs = tempfile::tempdir()?;
+    let mut command = Command::new(script::apache_script(home, name));
+    command.arg(argument).env_clear().envs(variables).env("LOG_DIR", logs.path());
+    let output = child::run(&mut command, &[], JVM_TIMEOUT).map_err(ToolError::new)?;
+    match output.code {
+        Some(0) => Ok(output.text()),
+        _ => Err(ToolError(format!(
+            "{name} in {} has failed with the service's environment:\n{}",
+            home.display(),
+            output.text()
+        ))),
+    }
+}
+
+/// Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
+fn parse_version(output: &str) -> Option<(u8, u8)> {
+    output.lines().find_map(|line| {
+        let mut numbers = line.split('.').map(|number| number.parse::<u8>().ok());
+        let major = numbers.next()??;
+        Some((if line.contains("-ccs") { major.checked_sub(4)? } else { major }, numbers.next()??))
+    })
+}
+
+pub(super) fn check_installation(job: &Job, setup: Setup, home: &Path) -> Result<(), ToolError> {
+    let advice = match setup {
+        Setup::Apache4 => {
+            "Check kafka4.home and kafka4.java.home in the inventory. They must be Apache Kafka 4 and Java 17 or later."
+        }
+        _ => "Check kafka.home in the inventory. It must be the version that the broker runs.",
+    };
+    let output = run_script(job, setup, home, "kafka-server-start", "--version")
+        .map_err(|error| ToolError(format!("{error}\n{advice}")))?;
+    match parse_version(&output) {
+        Some((4.., _)) if setup == Setup::Apache4 => Ok(()),
+        // The plan may know only a lower bound of the broker's release.
+        Some(found @ (3, _)) if setup == Setup::Migration && Some(found) >= job.assignment.node.apache_release => {
+            Ok(())
+        }
+        Some((major, minor)) => Err(ToolError(format!("{} is Apache Kafka {major}.{minor}. {advice}", home.display()))),
+        None => Err(ToolError(format!("{} does not print its version. {advice}", home.display()))),
+    }
+}
+
+/// The quorum stays static, as the nodes' files describe it.
+pub(super) fn feature_levels(job: &Job) -> Result<Vec<String>, ToolError> {
+    let output =
+        run_script(job, Setup::Apache4, &job.assignment.host.kafka_4_home, "kafka-storage", "version-mapping")?;
+    let levels = output.lines().filter_map(|line| {
+        let (name, level) = line.split(' ').next()?.split_once('=')?;
+        (name != KRAFT_VERSION_FEATURE && level.parse::<i16>().ok()? > 0).then(|| format!("{name}={level}"))
+    });
+    let levels: Vec<String> = levels.collect();
+    match levels.iter().any(|level| level.starts_with(METADATA_VERSION_FEATURE)) {
+        true => Ok(levels),
+        false => Err(ToolError(format!("kafka-storage version-mapping has not printed the feature levels:\n{output}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_is_found_among_log_lines() {
+        assert_eq!(parse_version("[2025-01-01 10:00:00,000] INFO Registered kafka.utils.Log4j\n4.4.0\n"), Some((4, 4)));
+        assert_eq!(parse_version("7.9.1-ccs"), Some((3, 9)));
+        assert_eq!(parse_version("USAGE: kafka-server-start.sh"), None);
+    }
+}

@@ -1,0 +1,104 @@
+//! The checks of a host before a run. They write only to a temporary directory.
+
+use std::{net::TcpListener, path::Path, process::Command};
+
+use kedge_config::{Found, client_keys, host_and_port, kraft::NodeFile};
+use kedge_inspect::{converted_file, tree};
+use kedge_migration::node_api::ProblemView;
+use kedge_plan::{routes::Route, steps::Setup};
+use kedge_run::{
+    child,
+    host::script,
+    protocol::{Job, TaskOutput},
+};
+use kedge_tools::{ToolError, block_on, read_properties};
+
+use super::{apache, report_problems, write_migration_file};
+use crate::migrate::{TREE_TIMEOUT, jvm_options, kraft_properties};
+
+pub(super) fn check(
+    job: &Job,
+    is_prepared: bool,
+    is_going_back: bool,
+    output: &mut TaskOutput,
+) -> Result<(), ToolError> {
+    let assignment = &job.assignment;
+    if is_going_back {
+        return job.launch.properties_file.iter().try_for_each(|original| read_properties(original).map(drop));
+    }
+    let temporary = tempfile::tempdir()?;
+    let is_untouched = job.setup == Setup::Original;
+    let file = is_untouched.then(|| write_migration_file(job, temporary.path())).transpose()?;
+    if let Some(file) = &file {
+        check_file(job, file, output)?;
+    }
+    if !is_prepared && (is_untouched || assignment.route == Route::Combined) {
+        check_voter_port(job)?;
+    }
+    for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
+        match (script::apache_home(assignment, setup), &file) {
+            (Some(home), _) => apache::check_installation(job, setup, home)?,
+            (None, Some(file)) => check_with_kedge(job, file)?,
+            (None, None) => {}
+        }
+    }
+    Ok(())
+}
+
+fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let assignment = &job.assignment;
+    let mut properties = read_properties(path)?;
+    properties.settle_directories(Found::under).map_err(ToolError::new)?;
+    let file = NodeFile::read(&properties).map_err(ToolError::new)?;
+    if assignment.node.is_broker() {
+        match kraft_properties::stored_node_id(&file, &assignment.cluster_id)? {
+            Some(id) if id == assignment.node_id => {}
+            Some(id) => {
+                return Err(ToolError(format!("this service is broker {id}; check host and unit in the inventory")));
+            }
+            None => return Err(ToolError::new("the log directories in its properties file have no meta.properties")),
+        }
+    }
+    if assignment.setups.contains(&Setup::Apache4) {
+        let problems = converted_file::problems(file.review(&kraft_properties::own_jaas_sections()));
+        report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)?;
+    }
+    // A broker that ran Kedge from the start is still untouched when ZooKeeper has been retired.
+    if assignment.node.is_broker() && assignment.node.apache_release.is_none() {
+        return Ok(());
+    }
+    // Before Kafka 2.4, only ZooKeeper says to which cluster a broker belongs.
+    let keys = client_keys(properties.iter()).map_err(ToolError::new)?;
+    let connect = keys.get("zookeeper.connect").ok_or_else(|| ToolError::new("its file has no zookeeper.connect"))?;
+    let ensemble = tree::ensemble(connect.trim(), &keys, &jvm_options()).map_err(ToolError::new)?;
+    let summary = block_on(async { tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new) })?;
+    match summary.cluster_id.as_ref() == Some(&assignment.cluster_id) {
+        true => Ok(()),
+        false => Err(ToolError(format!(
+            "its ZooKeeper, {connect}, has another cluster; check host and unit in the inventory"
+        ))),
+    }
+}
+
+fn check_voter_port(job: &Job) -> Result<(), ToolError> {
+    let node = &job.assignment.node;
+    let Some(address) = &node.voter_address else { return Ok(()) };
+    // A broker may advertise an address that is not that of its own interface.
+    let bound = match host_and_port(address).map(|(_, port)| port).into_iter().find(|_| node.is_broker()) {
+        Some(port) => TcpListener::bind(("0.0.0.0", port)),
+        None => TcpListener::bind(address),
+    };
+    bound.map(drop).map_err(|error| ToolError(format!("its controller listener cannot use {address}: {error}")))
+}
+
+fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
+    let mut command = Command::new(&job.assignment.host.kedge);
+    let output =
+        child::run(command.args(["server", "--check-config"]).arg(file), &[], TREE_TIMEOUT).map_err(ToolError::new)?;
+    let reason = output.stderr.replace(&format!("{}: ", file.display()), "");
+    if output.code == Some(0) {
+        Ok(())
+    } else {
+        Err(ToolError(format!("Kedge would not start with its settings: {}", reason.trim())))
+    }
+}

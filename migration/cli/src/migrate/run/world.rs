@@ -1,0 +1,289 @@
+//! The real hosts, cluster and operator, as the engine sees them.
+
+use std::{
+    collections::BTreeSet,
+    process::Command,
+    time::{Duration, Instant},
+};
+
+use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
+use kedge_net::clock::{Clock as _, SystemClock};
+use kedge_plan::{
+    procedure::Procedure,
+    routes::Route,
+    steps::{Approval, StepName},
+};
+use kedge_run::{
+    child,
+    host::script,
+    next::Observation,
+    operations::{ClusterOperation, HostOperation, Operation},
+    protocol::{Request, Task, TaskOutput},
+    state::{ClusterStatus, Entry, Nodes, Progress, recorded_progress},
+    world::{Action, Event, Failure, World},
+};
+use tokio::runtime::Runtime;
+
+use super::{
+    RunArgs,
+    canary::Canary,
+    cluster::Cluster,
+    commands::{self, Commands, Words},
+    failed,
+    hosts::Hosts,
+    screen::Screen,
+};
+
+pub(super) struct RealWorld<'a> {
+    args: &'a RunArgs,
+    procedure: &'a Procedure,
+    pub screen: &'a mut Screen,
+    pub hosts: Hosts,
+    commands: Commands<'a>,
+    cluster: Cluster<'a>,
+    runtime: Runtime,
+    canary: Option<Canary>,
+    began: Instant,
+    /// Each warning is printed once, and a repeated command too.
+    warnings: BTreeSet<String>,
+    last_command: String,
+}
+
+impl<'a> RealWorld<'a> {
+    pub(super) fn open(
+        args: &'a RunArgs,
+        procedure: &'a Procedure,
+        screen: &'a mut Screen,
+    ) -> Result<RealWorld<'a>, Failure> {
+        let options = &procedure.paths.login_options;
+        if !options.is_empty() && crate::migrate::jvm_options().is_empty() {
+            return Err(failed(format!(
+                "Export KAFKA_OPTS as for kedge migrate plan, which had: {}",
+                options.join(" ")
+            )));
+        }
+        let commands = Commands::new(args, procedure);
+        Ok(RealWorld {
+            args,
+            procedure,
+            screen,
+            cluster: Cluster::new(procedure, &commands).map_err(failed)?,
+            commands,
+            hosts: Hosts::open(&args.plan, procedure, args.options().timeout)?,
+            runtime: tokio::runtime::Builder::new_multi_thread()
+                .worker_threads(1)
+                .enable_all()
+                .build()
+                .map_err(failed)?,
+            canary: None,
+            began: Instant::now(),
+            warnings: BTreeSet::new(),
+            last_command: String::new(),
+        })
+    }
+
+    pub(super) fn check_hosts(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
+        self.announce("checking every host".to_owned());
+        let is_prepared = recorded_progress(&observed.journal, StepName::Prepare) > Progress::NotBegun;
+        let request = Request::Task(Task::Check { is_prepared, is_going_back: self.args.back });
+        let mut ids = self.hosts.ids();
+        // An untouched broker that is down must not keep another node from returning.
+        if self.args.back || observed.interrupted_step().is_some() {
+            ids.retain(|id| observed.nodes[id].intent.is_some() || !observed.down_nodes().contains(id));
+        }
+        for (id, output) in self.hosts.call_all::<TaskOutput>(&ids, &request)? {
+            output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
+        }
+        Ok(())
+    }
+
+    /// Cleans up after the last step, and says what configuration management has to adopt.
+    pub(super) fn finish(&mut self) -> Result<String, Failure> {
+        let ids = self.hosts.ids();
+        if self.procedure.route == Route::Offline {
+            self.hosts.call_all::<TaskOutput>(&ids, &Request::Task(Task::DeleteBundle))?;
+        }
+        let mut text = "The migration is complete, and the cluster no longer uses ZooKeeper. Your configuration management must keep \
+            these start commands, or adopt them (\"After the migration\" in docs/run.md):"
+            .to_owned();
+        for (id, node) in self.inspect(&ids)? {
+            let assignment = &self.hosts.assignments[&id];
+            let command = script::path(assignment, node.setup())
+                .map_or("unchanged".to_owned(), |path| path.display().to_string());
+            text += &format!(
+                "\n  {} on {}: {}, {command}",
+                self.procedure.node_name(id),
+                assignment.host.name,
+                assignment.node.program(node.setup())
+            );
+        }
+        Ok(text)
+    }
+
+    fn warn(&mut self, subject: &str, warning: String) {
+        let message = format!("{subject}:\n{}", warning.trim_end());
+        if self.warnings.insert(warning) {
+            self.emit(Event::Warning { message });
+        }
+    }
+
+    fn announce(&mut self, command: String) {
+        if self.last_command != command {
+            self.last_command.clone_from(&command);
+            self.emit(Event::Running { command });
+        }
+    }
+
+    /// The commands have their own timeouts.
+    fn kedge(&mut self, words: &[String]) -> Result<child::Output, Failure> {
+        // This fails if the run has lost its lock, for example while its machine was suspended.
+        self.inspect(&[self.hosts.first_broker()])?;
+        self.announce(commands::name(words));
+        child::run(Command::new(std::env::current_exe().map_err(failed)?).args(words), &[], Duration::MAX)
+            .map_err(failed)
+    }
+
+    fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
+        use ClusterOperation as C;
+        let words = self.commands.of_cluster(operation);
+        let name = commands::name(&words);
+        let output = self.kedge(&words)?;
+        let failure = format!("{name} has failed:\n{}", output.text());
+        match (operation, output.code) {
+            (_, Some(0)) => {}
+            // Before Kafka 2.2, and for a partition that lags, the controller's periodic rebalancing has to do it.
+            (C::ElectPreferredLeaders, _) | (C::Rehearse | C::Preflight | C::CheckApache4, Some(2)) => {
+                self.warn(&name, output.text())
+            }
+            // The code 1 of verify means a difference, which waiting must not hide.
+            (C::Verify, Some(2..))
+            | (
+                C::Preflight | C::PreviewFinalize | C::CheckApache4 | C::PreviewHandover | C::PreviewTake,
+                Some(3 | 4),
+            ) => {
+                return Err(Failure::NotYet(failure));
+            }
+            (_, Some(4) | None) => return Err(Failure::Unknown(failure)),
+            _ => return Err(Failure::Failed(failure)),
+        }
+        Ok(())
+    }
+
+    fn task(&mut self, id: BrokerId, task: Task) -> Result<String, Failure> {
+        let output: TaskOutput = self.hosts.call(id, &Request::Task(task))?;
+        output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
+        Ok(output.text)
+    }
+
+    fn kedge_on(&mut self, id: BrokerId, words: Words) -> Result<(), Failure> {
+        self.announce(format!("{}, on {}", commands::name(&words), self.procedure.node_name(id)));
+        self.task(id, Task::Kedge(words)).map(drop)
+    }
+
+    fn execute_on_host(&mut self, id: BrokerId, operation: HostOperation) -> Result<(), Failure> {
+        let node = &self.hosts.assignments[&id].clone();
+        match operation {
+            HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
+            HostOperation::WriteKraftFile => {
+                let facts = self.runtime.block_on(self.cluster.facts())?;
+                self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
+            }
+            HostOperation::Format => self.kedge_on(id, self.commands.format(node)),
+            HostOperation::CheckOffline => self.kedge_on(id, self.commands.check_offline(node)),
+            HostOperation::Export => self.kedge_on(id, self.commands.export(node)),
+            HostOperation::Adopt => {
+                let bundle = self.task(self.hosts.first_broker(), Task::ReadBundle)?;
+                self.task(id, Task::WriteBundle(bundle))?;
+                self.kedge_on(id, self.commands.adopt(node))
+            }
+            HostOperation::Cancel => {
+                self.kedge_on(id, self.commands.cancel(node))?;
+                self.task(id, Task::DeleteConversion).map(drop)
+            }
+            HostOperation::BackUp => self.kedge_on(id, Commands::back_up_voter(node)),
+            HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
+                let levels = self.task(id, Task::ListFeatures)?;
+                let is_preview = operation == HostOperation::PreviewFeatures;
+                let output = self.kedge(&self.commands.upgrade_features(&levels, is_preview))?;
+                match output.code {
+                    Some(0) => Ok(()),
+                    // The last voter may not have registered its new version yet.
+                    _ if is_preview => Err(Failure::NotYet(output.text())),
+                    _ => Err(Failure::Failed(output.text())),
+                }
+            }
+        }
+    }
+}
+
+impl World for RealWorld<'_> {
+    fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    fn now_ms(&self) -> TimestampMs {
+        SystemClock.now_ms()
+    }
+
+    fn sleep(&mut self, duration: Duration) {
+        std::thread::sleep(duration);
+    }
+
+    fn emit(&mut self, event: Event) {
+        if !matches!(event, Event::Running { .. } | Event::Waiting { .. }) {
+            self.last_command.clear();
+        }
+        self.screen.event(self.procedure, &event);
+    }
+
+    fn approves(&mut self, step: StepName, approval: Approval) -> bool {
+        self.args.approve.contains(&step) || self.screen.ask(step, approval)
+    }
+
+    fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
+        self.hosts.call_all(ids, &Request::Inspect)
+    }
+
+    fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
+        self.hosts.call(id, &Request::Act(action))
+    }
+
+    fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
+        self.hosts.call(self.hosts.first_broker(), &Request::Journal)
+    }
+
+    fn record(&mut self, entry: Entry) -> Result<(), Failure> {
+        self.hosts.call(self.hosts.first_broker(), &Request::Record(entry))
+    }
+
+    fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
+        self.runtime.block_on(self.cluster.status(has_quorum))
+    }
+
+    fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {
+        self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.args.accept_downtime))
+    }
+
+    fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
+        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))
+    }
+
+    fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
+        match operation {
+            Operation::Cluster(operation) => self.execute_in_cluster(operation),
+            Operation::Host(id, operation) => self.execute_on_host(id, operation),
+        }
+    }
+
+    fn canary(&mut self) -> CanaryTotals {
+        if self.canary.is_none() && !self.args.no_canary {
+            let canary =
+                Canary::start(&self.runtime, self.cluster.brokers.clone(), self.cluster.places.logins.brokers.clone());
+            if let Some(problem) = canary.problem_at_start() {
+                self.warn("the canary cannot write, and keeps trying", problem);
+            }
+            self.canary = Some(canary);
+        }
+        self.canary.as_ref().map(Canary::take_totals).unwrap_or_default()
+    }
+}

@@ -1,0 +1,275 @@
+//! The steps of a migration. The runbook is rendered from them, and `kedge migrate run` executes them. Pure.
+
+use std::fmt;
+
+use clap::ValueEnum;
+use kedge_metadata_state::BrokerId;
+use serde::{Deserialize, Serialize};
+
+use crate::{layout::Layout, routes::Route};
+
+/// With fewer voters, the quorum has no majority while one of them restarts.
+pub const FAULT_TOLERANT_VOTERS: usize = 3;
+
+/// What the cluster runs at the end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+pub enum Target {
+    /// Every node ends on Apache Kafka 4.
+    #[default]
+    #[value(name = "apache-4")]
+    #[serde(rename = "apache-4")]
+    Apache4,
+    /// The Kedge nodes stay on Kedge.
+    #[serde(rename = "kedge")]
+    Kedge,
+}
+
+/// A node's program and properties file. A migration passes through some of these, in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Setup {
+    /// As before the migration. A separate controller does not exist yet.
+    #[default]
+    Original,
+    /// The node does not start, not even after a reboot.
+    Stopped,
+    /// Kedge, or the broker's own version of Apache Kafka, with the settings for the migration.
+    Migration,
+    /// Kedge with the file for KRaft mode.
+    KedgeKraft,
+    /// Apache Kafka 4 with that file.
+    #[serde(rename = "apache-4")]
+    Apache4,
+}
+
+/// How far the cluster's metadata has come on a live route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    /// A broker is the active controller.
+    ZooKeeper,
+    /// The migration or a rollback is in progress.
+    Changing,
+    Dual,
+    Final,
+    /// Apache Kafka leads the quorum.
+    HandedOver,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepName {
+    Rehearse,
+    StartControllers,
+    FirstBroker,
+    OtherBrokers,
+    Prepare,
+    Migrate,
+    KraftBrokers,
+    Finalize,
+    ConvertFiles,
+    ReplaceBrokers,
+    OnlyVoter,
+    FirstVoter,
+    Handover,
+    OtherVoters,
+    UpgradeFeatures,
+    CheckBrokers,
+    StopBrokers,
+    Export,
+    Adopt,
+    StartKraft,
+}
+
+impl fmt::Display for StepName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.pad(self.to_possible_value().expect("none is skipped").get_name())
+    }
+}
+
+/// Which of a step's nodes restart, and when.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Pace {
+    /// Any one of them.
+    One,
+    /// Those that an earlier step with [`Pace::One`] has left, one at a time.
+    Remaining,
+    /// All, one at a time.
+    Rolling,
+    /// All at once.
+    Together,
+}
+
+/// A change of what nodes run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restart {
+    pub to: Setup,
+    /// What they run when the step is taken back.
+    pub back_to: Setup,
+    pub pace: Pace,
+}
+
+/// Why the operator has to approve a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Approval {
+    /// Otherwise it is only a good moment to pause.
+    pub is_irreversible: bool,
+    pub reason: &'static str,
+}
+
+/// A step begins when all earlier ones are complete.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    pub name: StepName,
+    /// The nodes on whose hosts it acts.
+    pub nodes: Vec<BrokerId>,
+    pub restart: Option<Restart>,
+}
+
+impl StepName {
+    pub fn title(self) -> &'static str {
+        match self {
+            StepName::Rehearse => "Rehearse",
+            StepName::StartControllers => "Start the controllers",
+            StepName::FirstBroker => "Restart the first broker",
+            StepName::OtherBrokers => "Restart the other brokers",
+            StepName::Prepare => "Make the brokers the voters",
+            StepName::Migrate => "Migrate",
+            StepName::KraftBrokers => "Restart the brokers in KRaft mode",
+            StepName::Finalize => "Finalize",
+            StepName::ConvertFiles => "Write the files for Apache Kafka 4",
+            StepName::ReplaceBrokers => "Replace the Kedge brokers that are not voters",
+            StepName::OnlyVoter => "Replace the voter",
+            StepName::FirstVoter => "Release one voter, and replace it",
+            StepName::Handover => "Make Apache Kafka the leader",
+            StepName::OtherVoters => "Replace the other voters",
+            StepName::UpgradeFeatures => "Upgrade the features",
+            StepName::CheckBrokers => "Check every broker",
+            StepName::StopBrokers => "Stop the brokers",
+            StepName::Export => "Export the metadata",
+            StepName::Adopt => "Adopt the metadata on every node",
+            StepName::StartKraft => "Start the nodes in KRaft mode",
+        }
+    }
+
+    /// The phases before and after a step that changes the phase.
+    pub fn phases(self) -> Option<(Phase, Phase)> {
+        match self {
+            StepName::Migrate => Some((Phase::ZooKeeper, Phase::Dual)),
+            StepName::Finalize => Some((Phase::Dual, Phase::Final)),
+            StepName::Handover => Some((Phase::Final, Phase::HandedOver)),
+            _ => None,
+        }
+    }
+
+    pub fn approval(self) -> Option<Approval> {
+        let reason = match self {
+            StepName::OtherBrokers => "Watch the first broker until you trust it.",
+            StepName::KraftBrokers => {
+                "Watch the new controllers until you trust them. Apache Kafka 4 rejects clients older than Kafka 2.1."
+            }
+            StepName::StopBrokers => "The downtime begins here. Stop the producers first.",
+            StepName::Export => "Back up the log directories of every broker now.",
+            StepName::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
+            StepName::UpgradeFeatures => "Afterwards, you cannot return to Kedge.",
+            StepName::StartKraft => "Afterwards, only a backup leads back to ZooKeeper.",
+            _ => return None,
+        };
+        Some(Approval { is_irreversible: self.is_irreversible(), reason })
+    }
+
+    /// Whether it leaves the cluster as it is.
+    pub fn is_check(self) -> bool {
+        matches!(self, StepName::Rehearse | StepName::CheckBrokers)
+    }
+
+    /// Whether `kedge migrate run --back` ends at this step.
+    pub fn is_irreversible(self) -> bool {
+        matches!(self, StepName::Finalize | StepName::UpgradeFeatures | StepName::StartKraft)
+    }
+}
+
+#[derive(Default)]
+struct Steps(Vec<Step>);
+
+impl Steps {
+    fn add(&mut self, name: StepName, nodes: &[BrokerId]) {
+        self.0.push(Step { name, nodes: nodes.to_vec(), restart: None });
+    }
+
+    /// Leaves the step out if it would restart no node.
+    fn restart(&mut self, name: StepName, nodes: &[BrokerId], (back_to, to): (Setup, Setup), pace: Pace) {
+        if nodes.len() > usize::from(pace == Pace::Remaining) {
+            self.0.push(Step { name, nodes: nodes.to_vec(), restart: Some(Restart { to, back_to, pace }) });
+        }
+    }
+
+    fn live(&mut self, layout: &Layout<'_>) {
+        let brokers = &layout.cluster.brokers;
+        let needs_restart = |id: &BrokerId| brokers[id].apache_release.is_some() || layout.needs_additions(*id);
+        let restarted: Vec<BrokerId> = brokers.keys().copied().filter(needs_restart).collect();
+        let controllers = layout.separate_controllers();
+        let setups = (Setup::Original, Setup::Migration);
+        self.add(StepName::Rehearse, &[]);
+        if layout.route == Route::ApacheBrokers {
+            self.restart(StepName::StartControllers, &controllers, setups, Pace::Together);
+        }
+        self.restart(StepName::FirstBroker, &restarted, setups, Pace::One);
+        self.restart(StepName::OtherBrokers, &restarted, setups, Pace::Remaining);
+        match layout.route {
+            Route::Kedge => self.restart(StepName::StartControllers, &controllers, setups, Pace::Together),
+            Route::Combined => self.add(StepName::Prepare, &[]),
+            Route::ApacheBrokers | Route::Offline => {}
+        }
+        self.add(StepName::Migrate, &[]);
+        let kept: Vec<BrokerId> = brokers.keys().copied().filter(|id| layout.keeps_apache_kafka(*id)).collect();
+        self.restart(StepName::KraftBrokers, &kept, (Setup::Migration, Setup::Apache4), Pace::Rolling);
+        self.add(StepName::Finalize, &[]);
+        if layout.target == Target::Apache4 {
+            self.handover(layout);
+        }
+    }
+
+    fn handover(&mut self, layout: &Layout<'_>) {
+        let voters: Vec<BrokerId> = layout.voters.keys().copied().collect();
+        let is_replaced = |id: &BrokerId| !layout.keeps_apache_kafka(*id) && !voters.contains(id);
+        let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().filter(is_replaced).collect();
+        let setups = (Setup::KedgeKraft, Setup::Apache4);
+        self.add(StepName::ConvertFiles, &[brokers.as_slice(), &voters].concat());
+        self.restart(StepName::ReplaceBrokers, &brokers, setups, Pace::Rolling);
+        match voters.len() {
+            1 => self.restart(StepName::OnlyVoter, &voters, setups, Pace::Rolling),
+            FAULT_TOLERANT_VOTERS.. => {
+                self.restart(StepName::FirstVoter, &voters, setups, Pace::One);
+                self.add(StepName::Handover, &[]);
+                self.restart(StepName::OtherVoters, &voters, setups, Pace::Remaining);
+            }
+            // Two voters have no majority without the released one.
+            _ => return,
+        }
+        self.add(StepName::UpgradeFeatures, &voters[..1]);
+    }
+
+    fn offline(&mut self, layout: &Layout<'_>) {
+        let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().collect();
+        let nodes = [brokers.clone(), layout.separate_controllers()].concat();
+        let last = match layout.target {
+            Target::Apache4 => Setup::Apache4,
+            Target::Kedge => Setup::KedgeKraft,
+        };
+        self.add(StepName::CheckBrokers, &brokers);
+        self.restart(StepName::StopBrokers, &brokers, (Setup::Original, Setup::Stopped), Pace::Together);
+        self.add(StepName::Export, &brokers[..1]);
+        self.add(StepName::Adopt, &nodes);
+        self.restart(StepName::StartKraft, &nodes, (Setup::Stopped, last), Pace::Together);
+    }
+}
+
+pub fn steps(layout: &Layout<'_>) -> Vec<Step> {
+    let mut steps = Steps::default();
+    match layout.route {
+        Route::Offline => steps.offline(layout),
+        _ => steps.live(layout),
+    }
+    steps.0
+}

@@ -1,0 +1,289 @@
+//! The loop of a run: observe, choose the next step, and carry it out. Pure.
+//!
+//! The first failure ends the run. The engine keeps nothing that the next run would need.
+
+mod restart;
+
+use std::{collections::BTreeSet, time::Duration};
+
+use kedge_metadata_state::{BrokerId, history::CanaryTotals};
+use kedge_plan::{
+    procedure::Procedure,
+    routes::Route,
+    steps::{Setup, Step, StepName},
+};
+
+use crate::{
+    next::{Next, Observation},
+    operations::{self, Operation},
+    state::{Direction, Entry, Fact, Progress, recorded_progress},
+    world::{Event, Failure, World},
+};
+
+/// A wait polls after a twentieth of the time that it has taken so far, within these bounds.
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
+/// How long a check may keep failing. That covers an election and the nodes' registrations.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(90);
+/// Older versions cannot run on a broker that has seen a finalization.
+const OLDEST_RELEASE_AFTER_FINALIZE: (u8, u8) = (3, 7);
+
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    pub direction: Direction,
+    /// The last step to carry out, or to take back.
+    pub until: Option<StepName>,
+    pub restarts_racks: bool,
+    /// For each wait.
+    pub timeout: Duration,
+    /// How long a restarted node must stay healthy.
+    pub quiet_period: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Complete,
+    /// It has got as far as [`Options::until`].
+    Reached(StepName),
+    NeedsApproval(StepName),
+    /// The way back ends at this step.
+    Irreversible(StepName),
+}
+
+pub struct Engine<'a, 'w, W> {
+    procedure: &'a Procedure,
+    options: Options,
+    world: &'w mut W,
+    current_step: Option<StepName>,
+    /// The steps that were done when this run last looked, and the nodes that it has restarted in each.
+    done_steps: BTreeSet<StepName>,
+    done_restarts: BTreeSet<(StepName, BrokerId, Setup)>,
+}
+
+impl<'a, 'w, W: World> Engine<'a, 'w, W> {
+    pub fn new(procedure: &'a Procedure, options: Options, world: &'w mut W) -> Self {
+        Engine {
+            procedure,
+            options,
+            world,
+            current_step: None,
+            done_steps: BTreeSet::new(),
+            done_restarts: BTreeSet::new(),
+        }
+    }
+
+    pub fn observe(&mut self) -> Result<Observation<'a>, Failure> {
+        let procedure = self.procedure;
+        let ids: Vec<BrokerId> = procedure.nodes.keys().copied().collect();
+        let nodes = self.world.inspect(&ids)?;
+        let mut observed = Observation { procedure, nodes, journal: self.world.journal()?, cluster: None };
+        let has_quorum = observed.has_quorum();
+        observed.cluster = match observed.interrupted_step() {
+            _ if procedure.route == Route::Offline => None,
+            // The cluster may need the node that is down.
+            Some(_) => match self.world.cluster(has_quorum) {
+                Err(Failure::NotYet(_)) => None,
+                answer => Some(answer?),
+            },
+            None => Some(self.wait(CHECK_TIMEOUT, |world| world.cluster(has_quorum))?),
+        };
+        Ok(observed)
+    }
+
+    pub fn run(&mut self) -> Result<Outcome, Failure> {
+        loop {
+            let observed = self.observe()?;
+            let next = observed.next(self.options.direction);
+            let step = match &next {
+                Next::End => return Ok(Outcome::Complete),
+                Next::Irreversible(step) | Next::Operations(step) | Next::Restart { step, .. } => *step,
+            };
+            if let Some(until) =
+                self.options.until.filter(|_| observed.interrupted_step().is_none() && !self.is_wanted(step))
+            {
+                return Ok(Outcome::Reached(until));
+            }
+            if let Some(irreversible) = self.end_of_way_back(&observed, &next) {
+                return Ok(Outcome::Irreversible(irreversible));
+            }
+            self.check_nothing_is_reverted(&observed, step, &next)?;
+            if self.current_step != Some(step.name) {
+                let approval = step.name.approval().filter(|_| self.needs_approval(&observed, step));
+                if approval.is_some_and(|approval| !self.world.approves(step.name, approval)) {
+                    return Ok(Outcome::NeedsApproval(step.name));
+                }
+                self.current_step = Some(step.name);
+                self.world.emit(Event::Step { step: step.name, direction: self.options.direction });
+                if approval.is_some() {
+                    // The answer may have taken hours.
+                    continue;
+                }
+            }
+            self.check_all_nodes_run(&observed, &next)?;
+            self.carry_out(&observed, step, next)?;
+        }
+    }
+
+    fn carry_out(&mut self, observed: &Observation<'_>, step: &Step, next: Next<'_>) -> Result<(), Failure> {
+        // The canary creates a topic, and a rehearsal must change nothing.
+        let has_canary = self.procedure.route != Route::Offline && step.name != StepName::Rehearse;
+        if has_canary {
+            self.check_canary(step)?;
+        }
+        self.emit_remaining(observed);
+        let result = match next {
+            Next::Restart { setup, nodes, .. } => self.restart(observed, step, setup, &nodes),
+            _ => self.run_operations(observed, step),
+        };
+        if has_canary { result.and(self.check_canary(step)) } else { result }
+    }
+
+    fn run_operations(&mut self, observed: &Observation<'_>, step: &Step) -> Result<(), Failure> {
+        let direction = self.options.direction;
+        let operations = operations::of_step(step, direction, observed.cluster.map(|cluster| cluster.phase));
+        operations.before.into_iter().try_for_each(|operation| self.execute(operation))?;
+        if (step.name, direction) == (StepName::Adopt, Direction::Back) {
+            // Cancelling the last adopted node also cancels the export.
+            self.record(StepName::Export, Fact::Began)?;
+        }
+        self.record(step.name, Fact::Began)?;
+        operations.changes.into_iter().try_for_each(|operation| self.execute(operation))?;
+        self.done_steps.insert(step.name);
+        self.record(step.name, Fact::Completed)
+    }
+
+    /// Whether a step lies within [`Options::until`].
+    fn is_wanted(&self, step: &Step) -> bool {
+        let position = self.procedure.position(step.name);
+        self.options.until.is_none_or(|until| match self.options.direction {
+            Direction::Forward => position <= self.procedure.position(until),
+            Direction::Back => position >= self.procedure.position(until),
+        })
+    }
+
+    fn end_of_way_back(&self, observed: &Observation<'_>, next: &Next<'_>) -> Option<StepName> {
+        let is_too_old = |id: &BrokerId| {
+            self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
+        };
+        // The operator has undone the finalization, or it was interrupted. The two cannot be told apart.
+        let may_have_been_final = recorded_progress(&observed.journal, StepName::Finalize) > Progress::NotBegun;
+        match next {
+            Next::Irreversible(step) => Some(step.name),
+            Next::Restart { setup: Setup::Original, nodes, .. }
+                if may_have_been_final && nodes.iter().any(is_too_old) =>
+            {
+                Some(StepName::Finalize)
+            }
+            _ => None,
+        }
+    }
+
+    fn needs_approval(&self, observed: &Observation<'_>, step: &Step) -> bool {
+        let has_begun = observed.progress(step) > Progress::NotBegun;
+        // Only the journal says that the upgrade has begun, and it may have been refused.
+        self.options.direction == Direction::Forward && (!has_begun || step.name == StepName::UpgradeFeatures)
+    }
+
+    /// A run does nothing twice, so that it never fights with an operator or with configuration management.
+    fn check_nothing_is_reverted(
+        &mut self,
+        observed: &Observation<'_>,
+        step: &Step,
+        next: &Next<'_>,
+    ) -> Result<(), Failure> {
+        let was_done = self.done_steps.contains(&step.name);
+        if let Next::Restart { setup, nodes, .. } = next
+            && (was_done || self.done_restarts.contains(&(step.name, nodes[0], *setup)))
+        {
+            return Err(Failure::Failed(format!(
+                "The service of {} has been changed since the step {}. Pause the configuration management of its host. The \
+                 next run restores the service.",
+                self.procedure.node_name(nodes[0]),
+                step.name
+            )));
+        }
+        if was_done {
+            return Err(Failure::Failed(format!(
+                "The result of the step {} has been changed outside this run. See kedge migrate status. The next run repeats the step.",
+                step.name
+            )));
+        }
+        // Without the cluster's answer, the journal may be out of date.
+        if self.options.direction == Direction::Forward && observed.interrupted_step().is_none() {
+            self.done_steps.extend(self.procedure.steps.iter().map(|it| it.name).take_while(|name| *name != step.name));
+        }
+        Ok(())
+    }
+
+    /// The way back has to work when a node does not start, so it relies on the check before each restart.
+    fn check_all_nodes_run(&self, observed: &Observation<'_>, next: &Next<'_>) -> Result<(), Failure> {
+        let is_finishing = matches!(next, Next::Restart { step, nodes, .. } if nodes.iter().any(|id| observed.nodes[id].is_unfinished_in(step.name)));
+        match observed.down_nodes().first() {
+            Some(id) if self.options.direction == Direction::Forward && !is_finishing => Err(Failure::Failed(format!(
+                "The service of {} is not running, and this run has not stopped it. Find the cause, and start it.",
+                self.procedure.node_name(*id)
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_canary(&mut self, step: &Step) -> Result<(), Failure> {
+        let totals = self.world.canary();
+        let CanaryTotals { lost, duplicated, .. } = totals;
+        if totals != CanaryTotals::default() {
+            self.record(step.name, Fact::Canary { totals })?;
+        }
+        match lost + duplicated {
+            0 => Ok(()),
+            _ => Err(Failure::Failed(format!(
+                "The canary has lost {lost} and duplicated {duplicated} acknowledged records. Look for unclean leader \
+                 elections in the brokers' logs before you continue."
+            ))),
+        }
+    }
+
+    fn emit_remaining(&mut self, observed: &Observation<'_>) {
+        let wanted = self.procedure.steps.iter().filter(|step| self.is_wanted(step));
+        let restarts: usize = wanted.map(|step| observed.restarts_left(step, self.options.direction)).sum();
+        let mut total_ms: u64 = 0;
+        let mut count: u64 = 0;
+        for entry in &observed.journal {
+            if let Fact::Restarted { nodes, duration_ms, .. } = &entry.fact {
+                total_ms += duration_ms;
+                count += nodes.len() as u64;
+            }
+        }
+        let seconds = (total_ms * restarts as u64).checked_div(count * 1000);
+        self.world.emit(Event::Remaining { restarts, seconds });
+    }
+
+    fn record(&mut self, step: StepName, fact: Fact) -> Result<(), Failure> {
+        self.world.record(Entry { at_ms: self.world.now_ms(), step, direction: self.options.direction, fact })
+    }
+
+    fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
+        self.wait(CHECK_TIMEOUT, |world| world.execute(operation))
+    }
+
+    /// Repeats an attempt while it fails with [`Failure::NotYet`], for at most `limit` and [`Options::timeout`].
+    fn wait<T>(
+        &mut self,
+        limit: Duration,
+        mut attempt: impl FnMut(&mut W) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let limit = limit.min(self.options.timeout);
+        let began = self.world.elapsed();
+        loop {
+            let reason = match attempt(self.world) {
+                Err(Failure::NotYet(reason)) => reason,
+                result => return result,
+            };
+            let waited = self.world.elapsed() - began;
+            let Some(left) = limit.checked_sub(waited) else {
+                return Err(Failure::Failed(format!("After {} s of waiting: {reason}", waited.as_secs())));
+            };
+            self.world.emit(Event::Waiting { reason, timeout_seconds: left.as_secs() });
+            self.world.sleep((waited / 20).clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX));
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The restart of one node, or of several at once. Pure.
+//!
+//! Each part looks at what the node does now, so an interrupted restart continues with the same code. No process is ever killed.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::{Pace, Phase, Setup, Step, StepName};
+
+use super::Engine;
+use crate::{
+    next::Observation,
+    operations::{self, ClusterOperation, Operation},
+    state::{Fact, Intent, NodeStatus, Process, ProcessId},
+    world::{Action, Event, Failure, World},
+};
+
+impl<W: World> Engine<'_, '_, W> {
+    pub(super) fn restart(
+        &mut self,
+        observed: &Observation<'_>,
+        step: &Step,
+        setup: Setup,
+        candidates: &[BrokerId],
+    ) -> Result<(), Failure> {
+        let began = self.world.elapsed();
+        let intent = Intent { step: step.name, setup };
+        let is_together = step.restart.is_some_and(|restart| restart.pace == Pace::Together);
+        let mut batch: Vec<BrokerId> = Vec::new();
+        for &id in candidates {
+            let may_join = is_together || self.options.restarts_racks || observed.nodes[&id].is_restarting;
+            if (batch.is_empty() || may_join) && self.stop(observed, id, intent, &batch)? {
+                batch.push(id);
+            }
+        }
+        batch.iter().try_for_each(|id| self.start(*id, intent))?;
+
+        let has_quorum = observed.has_quorum() || step.name == StepName::StartControllers;
+        let running = batch.iter().filter(|id| self.procedure.nodes[id].runs_in(setup));
+        let mut processes: BTreeMap<BrokerId, Option<ProcessId>> = running.map(|id| (*id, None)).collect();
+        self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
+        if processes.keys().any(|id| self.procedure.nodes[id].is_broker()) {
+            self.execute(Operation::Cluster(ClusterOperation::ElectPreferredLeaders))?;
+        }
+        let quiet_period = self.options.quiet_period;
+        if !is_together && !quiet_period.is_zero() {
+            self.world.emit(Event::Waiting {
+                reason: "the quiet period after a restart".to_owned(),
+                timeout_seconds: quiet_period.as_secs(),
+            });
+            self.world.sleep(quiet_period);
+            self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
+        }
+        let duration_ms = (self.world.elapsed() - began).as_millis() as u64;
+        self.record(step.name, Fact::Restarted { nodes: batch.clone(), setup, duration_ms })?;
+        for node_id in batch {
+            self.world.act(node_id, Action::Complete)?;
+            self.done_restarts.insert((step.name, node_id, setup));
+        }
+        processes.into_keys().for_each(|node_id| self.world.emit(Event::Ready { node_id }));
+        Ok(())
+    }
+
+    /// Asks a node to stop, unless it is down or runs the right setup. False if it cannot restart together with those in `batch`.
+    fn stop(
+        &mut self,
+        observed: &Observation<'_>,
+        id: BrokerId,
+        intent: Intent,
+        batch: &[BrokerId],
+    ) -> Result<bool, Failure> {
+        let node = self.wait_for_service(id, "its service is starting or stopping", |_| true)?;
+        if node.setup() != intent.setup {
+            for operation in operations::before_restart(intent.step, intent.setup) {
+                self.execute(Operation::Host(id, *operation))?;
+            }
+        }
+        if !node.needs_stop_for(intent.setup) {
+            return Ok(true);
+        }
+        let has_quorum = observed.has_quorum();
+        // Neither a controller that is being removed nor a cluster that was stopped has to stay available.
+        let needs_check = self.procedure.nodes[&id].runs_in(intent.setup) && intent.step != StepName::StopBrokers;
+        if needs_check && batch.is_empty() {
+            self.wait(self.options.timeout, |world| match world.check_restart(id, has_quorum) {
+                // An earlier run has stopped it, and the cluster may have to wait for its return.
+                Err(Failure::NotYet(_))
+                    if node.process == Process::Stopping && world.inspect(&[id])?[&id].process == Process::None =>
+                {
+                    Ok(())
+                }
+                result => result.map(drop),
+            })?;
+        } else if needs_check {
+            // The cluster may still count the others as in sync, so the check holds only for partitions that they do not have.
+            let is_voter = self.procedure.nodes[&id].voter_address.is_some();
+            match self.world.check_restart(id, has_quorum) {
+                Ok(peers) if !is_voter && batch.iter().all(|other| !peers.contains(other)) => {}
+                Ok(_) | Err(Failure::NotYet(_)) => return Ok(false),
+                Err(failure) => return Err(failure),
+            }
+        }
+        let kedge_leads = observed.cluster.is_none_or(|cluster| cluster.phase < Phase::HandedOver);
+        if intent == (Intent { step: StepName::FirstVoter, setup: Setup::Apache4 })
+            && kedge_leads
+            && node.process != Process::Stopping
+        {
+            self.execute(Operation::Cluster(ClusterOperation::Release(id)))?;
+        }
+        self.world.emit(Event::Stopping { node_id: id });
+        self.world.act(id, Action::Stop(intent))?;
+        Ok(true)
+    }
+
+    fn start(&mut self, id: BrokerId, intent: Intent) -> Result<(), Failure> {
+        let status =
+            self.wait_for_service(id, "its process has not exited yet", |node| !node.needs_stop_for(intent.setup))?;
+        let node = &self.procedure.nodes[&id];
+        if status.process == Process::None && node.runs_in(intent.setup) {
+            self.world.emit(Event::Starting { node_id: id, program: node.program(intent.setup) });
+        }
+        self.world.act(id, Action::Start(intent))
+    }
+
+    fn wait_for_service(
+        &mut self,
+        id: BrokerId,
+        reason: &str,
+        is_ready: impl Fn(&NodeStatus) -> bool,
+    ) -> Result<NodeStatus, Failure> {
+        let name = self.procedure.node_name(id);
+        self.wait(self.options.timeout, |world| {
+            let node = world.inspect(&[id])?[&id];
+            let is_ready = node.process != Process::Changing && is_ready(&node);
+            if is_ready { Ok(node) } else { Err(Failure::NotYet(format!("{name}: {reason}"))) }
+        })
+    }
+
+    /// Fails if one of the processes ends, even if its service has started another.
+    fn wait_until_in_sync(
+        &mut self,
+        processes: &mut BTreeMap<BrokerId, Option<ProcessId>>,
+        setup: Setup,
+        has_quorum: bool,
+    ) -> Result<(), Failure> {
+        let procedure = self.procedure;
+        let ids: Vec<BrokerId> = processes.keys().copied().collect();
+        let mut waiting = ids.clone();
+        self.wait(self.options.timeout, |world| {
+            for (id, node) in world.inspect(&ids)? {
+                let first = processes.get_mut(&id).expect("it was asked for");
+                let name = procedure.node_name(id);
+                match node.process {
+                    Process::Changing if first.is_none() => {
+                        return Err(Failure::NotYet(format!("{name}: its service is starting")));
+                    }
+                    Process::Running(running, _) if running != setup => {
+                        return Err(Failure::Failed(format!(
+                            "The service of {name} has started another program or file than it was told to."
+                        )));
+                    }
+                    Process::Running(_, process) if *first.get_or_insert(process) == process => {}
+                    _ => {
+                        let program = procedure.nodes[&id].program(setup);
+                        return Err(Failure::Failed(format!(
+                            "{program} has exited on {name}. The log of its service has the cause."
+                        )));
+                    }
+                }
+            }
+            while let Some(id) = waiting.last() {
+                world.check_in_sync(*id, has_quorum)?;
+                waiting.pop();
+            }
+            Ok(())
+        })
+    }
+}

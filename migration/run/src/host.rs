@@ -1,0 +1,99 @@
+//! `kedge migrate host`: the process that acts for a run on the host of one node.
+//!
+//! `node` has the actions and `store` the files that record them. `service` is what `systemd` and `hook` implement. `process` reads
+//! what runs, [`script`] writes what will run, and `service_user` performs tasks with the service's rights.
+
+pub mod files;
+mod hook;
+mod node;
+mod process;
+pub mod script;
+mod service;
+mod service_user;
+mod store;
+mod systemd;
+
+use std::{
+    io::{self, Write as _},
+    path::{Path, PathBuf},
+    sync::mpsc,
+};
+
+use rustix::{fs::Mode, process::umask};
+use serde::Serialize;
+use serde_json::Value;
+
+use self::node::Node;
+use crate::{
+    child::ChildError,
+    protocol::{Job, RESPONSE_PREFIX, Request, Response, SESSION_TIMEOUT, TaskOutput, VERSION},
+};
+
+/// Performs a task in a process that has the user and the environment of the service.
+pub type Perform = fn(&Job) -> Response<TaskOutput>;
+
+#[derive(Debug, thiserror::Error)]
+pub enum HostError {
+    #[error("{0}: {1}")]
+    File(PathBuf, io::Error),
+    #[error(transparent)]
+    Child(#[from] ChildError),
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl HostError {
+    fn at(path: &Path) -> impl Fn(io::Error) -> HostError {
+        move |error| HostError::File(path.to_owned(), error)
+    }
+}
+
+fn refuse<T>(reason: impl Into<String>) -> Result<T, HostError> {
+    Err(HostError::Refused(reason.into()))
+}
+
+/// Answers the requests on standard input, until it ends or falls silent.
+pub fn serve(perform: Perform) -> io::Result<()> {
+    let (read, lines) = mpsc::sync_channel(1);
+    std::thread::spawn(move || io::stdin().lines().map_while(Result::ok).try_for_each(|line| read.send(line)));
+    let mut node: Option<Node> = None;
+    while let Ok(line) = lines.recv_timeout(SESSION_TIMEOUT) {
+        if line.is_empty() {
+            continue;
+        }
+        let response: Response<Value> = answer(&mut node, &line, perform).map_err(|error| error.to_string());
+        writeln!(io::stdout(), "{RESPONSE_PREFIX}{}", json(response))?;
+    }
+    Ok(())
+}
+
+fn json(value: impl Serialize) -> Value {
+    serde_json::to_value(value).expect("its paths are UTF-8")
+}
+
+fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value, HostError> {
+    // The parser's message could quote a secret.
+    let unreadable = |_| {
+        HostError::Refused("it cannot read the request; install the same build of Kedge on all machines".to_owned())
+    };
+    match (serde_json::from_str(line).map_err(unreadable)?, node.as_mut()) {
+        (Request::Open { version, .. }, _) if version != VERSION => {
+            refuse(format!("it has Kedge {VERSION}, but this command is Kedge {version}"))
+        }
+        (Request::Open { assignment, .. }, _) => {
+            // The service's user has to reach its files, whatever root's umask is.
+            umask(Mode::from_raw_mode(0o022));
+            *node = Some(Node::open(serde_json::from_value(assignment).map_err(unreadable)?)?);
+            Ok(Value::Null)
+        }
+        (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
+        (Request::Perform(job), _) => perform(&job).map(json).map_err(HostError::Refused),
+        (_, None) => refuse("no node was named"),
+        (Request::Lock, Some(node)) => node.store.lock().map(json),
+        (Request::Inspect, Some(node)) => node.inspect().map(json),
+        (Request::Act(action), Some(node)) => node.act(action).map(json),
+        (Request::Journal, Some(node)) => node.store.read().map(|stored| json(stored.journal)),
+        (Request::Record(entry), Some(node)) => node.store.update(|stored| stored.journal.push(entry)).map(json),
+        (Request::Task(task), Some(node)) => node.perform(task).map(json),
+    }
+}

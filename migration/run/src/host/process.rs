@@ -1,0 +1,186 @@
+//! Reads from `/proc` what a service really runs.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+use rustix::io::Errno;
+
+use super::{HostError, refuse};
+use crate::{protocol::Launch, state::ProcessId};
+
+const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.SupportedKafka"];
+/// The options of `kedge server` whose value may be the next argument, besides `--override`.
+const OPTIONS_WITH_VALUE: [&str; 4] = ["--log-file", "--log-format", "--log-level", "-name"];
+/// Kedge reads these system properties from `KAFKA_OPTS` alone, wherever the JVM had them from.
+const LOGIN_OPTIONS: [&str; 2] = ["-Djava.security.", "-Dzookeeper."];
+/// The position of the start time in `/proc/PID/stat`, counted from the state.
+const START_TIME_FIELD: usize = 19;
+
+/// The command line of a broker or a controller.
+#[derive(Default)]
+pub(super) struct CommandLine {
+    pub is_java: bool,
+    pub file: Option<PathBuf>,
+    overrides: BTreeMap<String, String>,
+    login_options: Vec<String>,
+    reads_environment: bool,
+}
+
+impl CommandLine {
+    /// None for any other program. Apache Kafka's start scripts have the main class among their arguments too.
+    fn parse(words: &[String]) -> Option<CommandLine> {
+        let program = Path::new(words.first()?).file_name()?.to_str()?;
+        let is_java = program == "java";
+        let first_argument = match words.get(1)?.as_str() {
+            _ if is_java => words.iter().position(|word| MAIN_CLASSES.contains(&word.as_str()))? + 1,
+            "server" => 2,
+            "start-node" => 3,
+            _ => return None,
+        };
+        let is_login_option = |word: &&String| LOGIN_OPTIONS.iter().any(|start| word.starts_with(start));
+        let login_options = words.iter().filter(is_login_option).cloned().collect();
+        let mut line = CommandLine { is_java, login_options, ..CommandLine::default() };
+        let mut arguments = words.iter().skip(first_argument).map(String::as_str);
+        while let Some(word) = arguments.next() {
+            let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };
+            match setting.map(|setting| setting.split_once('=').unwrap_or((setting, ""))) {
+                Some((key, value)) => _ = line.overrides.insert(key.to_owned(), value.to_owned()),
+                None if OPTIONS_WITH_VALUE.contains(&word) => _ = arguments.next(),
+                None if word.starts_with('-') => line.reads_environment |= word == "--from-environment",
+                None => _ = line.file.get_or_insert(word.into()),
+            }
+        }
+        Some(line)
+    }
+}
+
+pub(super) struct NodeProcess {
+    pub id: ProcessId,
+    pub command_line: CommandLine,
+}
+
+/// None if the process has ended.
+fn read(pid: u32, name: &str) -> Result<Option<String>, HostError> {
+    let path = PathBuf::from(format!("/proc/{pid}/{name}"));
+    match fs::read(&path) {
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+        Err(error) if error.kind() == ErrorKind::NotFound || Errno::from_io_error(&error) == Some(Errno::SRCH) => {
+            Ok(None)
+        }
+        Err(error) => Err(HostError::File(path, error)),
+    }
+}
+
+pub(super) fn in_control_group(group: &str) -> Result<Vec<u32>, HostError> {
+    let mut pids = Vec::new();
+    if group.is_empty() {
+        return Ok(pids);
+    }
+    let root = Path::new("/proc");
+    for entry in fs::read_dir(root).map_err(HostError::at(root))? {
+        let Ok(pid) = entry.map_err(HostError::at(root))?.file_name().to_string_lossy().parse() else { continue };
+        let is_in_group =
+            |line: &str| line.splitn(3, ':').nth(2).is_some_and(|path| Path::new(path).starts_with(group));
+        if read(pid, "cgroup")?.is_some_and(|groups| groups.lines().any(is_in_group)) {
+            pids.push(pid);
+        }
+    }
+    Ok(pids)
+}
+
+impl NodeProcess {
+    /// The oldest, because a child process has its parent's command line for a moment.
+    pub(super) fn find(pids: &[u32]) -> Result<Option<NodeProcess>, HostError> {
+        let mut found: Vec<NodeProcess> = Vec::new();
+        for &pid in pids {
+            let Some((words, stat)) = read(pid, "cmdline")?.zip(read(pid, "stat")?) else { continue };
+            let words: Vec<String> = words.split_terminator('\0').map(str::to_owned).collect();
+            let start_ticks = stat
+                .rsplit(')')
+                .next()
+                .and_then(|fields| fields.split_whitespace().nth(START_TIME_FIELD)?.parse().ok());
+            let parts = CommandLine::parse(&words).zip(start_ticks);
+            found.extend(
+                parts.map(|(command_line, start_ticks)| NodeProcess {
+                    id: ProcessId { pid, start_ticks },
+                    command_line,
+                }),
+            );
+        }
+        if found.iter().any(|process| process.command_line.file != found[0].command_line.file) {
+            return refuse("its service runs several nodes, which would stop together");
+        }
+        Ok(found.into_iter().min_by_key(|process| process.id.start_ticks))
+    }
+
+    pub(super) fn launch(&self) -> Result<Launch, HostError> {
+        let pid = self.id.pid;
+        let line = &self.command_line;
+        let Some(file) = line.file.as_ref().filter(|_| !line.reads_environment) else {
+            return refuse("its process takes its settings from variables, and not only from a properties file");
+        };
+        let gone = || HostError::Refused("its process has just ended".to_owned());
+        let facts = read(pid, "status")?.ok_or_else(gone)? + &read(pid, "limits")?.ok_or_else(gone)?;
+        let numbers = |label: &str| -> Vec<u32> {
+            let values = facts.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default();
+            values.split_whitespace().filter_map(|word| word.parse().ok()).collect()
+        };
+        // That is the effective ID, and the hard limit.
+        let second = |label: &str| numbers(label).get(1).copied().ok_or_else(gone);
+        let variables = read(pid, "environ")?.ok_or_else(gone)?;
+        let variables = variables.split('\0').filter_map(|entry| entry.split_once('='));
+        let mut environment: BTreeMap<String, String> =
+            variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        for option in &line.login_options {
+            let options = environment.entry("KAFKA_OPTS".to_owned()).or_default();
+            if !options.contains(option) {
+                // On Apache Kafka's command line, KAFKA_OPTS comes last and wins.
+                *options = format!("{option} {options}");
+            }
+        }
+        let link = PathBuf::from(format!("/proc/{pid}/cwd"));
+        let working_dir = PathBuf::from(fs::read_link(&link).map_err(HostError::at(&link))?.to_string_lossy().as_ref());
+        Ok(Launch {
+            uid: second("Uid:")?,
+            gid: second("Gid:")?,
+            groups: numbers("Groups:"),
+            open_files_max: second("Max open files")?.into(),
+            properties_file: Some(working_dir.join(file)),
+            working_dir,
+            environment,
+            overrides: line.overrides.clone(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Option<CommandLine> {
+        CommandLine::parse(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn the_file_and_the_overrides_are_found_in_both_programs() {
+        for line in [
+            "/usr/bin/java -Xmx1G -cp a:b kafka.Kafka s.properties --override a=1 --override=b=x=y",
+            "/opt/kedge/bin/kedge server --log-level debug --override a=1 s.properties --override=b=x=y",
+            "kedge start-node /opt/kedge -name kafkaServer s.properties --override a=1 --override b=x=y",
+        ] {
+            let parsed = parse(line).unwrap();
+            assert_eq!(parsed.file, Some("s.properties".into()), "{line}");
+            assert_eq!(format!("{:?}", parsed.overrides), r#"{"a": "1", "b": "x=y"}"#);
+        }
+    }
+
+    #[test]
+    fn a_start_script_and_zookeeper_are_not_nodes() {
+        assert!(parse("/bin/bash kafka-run-class.sh kafka.Kafka s.properties").is_none());
+        assert!(parse("java org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg").is_none());
+    }
+}

@@ -1,0 +1,96 @@
+//! The shell script that starts a node in one setup. It has the environment of the original process, because a unit often gets its
+//! variables from a script that the new command replaces.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use kedge_plan::steps::Setup;
+use kedge_report::view::quoted;
+
+use crate::protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE};
+
+pub(super) const STOPPED_SCRIPT: &str = "start-nothing.sh";
+/// The variables that belong to one process. Apache Kafka's scripts add their own installation to `CLASSPATH`, and `-daemon` to `EXTRA_ARGS`.
+const NOT_COPIED: [&str; 16] = [
+    "_",
+    "BASHOPTS",
+    "CLASSPATH",
+    "EXTRA_ARGS",
+    "INVOCATION_ID",
+    "JOURNAL_STREAM",
+    "MAINPID",
+    "NOTIFY_SOCKET",
+    "OLDPWD",
+    "PIDFILE",
+    "PWD",
+    "SHELLOPTS",
+    "SHLVL",
+    "SYSTEMD_EXEC_PID",
+    "WATCHDOG_PID",
+    "WATCHDOG_USEC",
+];
+
+/// None for the original setup.
+pub fn path(assignment: &Assignment, setup: Setup) -> Option<PathBuf> {
+    let name = match setup {
+        Setup::Original => return None,
+        Setup::Stopped => STOPPED_SCRIPT,
+        Setup::Migration => "start-migration.sh",
+        Setup::KedgeKraft => "start-kedge.sh",
+        Setup::Apache4 => "start-apache-4.sh",
+    };
+    Some(assignment.node_dir().join(name))
+}
+
+/// A script of an Apache Kafka installation. Confluent's have no extension.
+pub fn apache_script(home: &Path, name: &str) -> PathBuf {
+    let path = home.join("bin").join(name);
+    if path.exists() { path } else { path.with_extension("sh") }
+}
+
+/// The installation of Apache Kafka that runs in this setup.
+pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
+    match setup {
+        Setup::Apache4 => Some(&assignment.host.kafka_4_home),
+        Setup::Migration if assignment.node.keeps_apache_kafka => Some(&assignment.host.kafka_home),
+        _ => None,
+    }
+}
+
+pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BTreeMap<String, String> {
+    let is_shell_name = |name: &str| {
+        name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+    };
+    let mut variables = launch.environment.clone();
+    variables.retain(|name, _| is_shell_name(name) && !NOT_COPIED.contains(&name.as_str()));
+    if setup == Setup::Apache4 {
+        // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
+        variables.insert("KAFKA_LOG4J_OPTS".to_owned(), String::new());
+        // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
+        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| assignment.file("logs"));
+        variables.extend(assignment.host.kafka_4_java_home.clone().map(|home| ("JAVA_HOME".to_owned(), home)));
+    }
+    variables
+}
+
+pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> String {
+    let mut text = format!("# Starts node {}. Written by kedge migrate run.\n", assignment.node_id);
+    if setup == Setup::Stopped {
+        return text + "echo 'This broker is stopped for its conversion to KRaft. Continue with kedge migrate run.'\n";
+    }
+    let word = |path: &Path| quoted(&path.to_string_lossy());
+    text.extend(
+        environment(assignment, launch, setup).iter().map(|(name, value)| format!("export {name}={}\n", quoted(value))),
+    );
+    let program = match apache_home(assignment, setup) {
+        Some(home) => word(&apache_script(home, "kafka-server-start")),
+        None => format!("{} server", word(&assignment.host.kedge)),
+    };
+    let file = quoted(&assignment.file(if setup == Setup::Migration { MIGRATION_FILE } else { KRAFT_FILE }));
+    text + &format!(
+        "# The metadata log contains credentials.\numask g-w,o-rwx\ncd {} || exit\nexec {program} {file}\n",
+        word(&launch.working_dir)
+    )
+}

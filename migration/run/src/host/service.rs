@@ -1,0 +1,30 @@
+//! What a driver has to do for one node's service.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use super::HostError;
+use crate::protocol::Launch;
+
+/// For a call of systemctl or of a hook. Neither waits for the node.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+pub(super) struct ServiceStatus {
+    pub pids: Vec<u32>,
+    /// A start or a stop is pending, even if there is no process.
+    pub is_changing: bool,
+    /// The script that the service is configured to start. None if it has its original command.
+    pub script: Option<PathBuf>,
+}
+
+pub(super) trait Driver {
+    fn status(&self) -> Result<ServiceStatus, HostError>;
+    /// Sends SIGTERM once, and keeps the service from restarting the process or killing it.
+    fn stop(&self) -> Result<(), HostError>;
+    /// Makes the service start this script from now on, also after a reboot. None restores the original.
+    fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError>;
+    /// Called only when the service has no process.
+    fn start(&self) -> Result<(), HostError>;
+}

@@ -1,0 +1,127 @@
+//! The lock of a node, and the file that records what runs have done to it.
+
+use std::{
+    fs::File,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use kedge_plan::steps::Setup;
+use rustix::{
+    fs::{FlockOperation, flock},
+    io::Errno,
+    process::geteuid,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    HostError,
+    files::{Access, create_dir, read_optional, replace_file},
+    json, refuse,
+};
+use crate::{
+    protocol::{Assignment, Launch, SESSION_TIMEOUT},
+    state::{Entry, Intent, ProcessId, Progress, recorded_progress},
+};
+
+const FORMAT: u32 = 1;
+/// The process of a run that has just ended needs a moment to exit.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Stored {
+    format: u32,
+    plan_id: String,
+    pub intent: Option<Intent>,
+    pub is_restarting: bool,
+    pub stopping: Option<ProcessId>,
+    pub launch: Option<Launch>,
+    pub journal: Vec<Entry>,
+}
+
+impl Stored {
+    pub(super) fn setup(&self) -> Setup {
+        self.intent.map_or(Setup::Original, |intent| intent.setup)
+    }
+
+    /// Whether another plan can start from here.
+    fn is_original(&self) -> bool {
+        let is_undone =
+            |entry: &Entry| entry.step.is_check() || recorded_progress(&self.journal, entry.step) == Progress::NotBegun;
+        self.setup() == Setup::Original && !self.is_restarting && self.journal.iter().all(is_undone)
+    }
+}
+
+pub(super) struct Store {
+    dir: PathBuf,
+    plan_id: String,
+    lock: Option<File>,
+}
+
+impl Store {
+    pub(super) fn open(assignment: &Assignment) -> Result<Store, HostError> {
+        let dir = assignment.node_dir();
+        // The files there say what root runs, and as which user.
+        for (path, metadata) in dir.ancestors().take(2).filter_map(|path| Some((path, path.metadata().ok()?))) {
+            if metadata.uid() != geteuid().as_raw() || metadata.mode() & 0o022 != 0 {
+                return refuse(format!(
+                    "{} belongs to another user, or others can write to it; check directory and sudo in the inventory",
+                    path.display()
+                ));
+            }
+        }
+        Ok(Store { dir, plan_id: assignment.plan_id.clone(), lock: None })
+    }
+
+    pub(super) fn lock(&mut self) -> Result<(), HostError> {
+        create_dir(&self.dir)?;
+        let path = self.dir.join("lock");
+        let file = File::options().append(true).create(true).mode(0o600).open(&path).map_err(HostError::at(&path))?;
+        let began = Instant::now();
+        loop {
+            match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+                Ok(()) => break,
+                Err(Errno::WOULDBLOCK) if began.elapsed() < LOCK_TIMEOUT => std::thread::sleep(LOCK_TIMEOUT / 100),
+                Err(Errno::WOULDBLOCK) => {
+                    return refuse(format!(
+                        "another run is acting on this cluster. If its machine has failed, its lock ends within {} s",
+                        SESSION_TIMEOUT.as_secs()
+                    ));
+                }
+                Err(error) => return Err(HostError::File(path, error.into())),
+            }
+        }
+        self.lock = Some(file);
+        Ok(())
+    }
+
+    pub(super) fn check_lock(&self) -> Result<(), HostError> {
+        if self.lock.is_some() { Ok(()) } else { refuse("this run does not have the lock") }
+    }
+
+    fn path(&self) -> PathBuf {
+        self.dir.join("state.json")
+    }
+
+    pub(super) fn read(&self) -> Result<Stored, HostError> {
+        let path = self.path();
+        let new = Stored { format: FORMAT, plan_id: self.plan_id.clone(), ..Stored::default() };
+        let Some(text) = read_optional(&path)? else { return Ok(new) };
+        match serde_json::from_str::<Stored>(&text).ok().filter(|stored| stored.format == FORMAT) {
+            Some(stored) if stored.plan_id == self.plan_id => Ok(stored),
+            Some(stored) if stored.is_original() => Ok(new),
+            Some(_) => {
+                refuse("another plan has changed this node. Continue with that plan, or take it back with --back")
+            }
+            None => refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display())),
+        }
+    }
+
+    pub(super) fn update(&self, change: impl FnOnce(&mut Stored)) -> Result<(), HostError> {
+        self.check_lock()?;
+        let mut stored = self.read()?;
+        change(&mut stored);
+        replace_file(&self.path(), json(stored).to_string(), Access::Private)
+    }
+}

@@ -1,0 +1,195 @@
+//! The file `inventory.properties`: how to reach each node's host, and what is installed there. Pure.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use kedge_config::{Properties, kraft::property_line};
+use kedge_metadata_state::BrokerId;
+use kedge_plan::{procedure::Procedure, routes::Route};
+use kedge_report::view::quoted;
+use serde::{Deserialize, Serialize};
+
+pub const FILE_NAME: &str = "inventory.properties";
+
+/// Each key with its default and its comment.
+const KEYS: [(&str, &str, &str); 13] = [
+    ("connection", "ssh", "ssh, or local for a node on this machine."),
+    ("ssh.config", "", "A file for ssh -F. By default, ssh reads your own configuration."),
+    ("sudo", "true", "Whether to run Kedge with sudo on the hosts. systemd needs root."),
+    ("kedge", "/opt/kedge/bin/kedge", "The kedge binary on the hosts, of the same version as on this machine."),
+    ("unit", "kafka.service", "The systemd unit of a node."),
+    ("hook", "", "A program on the host that stops and starts the node, instead of systemd."),
+    ("kafka.home", "/opt/kafka", "The Apache Kafka installation that the brokers run now."),
+    ("kafka4.home", "/opt/kafka-4", "Apache Kafka 4, which you unpack on the hosts."),
+    ("kafka4.java.home", "", "JAVA_HOME for Apache Kafka 4, if the service's Java is older than 17."),
+    ("directory", "/var/lib/kedge-run", "Where each host keeps the new files. The nodes keep running from there."),
+    ("controller.user", "kafka", "The user of the separate controllers."),
+    ("controller.kafka.opts", "", "Their KAFKA_OPTS."),
+    ("host", "", "The name for ssh, with USER@ if needed. These names come from the cluster, so check them."),
+];
+
+/// What manages a node's process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Service {
+    Systemd { unit: String },
+    Hook { program: PathBuf },
+}
+
+/// The settings for one node. Its paths are those on its host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Host {
+    pub name: String,
+    /// Starts `kedge migrate host` there.
+    #[serde(skip)]
+    pub command: Vec<String>,
+    pub service: Service,
+    pub kedge: PathBuf,
+    pub kafka_home: PathBuf,
+    pub kafka_4_home: PathBuf,
+    pub kafka_4_java_home: Option<String>,
+    pub directory: PathBuf,
+    pub controller_user: String,
+    pub controller_kafka_opts: String,
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InventoryError {
+    #[error("{0:?} is not a key of the inventory, or names no node of the plan")]
+    UnknownKey(String),
+    #[error("{key} of node {node_id} is {value:?}, but must be {expected}")]
+    Invalid { node_id: BrokerId, key: &'static str, value: String, expected: &'static str },
+    #[error("the nodes {0} and {1} have the same host and unit")]
+    SameService(BrokerId, BrokerId),
+}
+
+/// The file that `kedge migrate plan` writes.
+pub fn template(procedure: &Procedure) -> String {
+    let mut text = "# Check this file before you run kedge migrate run. docs/run.md explains it.\n\
+        # To set a key for one node only, put node.ID. before it, as in node.1.unit=kafka-a.service.\n"
+        .to_owned();
+    let has_controllers = procedure.nodes.values().any(|node| !node.is_broker());
+    for (key, default, comment) in KEYS {
+        let line = match key {
+            "kafka.home" if procedure.route != Route::ApacheBrokers => continue,
+            _ if key.starts_with("controller.") && !has_controllers => continue,
+            "controller.kafka.opts" => property_line(key, &procedure.paths.login_options.join(" ")),
+            "host" => String::new(),
+            _ => property_line(key, default),
+        };
+        text += &format!("\n# {comment}\n{line}");
+    }
+    for (id, node) in &procedure.nodes {
+        text += &property_line(&format!("node.{id}.host"), &node.host);
+        if !node.is_broker() {
+            text += &format!("node.{id}.unit=kafka-controller-{id}.service\n");
+        }
+    }
+    text
+}
+
+pub fn read(file: &Properties, procedure: &Procedure) -> Result<BTreeMap<BrokerId, Host>, InventoryError> {
+    for (key, _) in file.iter() {
+        let of_node = key.strip_prefix("node.").and_then(|rest| rest.split_once('.'));
+        let is_node = |text: &str| {
+            text.parse().is_ok_and(|id: BrokerId| id.to_string() == text && procedure.nodes.contains_key(&id))
+        };
+        let name = of_node.filter(|(id, _)| is_node(id)).map_or(key, |(_, name)| name);
+        if !KEYS.iter().any(|(known, ..)| *known == name) {
+            return Err(InventoryError::UnknownKey(key.to_owned()));
+        }
+    }
+    let mut hosts = BTreeMap::new();
+    let mut units: BTreeMap<(Vec<String>, String), BrokerId> = BTreeMap::new();
+    for &node_id in procedure.nodes.keys() {
+        let host = NodeKeys { file, node_id }.host()?;
+        if let Service::Systemd { unit } = &host.service
+            && let Some(other) = units.insert((host.command.clone(), unit.clone()), node_id)
+        {
+            return Err(InventoryError::SameService(other, node_id));
+        }
+        hosts.insert(node_id, host);
+    }
+    Ok(hosts)
+}
+
+struct NodeKeys<'a> {
+    file: &'a Properties,
+    node_id: BrokerId,
+}
+
+impl NodeKeys<'_> {
+    fn get(&self, key: &str) -> &str {
+        let (_, default, _) = KEYS.iter().find(|(known, ..)| *known == key).expect("the key is listed");
+        self.file.get(&format!("node.{}.{key}", self.node_id)).or(self.file.get(key)).unwrap_or(default).trim()
+    }
+
+    fn checked(
+        &self,
+        key: &'static str,
+        expected: &'static str,
+        is_valid: impl Fn(&str) -> bool,
+    ) -> Result<String, InventoryError> {
+        let value = self.get(key).to_owned();
+        if is_valid(&value) {
+            Ok(value)
+        } else {
+            Err(InventoryError::Invalid { node_id: self.node_id, key, value, expected })
+        }
+    }
+
+    /// A value that no program takes for an option, and no shell for syntax.
+    fn name(&self, key: &'static str) -> Result<String, InventoryError> {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-:@".contains(c);
+        self.checked(key, "a name of letters, digits and ._-:@", |value| {
+            value.chars().all(is_plain) && !value.is_empty() && value.split('@').all(|part| !part.starts_with('-'))
+        })
+    }
+
+    /// A path that needs no escaping in a unit file or in a reference to a config provider.
+    fn path(&self, key: &'static str) -> Result<String, InventoryError> {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-+@/ ".contains(c);
+        self.checked(key, "an absolute path of letters, digits, spaces and ._-+@", |value| {
+            value.starts_with('/') && value.chars().all(is_plain)
+        })
+    }
+
+    fn optional_path(&self, key: &'static str) -> Result<Option<String>, InventoryError> {
+        (!self.get(key).is_empty()).then(|| self.path(key)).transpose()
+    }
+
+    fn command(&self) -> Result<Vec<String>, InventoryError> {
+        let kedge = self.path("kedge")?;
+        let uses_sudo = self.checked("sudo", "true or false", |value| matches!(value, "true" | "false"))? == "true";
+        let sudo: &[&str] = if uses_sudo { &["sudo", "-n", "--"] } else { &[] };
+        let on_host = [sudo, &[&kedge, "migrate", "host"]].concat();
+        if self.checked("connection", "ssh or local", |value| matches!(value, "ssh" | "local"))? == "local" {
+            return Ok(on_host.into_iter().map(str::to_owned).collect());
+        }
+        let options = ["BatchMode=yes", "ConnectTimeout=15", "ServerAliveInterval=10", "ServerAliveCountMax=3"];
+        let mut command = vec!["ssh".to_owned(), "-T".to_owned()];
+        command.extend(options.map(|option| format!("-o{option}")));
+        command.extend(self.optional_path("ssh.config")?.map(|file| format!("-F{file}")));
+        // ssh passes this to a shell. Everything else goes to standard input.
+        let remote: Vec<String> = on_host.into_iter().map(quoted).collect();
+        command.extend(["--".to_owned(), self.name("host")?, remote.join(" ")]);
+        Ok(command)
+    }
+
+    fn host(&self) -> Result<Host, InventoryError> {
+        let service = match self.optional_path("hook")? {
+            Some(program) => Service::Hook { program: program.into() },
+            None => Service::Systemd { unit: format!("{}.service", self.name("unit")?.trim_end_matches(".service")) },
+        };
+        Ok(Host {
+            name: self.name("host")?,
+            command: self.command()?,
+            service,
+            kedge: self.path("kedge")?.into(),
+            kafka_home: self.path("kafka.home")?.into(),
+            kafka_4_home: self.path("kafka4.home")?.into(),
+            kafka_4_java_home: self.optional_path("kafka4.java.home")?,
+            directory: self.path("directory")?.into(),
+            controller_user: self.name("controller.user")?,
+            controller_kafka_opts: self.get("controller.kafka.opts").to_owned(),
+        })
+    }
+}

@@ -1,0 +1,159 @@
+//! Chooses the next step from what is observed. Pure.
+//!
+//! Going forward, that is the first step that is not complete. Going back, it is the last one that has begun.
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::{
+    procedure::Procedure,
+    steps::{Pace, Restart, Setup, Step, StepName},
+};
+
+use crate::state::{ClusterStatus, Direction, Entry, Nodes, Process, Progress, recorded_progress};
+
+pub struct Observation<'a> {
+    pub procedure: &'a Procedure,
+    pub nodes: Nodes,
+    pub journal: Vec<Entry>,
+    /// None on the offline route, and if the cluster does not answer during a restart.
+    pub cluster: Option<ClusterStatus>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Next<'a> {
+    End,
+    /// The way back ends at this step.
+    Irreversible(&'a Step),
+    /// Runs the operations of a step that restarts no node.
+    Operations(&'a Step),
+    /// Restarts the first of these nodes, and those of the others that can restart with it.
+    Restart {
+        step: &'a Step,
+        setup: Setup,
+        nodes: Vec<BrokerId>,
+    },
+}
+
+impl<'a> Observation<'a> {
+    pub fn progress(&self, step: &Step) -> Progress {
+        if let Some(restart) = step.restart {
+            return match [Direction::Forward, Direction::Back]
+                .map(|direction| self.pending(step, restart, direction).is_empty())
+            {
+                [true, _] => Progress::Complete,
+                [false, true] => Progress::NotBegun,
+                [false, false] => Progress::Begun,
+            };
+        }
+        let recorded = recorded_progress(&self.journal, step.name);
+        let Some(((before, after), cluster)) = step.name.phases().zip(self.cluster) else { return recorded };
+        // The operator may have run commands by hand, so the cluster has the last word.
+        match cluster.phase {
+            phase if phase >= after => recorded.max(Progress::Begun),
+            phase if phase > before => Progress::Begun,
+            _ if step.name.is_irreversible() => Progress::NotBegun,
+            _ => recorded.min(Progress::Begun),
+        }
+    }
+
+    /// Whether the controllers have been started, and have not been stopped again.
+    pub fn has_quorum(&self) -> bool {
+        self.procedure.steps.iter().any(|step| match step.name {
+            StepName::Prepare => self.progress(step) == Progress::Complete,
+            StepName::StartControllers => step.nodes.iter().all(|id| self.nodes[id].setup() > Setup::Original),
+            _ => false,
+        })
+    }
+
+    /// The nodes that should run and do not.
+    pub fn down_nodes(&self) -> Vec<BrokerId> {
+        let down = self.nodes.iter().filter(|(id, node)| {
+            self.procedure.nodes[id].runs_in(node.setup()) && !matches!(node.process, Process::Running(..))
+        });
+        down.map(|(id, _)| *id).collect()
+    }
+
+    /// The step whose restart was interrupted.
+    pub fn interrupted_step(&self) -> Option<&'a Step> {
+        let intent = self.nodes.values().find(|node| node.is_restarting)?.intent?;
+        self.procedure.steps.iter().find(|step| step.name == intent.step)
+    }
+
+    /// How many nodes a step still has to restart, if the steps before it are done first.
+    pub fn restarts_left(&self, step: &Step, direction: Direction) -> usize {
+        let Some(restart) = step.restart else { return 0 };
+        let pending = self.pending(step, restart, direction).len();
+        match (restart.pace, direction) {
+            (Pace::One | Pace::Together, _) => pending.min(1),
+            (Pace::Remaining, Direction::Forward) => pending.min(step.nodes.len() - 1),
+            (Pace::Remaining, Direction::Back) => pending.saturating_sub(1),
+            (Pace::Rolling, _) => pending,
+        }
+    }
+
+    pub fn next(&self, direction: Direction) -> Next<'a> {
+        let steps = &self.procedure.steps;
+        let last_begun = steps.iter().rfind(|step| self.progress(step) > Progress::NotBegun);
+        let (step, direction) = match (self.interrupted_step(), direction) {
+            // A reverted node was being restored, and the later steps rely on it.
+            (Some(step), Direction::Back) if Some(step) != last_begun => (Some(step), Direction::Forward),
+            (Some(step), _) => (Some(step), direction),
+            (None, Direction::Forward) => {
+                (steps.iter().find(|step| self.progress(step) < Progress::Complete), direction)
+            }
+            (None, Direction::Back) => (last_begun, direction),
+        };
+        let Some(step) = step else { return Next::End };
+        match (step.restart, direction) {
+            (_, Direction::Back) if step.name.is_irreversible() => Next::Irreversible(step),
+            (None, _) => Next::Operations(step),
+            (Some(restart), _) => {
+                let setup = if direction == Direction::Forward { restart.to } else { restart.back_to };
+                Next::Restart { step, setup, nodes: self.candidates(step, restart, direction) }
+            }
+        }
+    }
+
+    /// The nodes from which a step chooses its next restart. None are left when it is done in this direction.
+    fn pending(&self, step: &Step, restart: Restart, direction: Direction) -> Vec<BrokerId> {
+        let has_arrived = |id: &BrokerId| self.nodes[id].setup() >= restart.to;
+        let arrived = step.nodes.iter().filter(|id| has_arrived(id)).count();
+        let needs_more = match (restart.pace, direction) {
+            (Pace::One, Direction::Forward) => arrived == 0,
+            (Pace::Remaining, Direction::Back) => arrived > 1,
+            _ => true,
+        };
+        let is_pending = |id: &BrokerId| {
+            let node = &self.nodes[id];
+            // A node that has gone back is the concern of whichever step takes it forward again.
+            let is_unfinished = node.is_unfinished_in(step.name) && (node.is_restarting || has_arrived(id));
+            is_unfinished || (needs_more && has_arrived(id) == (direction == Direction::Back))
+        };
+        step.nodes.iter().copied().filter(is_pending).collect()
+    }
+
+    /// The next node, followed by the others of its rack. Nodes that are down come first, and the active controller last.
+    fn candidates(&self, step: &Step, restart: Restart, direction: Direction) -> Vec<BrokerId> {
+        let mut pending = self.pending(step, restart, direction);
+        if restart.pace == Pace::Together {
+            return pending;
+        }
+        let is_active = |id: &BrokerId| self.cluster.is_some_and(|it| it.active_controller == Some(*id));
+        let is_released = |id: &BrokerId| self.cluster.is_some_and(|it| it.released_voter == Some(*id));
+        pending.sort_by_key(|id| (self.nodes[id].process != Process::None, !is_released(id), is_active(id)));
+        if pending.iter().any(|id| self.nodes[id].is_restarting) {
+            pending.retain(|id| self.nodes[id].is_restarting);
+            return pending;
+        }
+        if restart.pace == Pace::Remaining && direction == Direction::Back && pending.len() > 1 {
+            // The step before this one takes the last node back.
+            pending.pop();
+        }
+        let shared_rack = |id: &BrokerId| {
+            let node = &self.procedure.nodes[id];
+            node.rack.as_ref().filter(|_| restart.pace != Pace::One && node.voter_address.is_none() && !is_active(id))
+        };
+        let first = pending[0];
+        pending.retain(|id| *id == first || (shared_rack(id).is_some() && shared_rack(id) == shared_rack(&first)));
+        pending
+    }
+}

@@ -1,0 +1,113 @@
+//! What each step does besides stopping and starting nodes. Every operation can be repeated. Pure.
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::{Phase, Setup, Step, StepName};
+
+use crate::state::Direction;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    Cluster(ClusterOperation),
+    Host(BrokerId, HostOperation),
+}
+
+/// A `kedge` command on the machine of the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClusterOperation {
+    Rehearse,
+    Prepare,
+    Dismiss,
+    Preflight,
+    MonitorOn,
+    MonitorOff,
+    Start,
+    Verify,
+    Rollback,
+    PreviewFinalize,
+    BackUp,
+    Finalize,
+    Report,
+    CheckApache4,
+    Release(BrokerId),
+    PreviewHandover,
+    HandOver,
+    PreviewTake,
+    Take,
+    ElectPreferredLeaders,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HostOperation {
+    WriteMigrationFile,
+    WriteKraftFile,
+    Format,
+    CheckOffline,
+    Export,
+    Adopt,
+    Cancel,
+    BackUp,
+    PreviewFeatures,
+    UpgradeFeatures,
+}
+
+/// The operations of a step that restarts no node.
+#[derive(Debug)]
+pub struct Operations {
+    /// These change nothing in the cluster, so the step has not begun if one fails.
+    pub before: Vec<Operation>,
+    pub changes: Vec<Operation>,
+}
+
+pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Operations {
+    use ClusterOperation as C;
+    use HostOperation as H;
+    let cluster = |operations: &[C]| -> Vec<Operation> { operations.iter().copied().map(Operation::Cluster).collect() };
+    let hosts = |operations: &[H]| -> Vec<Operation> {
+        step.nodes.iter().flat_map(|id| operations.iter().map(|operation| Operation::Host(*id, *operation))).collect()
+    };
+    let (before, changes) = match (direction, step.name, phase) {
+        (Direction::Forward, StepName::Rehearse, _) => (cluster(&[C::Rehearse]), vec![]),
+        (Direction::Forward, StepName::Prepare, _) => (vec![], cluster(&[C::Prepare])),
+        (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {
+            (cluster(&[C::Preflight]), cluster(&[C::MonitorOn, C::Start, C::Verify]))
+        }
+        (Direction::Forward, StepName::Migrate, Some(Phase::Changing | Phase::Dual)) => {
+            (vec![], cluster(&[C::Start, C::Verify]))
+        }
+        (Direction::Forward, StepName::Finalize, Some(Phase::Final)) => (vec![], cluster(&[C::Report])),
+        (Direction::Forward, StepName::Finalize, _) => {
+            (cluster(&[C::PreviewFinalize, C::BackUp]), cluster(&[C::Finalize, C::Report]))
+        }
+        (Direction::Forward, StepName::ConvertFiles, _) => {
+            (cluster(&[C::CheckApache4]), hosts(&[H::WriteMigrationFile, H::WriteKraftFile]))
+        }
+        (Direction::Forward, StepName::Handover, Some(Phase::Final)) => {
+            (cluster(&[C::PreviewHandover]), cluster(&[C::HandOver]))
+        }
+        (Direction::Forward, StepName::UpgradeFeatures, _) => {
+            (hosts(&[H::PreviewFeatures, H::BackUp]), hosts(&[H::UpgradeFeatures]))
+        }
+        (Direction::Forward, StepName::CheckBrokers, _) => (hosts(&[H::WriteMigrationFile, H::CheckOffline]), vec![]),
+        (Direction::Forward, StepName::Export, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Export])),
+        (Direction::Forward, StepName::Adopt, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Adopt])),
+        (Direction::Back, StepName::Prepare, _) => (vec![], cluster(&[C::Dismiss])),
+        (Direction::Back, StepName::Migrate, Some(Phase::ZooKeeper)) => (vec![], cluster(&[C::MonitorOff])),
+        (Direction::Back, StepName::Migrate, _) => (vec![], cluster(&[C::Rollback, C::MonitorOff])),
+        (Direction::Back, StepName::Handover, Some(Phase::HandedOver)) => {
+            (cluster(&[C::PreviewTake]), cluster(&[C::Take]))
+        }
+        (Direction::Back, StepName::Export | StepName::Adopt, _) => (vec![], hosts(&[H::Cancel])),
+        _ => (vec![], vec![]),
+    };
+    Operations { before, changes }
+}
+
+/// What a node needs before a step gives it this setup.
+pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] {
+    match (step, setup) {
+        (StepName::StartControllers, Setup::Migration) => &[HostOperation::WriteMigrationFile, HostOperation::Format],
+        (StepName::FirstBroker | StepName::OtherBrokers, Setup::Migration) => &[HostOperation::WriteMigrationFile],
+        (StepName::KraftBrokers, Setup::Apache4) => &[HostOperation::WriteKraftFile],
+        _ => &[],
+    }
+}

@@ -1,0 +1,142 @@
+//! The messages between a run and `kedge migrate host`. Each is one line of JSON, and an empty line is a heartbeat. Pure.
+//!
+//! Some contain secrets, so those have no `Debug`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
+
+use kedge_metadata_state::BrokerId;
+use kedge_migration::handover::ClusterFacts;
+use kedge_plan::{procedure::Node, routes::Route, steps::Setup};
+use serde::{Deserialize, Serialize};
+
+use crate::{inventory::Host, state::Entry, world::Action};
+
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Begins each response, because a login script may write to standard output too.
+pub const RESPONSE_PREFIX: &str = "kedge-response ";
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+/// After this silence, a host releases its lock and takes no further request.
+pub const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub const MIGRATION_FILE: &str = "migration.properties";
+pub const KRAFT_FILE: &str = "kraft.properties";
+pub const BUNDLE_FILE: &str = "cluster.bundle";
+
+/// What a host is told about its node.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Assignment {
+    pub plan_id: String,
+    pub cluster_id: String,
+    pub route: Route,
+    pub node_id: BrokerId,
+    pub node: Node,
+    pub host: Host,
+    /// The setups that the plan gives the node.
+    pub setups: BTreeSet<Setup>,
+    /// The plan's settings for the node.
+    pub settings: BTreeMap<String, String>,
+    /// The path at which they expect the generated password, and the content of that file.
+    pub secret_file: Option<(String, String)>,
+}
+
+impl Assignment {
+    /// Belongs to the user of `kedge migrate host`.
+    pub fn node_dir(&self) -> PathBuf {
+        // Old cluster IDs are Base64, but any text is possible.
+        let cluster = self.cluster_id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+        self.host.directory.join(format!("node-{}-{cluster}", self.node_id))
+    }
+
+    /// Belongs to the service's user. Only that user reads and writes there.
+    pub fn files_dir(&self) -> PathBuf {
+        self.node_dir().join("files")
+    }
+
+    pub fn file(&self, name: &str) -> String {
+        self.files_dir().join(name).display().to_string()
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Request {
+    /// The first request. The assignment is parsed once the versions are known to agree.
+    Open {
+        version: String,
+        assignment: serde_json::Value,
+    },
+    /// Everything that changes the host needs the lock.
+    Lock,
+    Inspect,
+    Act(Action),
+    Journal,
+    Record(Entry),
+    Task(Task),
+    /// From `kedge migrate host` to a copy of itself that runs as the service's user. That starts another with the service's environment,
+    /// which a privileged process must not get.
+    EnterEnvironment(Box<Job>),
+    Perform(Box<Job>),
+}
+
+/// Work with the user, the environment and the working directory of the node's service.
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Task {
+    /// Changes nothing. `is_prepared` says that a broker may have its controller listener already.
+    Check {
+        is_prepared: bool,
+        is_going_back: bool,
+    },
+    WriteMigrationFile,
+    WriteKraftFile(Box<ClusterFacts>),
+    /// Runs `kedge` with these arguments.
+    Kedge(Vec<String>),
+    ReadBundle,
+    /// Both have the bundle in Base64.
+    WriteBundle(String),
+    /// Deletes the bundle and the file for KRaft mode.
+    DeleteConversion,
+    DeleteBundle,
+    /// The `NAME=LEVEL` of each feature in the installed release of Apache Kafka 4, one on each line.
+    ListFeatures,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct TaskOutput {
+    pub text: String,
+    pub warnings: Vec<String>,
+}
+
+/// How a service ran before the migration. For a separate controller, it comes from the inventory.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Launch {
+    pub uid: u32,
+    pub gid: u32,
+    pub groups: Vec<u32>,
+    pub open_files_max: u64,
+    pub working_dir: PathBuf,
+    pub environment: BTreeMap<String, String>,
+    /// None for a separate controller on a live route.
+    pub properties_file: Option<PathBuf>,
+    pub overrides: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Job {
+    pub assignment: Assignment,
+    pub launch: Launch,
+    /// What the node is meant to run now.
+    pub setup: Setup,
+    pub task: Task,
+}
+
+pub type Response<T> = Result<T, String>;
+
+/// None if the line is not a response.
+pub fn parse_response<T: serde::de::DeserializeOwned>(line: &str) -> Option<Response<T>> {
+    let (_, json) = line.split_once(RESPONSE_PREFIX)?;
+    // The parser's message could quote a secret.
+    Some(serde_json::from_str(json).unwrap_or_else(|_| Err("its response cannot be read".to_owned())))
+}

@@ -1,0 +1,125 @@
+//! What a run observes on the hosts and in the cluster. Pure.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
+use kedge_plan::steps::{Phase, Setup, StepName};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Direction {
+    Forward,
+    Back,
+}
+
+/// What a node is meant to run. Its host stores that before it stops or starts the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Intent {
+    pub step: StepName,
+    pub setup: Setup,
+}
+
+/// Process IDs are reused, but not with the same start time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessId {
+    pub pid: u32,
+    pub start_ticks: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Process {
+    None,
+    /// The service is starting or stopping, and has no Kafka or Kedge process.
+    Changing,
+    /// The setup is derived from its command line.
+    Running(Setup, ProcessId),
+    /// A run has decided to stop it. It may not have received the signal.
+    Stopping,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeStatus {
+    /// None if no run has touched the node.
+    pub intent: Option<Intent>,
+    /// The node has not been found healthy since the intent was stored.
+    pub is_restarting: bool,
+    /// After a reboot, the service would start the intended setup.
+    pub is_configured: bool,
+    pub process: Process,
+}
+
+impl NodeStatus {
+    pub fn setup(&self) -> Setup {
+        self.intent.map_or(Setup::Original, |intent| intent.setup)
+    }
+
+    /// Whether a process has to end before the node can run this setup.
+    pub fn needs_stop_for(&self, setup: Setup) -> bool {
+        match self.process {
+            Process::Running(running, _) => running != setup,
+            Process::Stopping => true,
+            Process::None | Process::Changing => false,
+        }
+    }
+
+    /// Whether this step has changed the node, and was interrupted or reverted.
+    pub fn is_unfinished_in(&self, step: StepName) -> bool {
+        self.intent.is_some_and(|intent| intent.step == step)
+            && (self.is_restarting || !self.is_configured || self.needs_stop_for(self.setup()))
+    }
+}
+
+pub type Nodes = BTreeMap<BrokerId, NodeStatus>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClusterStatus {
+    pub phase: Phase,
+    pub active_controller: Option<BrokerId>,
+    pub released_voter: Option<BrokerId>,
+}
+
+/// One entry of the journal, which the first node's host keeps.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
+    pub at_ms: TimestampMs,
+    pub step: StepName,
+    pub direction: Direction,
+    #[serde(flatten)]
+    pub fact: Fact,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "fact", rename_all = "kebab-case")]
+pub enum Fact {
+    Began,
+    Completed,
+    Restarted {
+        nodes: Vec<BrokerId>,
+        setup: Setup,
+        duration_ms: u64,
+    },
+    /// What the canary has measured since the previous such entry.
+    Canary {
+        totals: CanaryTotals,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Progress {
+    NotBegun,
+    Begun,
+    Complete,
+}
+
+/// What the journal says about a step that restarts no node.
+pub fn recorded_progress(journal: &[Entry], step: StepName) -> Progress {
+    let progress = |entry: &Entry| match (&entry.fact, entry.direction) {
+        (Fact::Began, _) => Some(Progress::Begun),
+        (Fact::Completed, Direction::Forward) => Some(Progress::Complete),
+        (Fact::Completed, Direction::Back) => Some(Progress::NotBegun),
+        (Fact::Restarted { .. } | Fact::Canary { .. }, _) => None,
+    };
+    journal.iter().rev().filter(|entry| entry.step == step).find_map(progress).unwrap_or(Progress::NotBegun)
+}

@@ -1,0 +1,230 @@
+//! Whole runs in the simulation.
+
+use std::time::Duration;
+
+use kedge_plan::{
+    procedure::Procedure,
+    routes::Route,
+    steps::{Phase, Setup, StepName},
+};
+use kedge_run::{
+    engine::{Engine, Options, Outcome},
+    state::Direction,
+    world::{Failure, World as _},
+};
+
+use crate::simulation::{START_TIME, STOP_TIME, Simulation, procedure};
+
+const ROUTES: [Route; 4] = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
+const FORWARD: Options = Options {
+    direction: Direction::Forward,
+    until: None,
+    restarts_racks: false,
+    timeout: Duration::from_secs(600),
+    quiet_period: Duration::from_secs(5),
+};
+const BACK: Options = Options { direction: Direction::Back, ..FORWARD };
+
+fn until(step: StepName) -> Options {
+    Options { until: Some(step), ..FORWARD }
+}
+
+fn run(plan: &Procedure, options: Options, world: &mut Simulation<'_>) -> Result<Outcome, Failure> {
+    let outcome = Engine::new(plan, options, world).run();
+    world.killed_at = None;
+    outcome
+}
+
+#[track_caller]
+fn assert_fails(outcome: Result<Outcome, Failure>, words: &str) {
+    assert!(matches!(&outcome, Err(Failure::Failed(text)) if text.contains(words)), "{outcome:?}");
+}
+
+#[track_caller]
+fn assert_ends(plan: &Procedure, options: Options, world: &mut Simulation<'_>) {
+    assert_eq!(run(plan, options, world), Ok(Outcome::Complete), "{:?}", plan.route);
+    let setup = if options.direction == Direction::Forward { Setup::Apache4 } else { Setup::Original };
+    for (id, host) in &world.hosts {
+        assert_eq!((host.configured, host.process.map(|it| it.setup)), (setup, plan.nodes[id].runs_in(setup).then_some(setup)));
+    }
+}
+
+fn planned_starts(plan: &Procedure) -> usize {
+    if plan.route == Route::Offline { 1 } else { 2 }
+}
+
+/// The world after a kill at each moment of a run.
+fn killed<'a>(plan: &'a Procedure, options: Options, world: Simulation<'a>) -> impl Iterator<Item = Simulation<'a>> {
+    (world.moments + 1..).map_while(move |moment| {
+        let mut world = world.clone();
+        world.killed_at = Some(moment);
+        let failure = run(plan, options, &mut world).err()?;
+        assert!(matches!(failure, Failure::Unknown(_)), "{failure}");
+        Some(world)
+    })
+}
+
+#[test]
+fn a_run_that_is_killed_anywhere_finishes_with_no_additional_restart() {
+    for (route, restarts_racks) in ROUTES.into_iter().flat_map(|route| [(route, false), (route, true)]) {
+        let plan = procedure(route, if restarts_racks { 12 } else { 4 });
+        let options = Options { restarts_racks, ..FORWARD };
+        for mut world in killed(&plan, options, Simulation::new(&plan, 1)) {
+            assert_ends(&plan, options, &mut world);
+            assert!(world.hosts.values().all(|host| host.starts == planned_starts(&plan)));
+        }
+    }
+}
+
+#[test]
+fn a_run_that_is_killed_anywhere_goes_back_and_forward_again() {
+    for route in ROUTES {
+        let plan = procedure(route, 4);
+        for mut world in killed(&plan, FORWARD, Simulation::new(&plan, 2)) {
+            match run(&plan, BACK, &mut world).unwrap() {
+                Outcome::Irreversible(StepName::Finalize) => {
+                    assert_eq!(world.phase, Phase::Final);
+                    assert!(world.hosts.iter().all(|(id, host)| (host.configured == Setup::Apache4) == plan.nodes[id].keeps_apache_kafka));
+                }
+                Outcome::Irreversible(_) => {}
+                _ => assert_ends(&plan, BACK, &mut world),
+            }
+            assert_ends(&plan, FORWARD, &mut world);
+        }
+    }
+}
+
+#[test]
+fn a_way_back_that_is_killed_anywhere_continues_in_either_direction() {
+    for route in ROUTES {
+        let plan = procedure(route, 4);
+        for step in plan.steps.iter().filter(|step| step.name.is_irreversible()) {
+            let mut start = Simulation::new(&plan, 3);
+            start.unapproved = Some(step.name);
+            assert_eq!(run(&plan, FORWARD, &mut start), Ok(Outcome::NeedsApproval(step.name)));
+            start.unapproved = None;
+            let end = if step.name == StepName::UpgradeFeatures { Outcome::Irreversible(StepName::Finalize) } else { Outcome::Complete };
+            for mut world in killed(&plan, BACK, start) {
+                assert_eq!(run(&plan, BACK, &mut world.clone()), Ok(end));
+                assert_ends(&plan, FORWARD, &mut world);
+            }
+        }
+    }
+}
+
+/// A broker crashes, reboots or falls behind.
+fn random_failure(world: &mut Simulation<'_>) {
+    if !world.random.one_in(400) {
+        return;
+    }
+    let id = world.random.within(1..201) as i32;
+    let later = world.now + Duration::from_secs(world.random.within(1..900));
+    match world.random.within(0..4) {
+        0 => world.host(id).process = None,
+        1 => world.boot(id),
+        _ => world.host(id).process.iter_mut().for_each(|process| process.in_sync_at = later),
+    }
+}
+
+#[test]
+fn two_hundred_brokers_with_random_failures_keep_min_insync_replicas() {
+    let seeds = if std::env::var_os("KEDGE_LONG").is_some() { 120 } else { 2 };
+    for seed in 0..seeds {
+        println!("seed {seed}");
+        let plan = procedure(ROUTES[seed as usize % 3], 200);
+        let options = Options { restarts_racks: seed % 2 == 0, ..FORWARD };
+        let mut world = Simulation::new(&plan, seed);
+        world.on_sleep = random_failure;
+        let runs = (1..1000).find(|_| {
+            // The operator starts the brokers that have crashed.
+            for (id, node) in world.inspect(&Vec::from_iter(1..=200)).unwrap() {
+                if world.hosts[&id].process.is_none() && !node.is_restarting {
+                    world.boot(id);
+                }
+            }
+            world.killed_at = Some(world.moments + world.random.within(1..1500) as usize);
+            run(&plan, options, &mut world) == Ok(Outcome::Complete)
+        });
+        assert!(runs.unwrap() > 1);
+        assert!(world.hosts.values().all(|host| host.configured == Setup::Apache4));
+    }
+}
+
+#[test]
+fn polling_adds_little_time_and_racks_save_most_of_it() {
+    let plan = procedure(Route::Combined, 40);
+    let [single, by_rack] = [false, true].map(|restarts_racks| {
+        let mut world = Simulation::new(&plan, 4);
+        assert_ends(&plan, Options { restarts_racks, ..FORWARD }, &mut world);
+        world.now
+    });
+    assert!(single < (STOP_TIME + START_TIME + FORWARD.quiet_period) * 80 * 11 / 10, "{single:?}");
+    assert!(by_rack < single / 2, "{by_rack:?}");
+}
+
+#[test]
+fn the_active_controller_restarts_last() {
+    let plan = procedure(Route::Kedge, 3);
+    let mut world = Simulation::new(&plan, 5);
+    assert_eq!(run(&plan, until(StepName::OtherBrokers), &mut world), Ok(Outcome::Reached(StepName::OtherBrokers)));
+    assert_eq!(world.stop_order, [2, 3, 1]);
+}
+
+#[test]
+fn a_program_that_does_not_start_pauses_the_run_and_can_be_taken_back() {
+    for setup in [Setup::Migration, Setup::Apache4] {
+        let plan = procedure(if setup == Setup::Migration { Route::Combined } else { Route::ApacheBrokers }, 3);
+        let mut world = Simulation::new(&plan, 6);
+        world.broken_setup = Some(setup);
+        assert_fails(run(&plan, FORWARD, &mut world), "has exited on broker");
+        assert_eq!(world.hosts.values().filter(|host| host.configured == setup).count(), 1);
+        assert_ends(&plan, BACK, &mut world);
+    }
+}
+
+#[test]
+fn a_timeout_leaves_a_slow_node_running() {
+    let plan = procedure(Route::Combined, 3);
+    let mut world = Simulation::new(&plan, 7);
+    assert_fails(run(&plan, Options { timeout: START_TIME / 2, ..FORWARD }, &mut world), "not in sync");
+    assert_ends(&plan, FORWARD, &mut world);
+    assert!(world.hosts.values().all(|host| host.stops == 2));
+}
+
+#[test]
+fn a_reverted_host_pauses_the_run_and_the_next_one_restores_it() {
+    let plan = procedure(Route::Combined, 3);
+    let mut world = Simulation::new(&plan, 8);
+    world.on_sleep = |world| {
+        if world.stop_order == [2, 3] {
+            world.host(2).configured = Setup::Original;
+        }
+    };
+    assert_fails(run(&plan, FORWARD, &mut world), "broker 2 has been changed");
+    world.on_sleep = |_| ();
+    assert_ends(&plan, FORWARD, &mut world);
+    assert_eq!(world.hosts[&2].stops, 2);
+}
+
+#[test]
+fn a_broker_that_is_down_and_a_lost_record_keep_the_next_broker_running() {
+    let plan = procedure(Route::Combined, 8);
+    let mut world = Simulation::new(&plan, 9);
+    run(&plan, until(StepName::FirstBroker), &mut world).unwrap();
+    world.lost_records = 1;
+    assert_fails(run(&plan, FORWARD, &mut world), "canary has lost 1");
+    world.host(2).process = None;
+    assert_fails(run(&plan, FORWARD, &mut world), "broker 2 is not running");
+    assert_eq!(world.stop_order, [2]);
+    assert_ends(&plan, BACK, &mut world);
+}
+
+#[test]
+fn a_finalization_by_hand_ends_the_way_back() {
+    let plan = procedure(Route::Kedge, 3);
+    let mut world = Simulation::new(&plan, 10);
+    run(&plan, until(StepName::Migrate), &mut world).unwrap();
+    world.phase = Phase::Final;
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::Finalize)));
+    assert_ends(&plan, FORWARD, &mut world);
+}

@@ -1,0 +1,332 @@
+//! A cluster and its hosts, with virtual time. It panics when a run does something unsafe.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use kedge_metadata_state::history::CanaryTotals;
+use kedge_plan::{
+    example_clusters,
+    files::Files,
+    layout::{Layout, Paths},
+    procedure::Procedure,
+    routes::Route,
+    steps::{Approval, Phase, Setup, StepName, Target},
+};
+use kedge_protocol::split_mix::Random;
+use kedge_run::{
+    operations::{ClusterOperation, HostOperation, Operation},
+    state::{ClusterStatus, Entry, Intent, NodeStatus, Nodes, Process, ProcessId},
+    world::{Action, Event, Failure, World},
+};
+
+const MIN_INSYNC_REPLICAS: usize = 2;
+const RACKS: i32 = 4;
+pub(crate) const STOP_TIME: Duration = Duration::from_secs(7);
+pub(crate) const START_TIME: Duration = Duration::from_secs(20);
+
+pub(crate) fn procedure(route: Route, n_brokers: i32) -> Procedure {
+    let cluster = example_clusters::cluster(n_brokers, 3, 9);
+    let voters = route.has_separate_controllers().then(|| (3001..=3003).map(|id| (id, format!("ctl{id}:9093"))).collect());
+    let layout = Layout::new(&cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
+    let mut procedure = Procedure::new(&layout, &Files::default(), "plan".to_owned());
+    procedure.nodes.iter_mut().for_each(|(id, node)| node.rack = Some((id % RACKS).to_string()));
+    procedure
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Running {
+    pub setup: Setup,
+    pid: u32,
+    pub in_sync_at: Duration,
+    exits_at: Option<Duration>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Host {
+    intent: Option<Intent>,
+    is_restarting: bool,
+    pub configured: Setup,
+    pub process: Option<Running>,
+    /// The stops and starts by runs.
+    pub stops: usize,
+    pub starts: usize,
+    is_adopted: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct Simulation<'a> {
+    procedure: &'a Procedure,
+    pub random: Random,
+    pub now: Duration,
+    pub hosts: BTreeMap<i32, Host>,
+    /// The replicas of each broker's partitions.
+    partitions: BTreeMap<i32, Vec<[i32; 3]>>,
+    journal: Vec<Entry>,
+    pub phase: Phase,
+    is_prepared: bool,
+    is_exported: bool,
+    released: Option<i32>,
+    active: i32,
+    last_pid: u32,
+    /// Counts the moments before and after each change.
+    pub moments: usize,
+    pub killed_at: Option<usize>,
+    pub unapproved: Option<StepName>,
+    /// A process with this setup exits during its start.
+    pub broken_setup: Option<Setup>,
+    pub on_sleep: fn(&mut Simulation<'_>),
+    pub stop_order: Vec<i32>,
+    pub lost_records: u64,
+}
+
+impl<'a> Simulation<'a> {
+    pub(crate) fn new(procedure: &'a Procedure, seed: u64) -> Simulation<'a> {
+        let mut random = Random::new(seed);
+        let brokers: Vec<i32> = procedure.nodes.iter().filter(|(_, node)| node.is_broker()).map(|(id, _)| *id).collect();
+        let mut partitions: BTreeMap<i32, Vec<[i32; 3]>> = procedure.nodes.keys().map(|id| (*id, Vec::new())).collect();
+        for _ in 0..brokers.len() * 5 {
+            // One partition in ten ignores the racks.
+            let ignores_racks = random.one_in(10);
+            let mut racks = BTreeSet::new();
+            let mut chosen = random.shuffled(brokers.iter().copied()).into_iter().filter(|id| ignores_racks || racks.insert(id % RACKS));
+            let replicas = [(); 3].map(|()| chosen.next().unwrap());
+            replicas.iter().for_each(|id| partitions.get_mut(id).unwrap().push(replicas));
+        }
+        let mut simulation = Simulation {
+            procedure,
+            random,
+            now: Duration::ZERO,
+            hosts: procedure.nodes.keys().map(|id| (*id, Host::default())).collect(),
+            partitions,
+            journal: Vec::new(),
+            phase: Phase::ZooKeeper,
+            is_prepared: false,
+            is_exported: false,
+            released: None,
+            active: 1,
+            last_pid: 0,
+            moments: 0,
+            killed_at: None,
+            unapproved: None,
+            broken_setup: None,
+            on_sleep: |_| (),
+            stop_order: Vec::new(),
+            lost_records: 0,
+        };
+        brokers.iter().for_each(|id| simulation.boot(*id));
+        simulation.now += START_TIME;
+        simulation
+    }
+
+    pub(crate) fn host(&mut self, id: i32) -> &mut Host {
+        self.hosts.get_mut(&id).unwrap()
+    }
+
+    /// Starts whatever the service is configured for.
+    pub(crate) fn boot(&mut self, id: i32) {
+        let setup = self.hosts[&id].configured;
+        self.last_pid += 1;
+        let exits_at = (self.broken_setup == Some(setup)).then(|| self.now + START_TIME / 2);
+        let process = Running { setup, pid: self.last_pid, in_sync_at: self.now + START_TIME, exits_at };
+        self.host(id).process = self.procedure.nodes[&id].runs_in(setup).then_some(process);
+    }
+
+    /// As in Kafka, a broker counts as in sync for a while after its signal.
+    fn seems_in_sync(&self, id: i32) -> bool {
+        self.hosts[&id].process.is_some_and(|process| process.in_sync_at <= self.now)
+    }
+
+    fn is_in_sync(&self, id: i32) -> bool {
+        self.seems_in_sync(id) && self.hosts[&id].process.unwrap().exits_at.is_none()
+    }
+
+    fn voters(&self) -> Vec<i32> {
+        self.procedure.voters().map(|(id, _)| id).collect()
+    }
+
+    fn runs(&self, id: i32, setup: Setup) -> bool {
+        self.hosts[&id].process.is_some_and(|process| process.setup == setup)
+    }
+
+    fn can_do_without(&self, id: i32, counts: impl Fn(i32) -> bool) -> bool {
+        let has_enough = |members: &[i32]| members.iter().filter(|it| **it != id && counts(**it)).count() >= MIN_INSYNC_REPLICAS;
+        let is_voter = self.phase > Phase::ZooKeeper && self.voters().contains(&id);
+        self.partitions[&id].iter().all(|replicas| has_enough(replicas)) && (!is_voter || has_enough(&self.voters()))
+    }
+
+    fn change(&mut self, change: impl FnOnce(&mut Self)) -> Result<(), Failure> {
+        self.pass_moment()?;
+        change(self);
+        self.pass_moment()
+    }
+
+    fn pass_moment(&mut self) -> Result<(), Failure> {
+        self.moments += 1;
+        if self.killed_at.is_some_and(|at| self.moments >= at) { Err(Failure::Unknown("killed".to_owned())) } else { Ok(()) }
+    }
+
+    fn stop(&mut self, id: i32) {
+        if self.hosts[&id].process.is_none_or(|process| process.exits_at.is_some()) {
+            return;
+        }
+        assert!(self.procedure.route == Route::Offline || self.can_do_without(id, |it| self.is_in_sync(it)), "node {id} is needed");
+        if self.active == id && self.phase == Phase::HandedOver {
+            self.active = self.voters().into_iter().find(|it| *it != id && self.runs(*it, Setup::Apache4)).expect("no voter can lead");
+        }
+        self.host(id).process.as_mut().unwrap().exits_at = Some(self.now + STOP_TIME);
+        self.host(id).stops += 1;
+        self.stop_order.push(id);
+    }
+
+    fn start(&mut self, id: i32, setup: Setup) {
+        let is_allowed = match (setup, self.procedure.route) {
+            (Setup::Original, _) => self.phase == Phase::ZooKeeper && !self.is_prepared && !self.is_exported,
+            (Setup::Apache4, Route::Offline) => self.hosts.values().all(|host| host.is_adopted),
+            (Setup::Apache4, _) if self.voters().contains(&id) => self.released == Some(id) || self.phase == Phase::HandedOver,
+            (Setup::Apache4, Route::ApacheBrokers) => self.phase >= Phase::Dual,
+            (Setup::Apache4 | Setup::KedgeKraft, _) => self.phase >= Phase::Final,
+            (Setup::Stopped | Setup::Migration, _) => true,
+        };
+        assert!(is_allowed, "node {id} cannot run {setup:?} in {:?}", self.phase);
+        assert!(self.hosts[&id].process.is_none() || self.runs(id, setup), "node {id} still runs");
+        self.host(id).configured = setup;
+        if self.hosts[&id].process.is_none() {
+            self.released.take_if(|released| *released == id && setup == Setup::KedgeKraft);
+            self.boot(id);
+            self.host(id).starts += usize::from(self.hosts[&id].process.is_some());
+        }
+    }
+
+    fn apply(&mut self, operation: Operation) {
+        use ClusterOperation as C;
+        let all_have = |setup| self.hosts.values().all(|host| host.configured == setup);
+        let apache_voters: Vec<i32> = self.voters().into_iter().filter(|id| self.runs(*id, Setup::Apache4)).collect();
+        match operation {
+            Operation::Cluster(it @ (C::Prepare | C::Dismiss)) => {
+                assert!(self.phase == Phase::ZooKeeper && all_have(Setup::Migration));
+                self.is_prepared = it == C::Prepare;
+            }
+            Operation::Cluster(it @ (C::Start | C::Rollback)) => {
+                assert!(self.phase < Phase::Final && all_have(Setup::Migration));
+                assert_eq!(self.is_prepared, self.procedure.route == Route::Combined);
+                (self.phase, self.active) = if it == C::Start { (Phase::Dual, self.voters()[0]) } else { (Phase::ZooKeeper, 1) };
+            }
+            Operation::Cluster(C::Finalize) => assert_eq!(std::mem::replace(&mut self.phase, Phase::Final), Phase::Dual),
+            Operation::Cluster(C::Release(id)) => assert!(self.active != id && self.released.replace(id).is_none_or(|it| it == id)),
+            Operation::Cluster(C::HandOver) => (self.phase, self.active) = (Phase::HandedOver, apache_voters[0]),
+            Operation::Cluster(C::Take) => {
+                assert_eq!(apache_voters, [self.active]);
+                self.released = Some(self.active);
+                self.active = self.voters().into_iter().find(|id| *id != self.active).unwrap();
+                self.phase = Phase::Final;
+            }
+            Operation::Host(_, HostOperation::Export) => {
+                assert!(all_have(Setup::Stopped) && self.hosts.values().all(|host| host.process.is_none()));
+                self.is_exported = true;
+            }
+            Operation::Host(id, HostOperation::Adopt) => {
+                assert!(self.is_exported);
+                self.host(id).is_adopted = true;
+            }
+            Operation::Host(id, HostOperation::Cancel) => {
+                assert!(all_have(Setup::Stopped));
+                self.host(id).is_adopted = false;
+                self.is_exported = self.hosts.values().any(|host| host.is_adopted);
+            }
+            Operation::Host(_, HostOperation::UpgradeFeatures) => assert!(all_have(Setup::Apache4)),
+            _ => {}
+        }
+    }
+}
+
+impl World for Simulation<'_> {
+    fn elapsed(&self) -> Duration {
+        self.now
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.now.as_millis() as i64
+    }
+
+    fn sleep(&mut self, duration: Duration) {
+        self.now += duration;
+        for host in self.hosts.values_mut() {
+            host.process.take_if(|process| process.exits_at.is_some_and(|at| at <= self.now));
+        }
+        (self.on_sleep)(self);
+    }
+
+    fn emit(&mut self, _: Event) {}
+
+    fn approves(&mut self, step: StepName, _: Approval) -> bool {
+        self.unapproved != Some(step)
+    }
+
+    fn inspect(&mut self, ids: &[i32]) -> Result<Nodes, Failure> {
+        let status = |host: &Host| NodeStatus {
+            intent: host.intent,
+            is_restarting: host.is_restarting,
+            is_configured: host.configured == host.intent.map_or(Setup::Original, |intent| intent.setup),
+            process: match host.process {
+                None => Process::None,
+                Some(it) if it.exits_at.is_some() && self.broken_setup != Some(it.setup) => Process::Stopping,
+                Some(it) => Process::Running(it.setup, ProcessId { pid: it.pid, start_ticks: 0 }),
+            },
+        };
+        Ok(ids.iter().map(|id| (*id, status(&self.hosts[id]))).collect())
+    }
+
+    fn act(&mut self, id: i32, action: Action) -> Result<(), Failure> {
+        // A host stores the intent first, and can fail before it acts.
+        self.change(|it| {
+            it.host(id).is_restarting = action != Action::Complete;
+            if let Action::Stop(intent) | Action::Start(intent) = action {
+                it.host(id).intent = Some(intent);
+            }
+        })?;
+        match action {
+            Action::Stop(_) => self.stop(id),
+            Action::Start(intent) => self.start(id, intent.setup),
+            Action::Complete => {}
+        }
+        self.pass_moment()
+    }
+
+    fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
+        Ok(self.journal.clone())
+    }
+
+    fn record(&mut self, entry: Entry) -> Result<(), Failure> {
+        self.change(|it| it.journal.push(entry))
+    }
+
+    fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
+        assert!(has_quorum || self.phase == Phase::ZooKeeper);
+        if has_quorum && self.voters().iter().filter(|id| self.seems_in_sync(**id)).count() < 2 {
+            return Err(Failure::NotYet("no leader".to_owned()));
+        }
+        let released_voter = self.released.filter(|id| !self.runs(*id, Setup::Apache4));
+        Ok(ClusterStatus { phase: self.phase, active_controller: Some(self.active), released_voter })
+    }
+
+    fn check_restart(&mut self, id: i32, _: bool) -> Result<BTreeSet<i32>, Failure> {
+        match self.can_do_without(id, |it| self.seems_in_sync(it)) {
+            true => Ok(self.partitions[&id].iter().flatten().copied().collect()),
+            false => Err(Failure::NotYet("not safe".to_owned())),
+        }
+    }
+
+    fn check_in_sync(&mut self, id: i32, _: bool) -> Result<(), Failure> {
+        if self.seems_in_sync(id) { Ok(()) } else { Err(Failure::NotYet("not in sync".to_owned())) }
+    }
+
+    fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
+        self.change(|it| it.apply(operation))
+    }
+
+    fn canary(&mut self) -> CanaryTotals {
+        CanaryTotals { lost: std::mem::take(&mut self.lost_records), ..Default::default() }
+    }
+}

@@ -57,8 +57,6 @@ pub(crate) struct Leadership {
     pub(crate) proposing: Arc<tokio::sync::Mutex<()>>,
     /// Held during a change of the membership, until its outcome is known or the Raft term has ended. Taken before `proposing`.
     pub(crate) reconfiguring: Arc<tokio::sync::Mutex<()>>,
-    /// Held while `quorum-state` is written, so that an older content never replaces a newer one.
-    pub(crate) quorum_state: Mutex<()>,
     pub(crate) shutting_down: AtomicBool,
     /// When each voter last answered us, as a timestamp and on the monotonic clock.
     pub(crate) contacts: Arc<Mutex<BTreeMap<i32, (i64, Instant)>>>,
@@ -92,14 +90,14 @@ impl Leadership {
     }
 
     /// Brings `quorum-state` up to date.
-    pub(crate) fn write_quorum_state(&self) -> io::Result<()> {
-        let _writing = self.quorum_state.lock();
+    pub(crate) fn write_quorum_state(&self, access: Access) -> io::Result<()> {
         let metrics = self.metrics.borrow().clone();
         write_quorum_state(
             &self.config,
             &Members::new(metrics.membership_config),
             metrics.current_term,
             metrics.current_leader,
+            access,
         )
     }
 
@@ -265,16 +263,16 @@ async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Sha
     raft.change_membership(change, false).await.is_ok()
 }
 
-/// Notes the term, from which a single Apache Kafka voter would count on. A voter of a larger quorum writes the form that Apache Kafka
+/// Notes the term, from which a single Apache Kafka voter would count on. A running voter writes the form that Apache Kafka
 /// refuses, because its metadata log can lack changes that it has acknowledged.
 pub(crate) fn write_quorum_state(
     config: &RaftNodeConfig,
     members: &Members,
     term: u64,
     current_leader: Option<u64>,
+    access: Access,
 ) -> io::Result<()> {
     let election = Election { epoch: epoch_of(term), leader_id: current_leader.map(kafka_node_id), voted_id: None };
-    let access = if members.is_alone(config) { Access::Any } else { Access::KedgeOnly };
     QuorumState::write_with_voters(config, &members.voter_ids(config).into_iter().collect(), election, access)
 }
 
@@ -310,7 +308,7 @@ impl Housekeeping {
             let membership_id = *metrics.borrow().membership_config.log_id();
             if written != Some((term, current_leader, membership_id)) {
                 // Only a hint for tools and for Apache's own start; losing it costs nothing.
-                if let Err(error) = self.leadership.write_quorum_state() {
+                if let Err(error) = self.leadership.write_quorum_state(Access::KedgeOnly) {
                     tracing::warn!(%error, "cannot write the quorum-state file");
                 }
                 written = Some((term, current_leader, membership_id));

@@ -407,8 +407,11 @@ impl RaftNode {
     async fn answer(&self, rpc: RaftRpc, request: Bytes) -> Result<Bytes, String> {
         let text = |error: CodecError| error.to_string();
         let (address, body) = self.read_address(request)?;
+        let is_newcomer = self.openraft().is_some_and(|voter| voter.newcomer.holds_back());
         let own_log_id = self.inner.log.id();
-        if let Err(problem) = self.inner.other_logs.check(own_log_id.as_ref(), address.from, &address.senders_log) {
+        if let Err(problem) =
+            self.inner.other_logs.check(own_log_id.as_ref(), address.from, &address.senders_log, is_newcomer)
+        {
             let (own, other) = own_log_id.as_ref().zip(address.senders_log.id()).expect("they are known to differ");
             if own.origin() == other.origin() && own > other && !own.is_just_recovered(self.inner.log.high_watermark())
             {

@@ -38,7 +38,7 @@ use crate::{
     newcomer::{self, Newcomer},
     openraft_log::OpenraftLog,
     other_logs::{ADVICE_AFTER_RECOVERY, StoredLogId},
-    quorum_state::QuorumState,
+    quorum_state::{Access, QuorumState},
     reconfiguration::Reconfiguration,
     rpc::{self, Address},
     state_machine::{Shared, StateMachine},
@@ -66,7 +66,7 @@ pub(crate) struct OpenraftVoter {
     tasks: Tasks,
 }
 
-/// Opens the Raft log. If the quorum has other voters, Apache Kafka cannot start on the directory from then on.
+/// Opens the Raft log. Apache Kafka cannot start on the directory from then on.
 async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, StartError> {
     let own_id = raft_node_id(config.node_id);
     let held = shared.core().written_from_log();
@@ -78,10 +78,8 @@ async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, 
             .map_err(|error| StartError::Raft(error.to_string()))?;
     }
     let members = shared.core().members();
-    if !members.is_alone(config) {
-        let term = wal.reader().vote().leader_id().term;
-        write_quorum_state(config, &members, term, None).map_err(StartError::io(&config.dir()))?;
-    }
+    let term = wal.reader().vote().leader_id().term;
+    write_quorum_state(config, &members, term, None, Access::KedgeOnly).map_err(StartError::io(&config.dir()))?;
     Ok(wal.purge_behind(shared.durable()))
 }
 
@@ -155,7 +153,6 @@ impl OpenraftVoter {
             controller_term: Mutex::new(None),
             proposing: Arc::default(),
             reconfiguring: Arc::default(),
-            quorum_state: Mutex::default(),
             shutting_down: AtomicBool::new(false),
             contacts: network.contacts.clone(),
             apache_voters: network.apache_voters.clone(),
@@ -370,10 +367,23 @@ impl OpenraftVoter {
     pub(crate) async fn shutdown(&self) {
         self.stop().await;
         self.snapshot_after_undo().await;
-        if let Err(error) = self.shared.core().write_applied() {
-            tracing::warn!(%error, "cannot write the file kedge-applied at shutdown; the next start replays more of the Raft log");
+        if let Err(error) = self.record_clean_shutdown() {
+            tracing::warn!(%error, "cannot record the clean shutdown; the next start replays more of the Raft log");
         }
         self.close_files().await;
+    }
+
+    /// Lets Apache Kafka start on the directory of a single voter, whose metadata log now has every committed change.
+    fn record_clean_shutdown(&self) -> std::io::Result<()> {
+        let mut core = self.shared.core();
+        core.write_applied()?;
+        // A voter that stops just after its start may not have replayed its Raft log.
+        let has_led = core.own_terms.contains(&core.applied.leader_epoch);
+        drop(core);
+        if has_led && self.leadership.members().is_alone(&self.config) {
+            self.leadership.write_quorum_state(Access::Any)?;
+        }
+        Ok(())
     }
 
     /// Stops the voter for a change of its mode. The controller runtime ends its term, and keeps running.

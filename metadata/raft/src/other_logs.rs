@@ -89,9 +89,10 @@ impl OtherLogs {
         own: Option<&MetadataLogId>,
         sender_id: i32,
         of_sender: &SendersLog,
+        is_newcomer: bool,
     ) -> Result<(), String> {
         let (Some(own), Some(other)) = (own, of_sender.id()) else { return Ok(()) };
-        if own == other || self.is_copy_of(other) {
+        if own == other || (is_newcomer && self.is_copy_of(other)) {
             self.reported.lock().remove(&sender_id);
             return Ok(());
         }

@@ -12,7 +12,8 @@ use crate::{config::RaftNodeConfig, core::invalid, files};
 
 const FILE: &str = "quorum-state";
 const REFUSAL: &str = "This voter is part of a quorum that Kedge runs, and Apache Kafka could lose metadata here. Start \
-    Kedge on this directory, and run kedge handover release first (docs/apache-4.md).";
+    Kedge on this directory, and run kedge handover release first. If it is the only voter, stop \
+    Kedge with a clean shutdown instead (docs/apache-4.md).";
 
 /// Who can start on the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

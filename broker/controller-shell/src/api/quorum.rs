@@ -63,9 +63,9 @@ pub trait Quorum: Send + Sync + Debug {
     fn voters(&self) -> Vec<BrokerId>;
     /// The cluster this quorum belongs to.
     fn cluster_id(&self) -> &str;
-    /// Whether an Apache Kafka broker that sends this fetch may have its records from a former log of the cluster. If so, this has
-    /// waited for a while.
-    async fn may_have_former_log(&self, _broker_id: BrokerId, _ask: FetchAsk) -> bool {
+    /// Whether an Apache Kafka broker has to register before it gets records. Those that it has are then from a former log of the
+    /// cluster. It pauses before it returns true, because the broker asks again at once.
+    async fn awaits_registration(&self, _broker_id: BrokerId, _ask: FetchAsk) -> bool {
         false
     }
     /// The finalized `kraft.version`. This method and the next two default to a quorum that is always static.
@@ -112,8 +112,14 @@ pub(crate) async fn fetch(
     };
     // Apache Kafka exits on an answer that contradicts its own copy of the log. After this error, it only asks again.
     let is_apache_kafka = context.client_software.as_ref().is_some_and(|name| name.starts_with(APACHE_SOFTWARE));
-    if is_apache_kafka && quorum.may_have_former_log(replica_id, ask).await {
-        return refused(ErrorCode::BROKER_NOT_AVAILABLE);
+    if is_apache_kafka && quorum.awaits_registration(replica_id, ask).await {
+        if ask.fetch_offset > 0 {
+            return refused(ErrorCode::BROKER_NOT_AVAILABLE);
+        }
+        // An empty broker learns the leader, with which it registers. It gets no record before that.
+        let (verdict, _, state) = quorum.fetch(replica_id, ask, 0);
+        let verdict = if matches!(verdict, FetchVerdict::Snapshot(_)) { FetchVerdict::Records } else { verdict };
+        return fetched(&*quorum, &context, verdict, Bytes::new(), state).into();
     }
     let (mut verdict, mut records, mut state) = quorum.fetch(replica_id, ask, FETCH_MAX_BYTES);
     if verdict == FetchVerdict::Records && records.is_empty() && request.max_wait_ms > 0 {

@@ -12,7 +12,7 @@ use tracing::warn;
 
 /// How long a fetch waits for the registration of a broker that has just started.
 const REGISTRATION_TIME: Duration = Duration::from_millis(200);
-/// A broker that is starting does not get this far.
+/// A controller that is only catching up learns of the registration before that.
 const REFUSALS_BEFORE_WARNING: u32 = 10;
 const BROKERS_MAX: usize = 10_000;
 
@@ -27,7 +27,7 @@ impl FormerLogBrokers {
         }
         tokio::time::sleep(REGISTRATION_TIME).await;
         let mut refusals = self.0.lock();
-        if refusals.len() < BROKERS_MAX {
+        if ask.fetch_offset > 0 && refusals.len() < BROKERS_MAX {
             let count = refusals.entry(broker_id).or_default();
             *count = count.saturating_add(1);
             if *count == REFUSALS_BEFORE_WARNING {
@@ -43,7 +43,7 @@ impl FormerLogBrokers {
 
 fn is_unknown(log: &MetadataLog, broker_id: BrokerId, ask: FetchAsk) -> bool {
     // The answer to a lower epoch only names the leader, which a broker needs in order to register.
-    if ask.fetch_offset == 0 || ask.current_leader_epoch < log.leader_and_epoch().leader_epoch {
+    if ask.current_leader_epoch < log.leader_and_epoch().leader_epoch {
         return false;
     }
     let image = log.image();

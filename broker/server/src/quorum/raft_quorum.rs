@@ -98,7 +98,7 @@ impl Quorum for RaftQuorum {
         &self.cluster_id
     }
 
-    async fn may_have_former_log(&self, broker_id: BrokerId, ask: FetchAsk) -> bool {
+    async fn awaits_registration(&self, broker_id: BrokerId, ask: FetchAsk) -> bool {
         !self.voters().contains(&broker_id) && self.former_log_brokers.refuses(&self.log, broker_id, ask).await
     }
 

@@ -37,9 +37,6 @@ impl Reconfiguration {
         check_addition(&self.committed_voters()?, voter.id)?;
         self.set_member(&permit, voter).await?;
         self.wait_until_caught_up(&permit, voter).await?;
-        // With a second voter, this node's metadata log can lack committed changes, so Apache Kafka must no longer start on it.
-        let guarded = self.leadership.write_quorum_state();
-        guarded.map_err(|error| VoterChangeError::NotReady(format!("cannot write the quorum-state file: {error}")))?;
         self.commit(&permit, ChangeMembers::AddVoterIds([raft_node_id(voter.id)].into())).await?;
         self.wait_for_record(&permit).await?;
         tracing::info!(voter.id, %voter.directory_id, address = voter.endpoint.address(), "added a voter to the quorum");

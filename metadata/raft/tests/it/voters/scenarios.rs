@@ -35,7 +35,6 @@ fn lets_apache_kafka_start(quorum: &Quorum, id: i32) -> bool {
 #[tokio::test(start_paused = true)]
 async fn one_voter_grows_to_five_and_shrinks_to_one_by_removing_each_leader() {
     let mut quorum = Quorum::formatted(&[1]).await;
-    assert!(lets_apache_kafka_start(&quorum, 1));
     for id in 2..=5 {
         quorum.start(id).await;
         quorum.add(id).await.unwrap();
@@ -55,10 +54,17 @@ async fn one_voter_grows_to_five_and_shrinks_to_one_by_removing_each_leader() {
     }
     let last_id = quorum.leader().await.node_id();
     assert_eq!(quorum.remove(last_id).await.unwrap_err().error_code(), ErrorCode::VOTER_NOT_FOUND);
-    until("the stopped observers are forgotten", || lets_apache_kafka_start(&quorum, last_id).then_some(())).await;
+    let node = quorum.leader().await;
+    until("the stopped observers are forgotten", || {
+        node.metadata_log().describe_quorum().observers.is_empty().then_some(())
+    })
+    .await;
     quorum.kill(last_id).await;
+    assert!(!lets_apache_kafka_start(&quorum, last_id));
     quorum.start(last_id).await;
     quorum.check().await;
+    quorum.leader().await.shutdown().await;
+    assert!(lets_apache_kafka_start(&quorum, last_id));
 }
 
 #[tokio::test(start_paused = true)]

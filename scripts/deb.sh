@@ -31,7 +31,7 @@ cp -R "$tree/share/." "$root/usr/share/"
 gzip -9n "$root"/usr/share/man/man1/*.1
 install -D -m 644 "$tree/systemd/kedge.service" "$root/usr/lib/systemd/system/kedge.service"
 sed 's#^log.dirs=.*#log.dirs=/var/lib/kedge#' "$tree/config/server.properties" >"$root/etc/kedge/server.properties"
-cp -R "$tree/config" "$tree/monitoring" "$root/usr/share/kedge/"
+cp -R "$tree/config" "$tree/monitoring" "$tree/run" "$root/usr/share/kedge/"
 install -D -m 644 "$here/LICENSE" "$root/usr/share/doc/kedge/copyright"
 install -m 755 "$here"/scripts/dist/debian/{postinst,prerm,postrm} "$root/DEBIAN/"
 install -m 644 "$here/scripts/dist/debian/conffiles" "$root/DEBIAN/"

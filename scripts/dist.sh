@@ -21,7 +21,7 @@ if [ -z "${KEDGE_BIN:-}" ]; then
     objcopy --only-keep-debug --compress-debug-sections "$built" "$debug_file"
     objcopy --strip-debug --add-gnu-debuglink="$debug_file" "$built" "$KEDGE_BIN"
 fi
-mkdir -p "$tree/bin" "$tree/config/kraft" "$tree/logs" "$tree/monitoring" "$tree/systemd"
+mkdir -p "$tree/bin" "$tree/config/kraft" "$tree/logs" "$tree/monitoring" "$tree/run" "$tree/systemd"
 # A running kedge keeps its file: the new one takes the name in one step.
 install -m 755 "$KEDGE_BIN" "$tree/bin/kedge.new"
 mv "$tree/bin/kedge.new" "$tree/bin/kedge"
@@ -45,6 +45,8 @@ done
 "$tree/bin/kedge" share-files "$tree/share"
 install -m 644 "$here"/scripts/dist/systemd/*.service "$tree/systemd/"
 install -m 644 "$here"/scripts/dist/monitoring/* "$tree/monitoring/"
+install -m 755 "$here"/scripts/dist/run/*.sh "$tree/run/"
+install -m 644 "$here"/scripts/dist/run/*.yml "$tree/run/"
 # An operator's own edits are kept.
 for file in config/server.properties config/kraft/{server,broker,controller}.properties; do
     [ -e "$tree/$file" ] || install -m 644 "$here/scripts/dist/$file" "$tree/$file"

@@ -43,9 +43,10 @@ pub enum Setup {
 }
 
 /// How far the cluster's metadata has come on a live route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
     /// A broker is the active controller.
+    #[default]
     ZooKeeper,
     /// The migration or a rollback is in progress.
     Changing,

@@ -10,7 +10,7 @@ use kedge_metadata_state::{BrokerId, history::CanaryTotals};
 use kedge_plan::{
     procedure::Procedure,
     routes::Route,
-    steps::{Setup, Step, StepName},
+    steps::{Phase, Setup, Step, StepName},
 };
 
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 /// A wait polls after a twentieth of the time that it has taken so far, within these bounds.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
-/// How long a check may keep failing. That covers an election and the nodes' registrations.
+/// How long a check may keep failing. That covers an election, the nodes' registrations, and the session of a failed run.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(90);
 /// Older versions cannot run on a broker that has seen a finalization.
 const OLDEST_RELEASE_AFTER_FINALIZE: (u8, u8) = (3, 7);
@@ -70,6 +70,14 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             done_steps: BTreeSet::new(),
             done_restarts: BTreeSet::new(),
         }
+    }
+
+    /// The hosts of a run that was killed keep their locks until they notice that, and have finished their last request.
+    pub fn lock(&mut self) -> Result<(), Failure> {
+        self.wait(CHECK_TIMEOUT, |world| match world.try_lock()? {
+            true => Ok(()),
+            false => Err(Failure::NotYet("another run is acting on this cluster".to_owned())),
+        })
     }
 
     pub fn observe(&mut self) -> Result<Observation<'a>, Failure> {
@@ -125,6 +133,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     fn carry_out(&mut self, observed: &Observation<'_>, step: &Step, next: Next<'_>) -> Result<(), Failure> {
+        if self.options.direction == Direction::Back {
+            self.record_finalization(observed)?;
+        }
         // The canary creates a topic, and a rehearsal must change nothing.
         let has_canary = self.procedure.route != Route::Offline && step.name != StepName::Rehearse;
         if has_canary {
@@ -136,6 +147,19 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             _ => self.run_operations(observed, step),
         };
         if has_canary { result.and(self.check_canary(step)) } else { result }
+    }
+
+    /// The way back needs to know about the finalization when the quorum no longer answers.
+    fn record_finalization(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
+        let Some(cluster) = observed.cluster.filter(|cluster| cluster.phase < Phase::Final) else { return Ok(()) };
+        if cluster.was_finalized && observed.journal.iter().all(|entry| entry.fact != Fact::WasFinalized) {
+            self.record(StepName::Finalize, Fact::WasFinalized)?;
+        }
+        match recorded_progress(&observed.journal, StepName::Finalize) {
+            Progress::NotBegun => Ok(()),
+            // It was refused or undone.
+            Progress::Begun | Progress::Complete => self.record(StepName::Finalize, Fact::Completed),
+        }
     }
 
     fn run_operations(&mut self, observed: &Observation<'_>, step: &Step) -> Result<(), Failure> {
@@ -165,13 +189,10 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         let is_too_old = |id: &BrokerId| {
             self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
         };
-        // The operator has undone the finalization, or it was interrupted. The two cannot be told apart.
-        let may_have_been_final = recorded_progress(&observed.journal, StepName::Finalize) > Progress::NotBegun;
+        let was_finalized = observed.journal.iter().any(|entry| entry.fact == Fact::WasFinalized);
         match next {
             Next::Irreversible(step) => Some(step.name),
-            Next::Restart { setup: Setup::Original, nodes, .. }
-                if may_have_been_final && nodes.iter().any(is_too_old) =>
-            {
+            Next::Restart { setup: Setup::Original, nodes, .. } if was_finalized && nodes.iter().any(is_too_old) => {
                 Some(StepName::Finalize)
             }
             _ => None,
@@ -180,7 +201,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
 
     fn needs_approval(&self, observed: &Observation<'_>, step: &Step) -> bool {
         let has_begun = observed.progress(step) > Progress::NotBegun;
-        // Only the journal says that the upgrade has begun, and it may have been refused.
+        // An upgrade that has begun may have been refused, or may have raised only some features.
         self.options.direction == Direction::Forward && (!has_begun || step.name == StepName::UpgradeFeatures)
     }
 

@@ -45,6 +45,9 @@ impl<'a> Observation<'a> {
             };
         }
         let recorded = recorded_progress(&self.journal, step.name);
+        if step.name == StepName::UpgradeFeatures && self.cluster.is_some_and(|cluster| cluster.has_new_features) {
+            return recorded.max(Progress::Begun);
+        }
         let Some(((before, after), cluster)) = step.name.phases().zip(self.cluster) else { return recorded };
         // The operator may have run commands by hand, so the cluster has the last word.
         match cluster.phase {
@@ -72,10 +75,26 @@ impl<'a> Observation<'a> {
         down.map(|(id, _)| *id).collect()
     }
 
+    pub fn is_released(&self, id: BrokerId) -> bool {
+        self.cluster.is_some_and(|cluster| cluster.released_voter == Some(id))
+    }
+
     /// The step whose restart was interrupted.
     pub fn interrupted_step(&self) -> Option<&'a Step> {
         let intent = self.nodes.values().find(|node| node.is_restarting)?.intent?;
         self.procedure.steps.iter().find(|step| step.name == intent.step)
+    }
+
+    /// Whether a way back that ends with the step `until` gives this node its original setup.
+    pub fn returns_to_original(&self, id: BrokerId, until: Option<StepName>) -> bool {
+        let wanted = &self.procedure.steps[until.and_then(|step| self.procedure.position(step)).unwrap_or(0)..];
+        let mut reached = wanted
+            .iter()
+            .rev()
+            .take_while(|step| !step.name.is_irreversible() || self.progress(step) == Progress::NotBegun);
+        self.nodes[&id].setup() > Setup::Original
+            && reached
+                .any(|step| step.nodes.contains(&id) && step.restart.is_some_and(|it| it.back_to == Setup::Original))
     }
 
     /// How many nodes a step still has to restart, if the steps before it are done first.
@@ -126,7 +145,9 @@ impl<'a> Observation<'a> {
             let node = &self.nodes[id];
             // A node that has gone back is the concern of whichever step takes it forward again.
             let is_unfinished = node.is_unfinished_in(step.name) && (node.is_restarting || has_arrived(id));
-            is_unfinished || (needs_more && has_arrived(id) == (direction == Direction::Back))
+            let needs_to_rejoin =
+                (step.name, direction) == (StepName::FirstVoter, Direction::Back) && self.is_released(*id);
+            is_unfinished || needs_to_rejoin || (needs_more && has_arrived(id) == (direction == Direction::Back))
         };
         step.nodes.iter().copied().filter(is_pending).collect()
     }
@@ -138,10 +159,12 @@ impl<'a> Observation<'a> {
             return pending;
         }
         let is_active = |id: &BrokerId| self.cluster.is_some_and(|it| it.active_controller == Some(*id));
-        let is_released = |id: &BrokerId| self.cluster.is_some_and(|it| it.released_voter == Some(*id));
-        pending.sort_by_key(|id| (self.nodes[id].process != Process::None, !is_released(id), is_active(id)));
-        if pending.iter().any(|id| self.nodes[id].is_restarting) {
-            pending.retain(|id| self.nodes[id].is_restarting);
+        let is_down = |id: &BrokerId| self.nodes[id].process == Process::None;
+        pending.sort_by_key(|id| (!is_down(id), !self.is_released(*id), is_active(id)));
+        // They start together, because one may be the last in-sync replica of another's partition.
+        let is_urgent = |id: &BrokerId| self.nodes[id].is_restarting || (direction == Direction::Back && is_down(id));
+        if pending.iter().any(is_urgent) {
+            pending.retain(is_urgent);
             return pending;
         }
         if restart.pace == Pace::Remaining && direction == Direction::Back && pending.len() > 1 {

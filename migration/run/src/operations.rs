@@ -1,4 +1,6 @@
-//! What each step does besides stopping and starting nodes. Every operation can be repeated. Pure.
+//! What each step does besides stopping and starting nodes. Pure.
+//!
+//! A command that changes the phase is refused once it has succeeded, so the lists depend on the phase. The others can be repeated.
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::steps::{Phase, Setup, Step, StepName};
@@ -9,6 +11,8 @@ use crate::state::Direction;
 pub enum Operation {
     Cluster(ClusterOperation),
     Host(BrokerId, HostOperation),
+    /// Waits until every broker has returned to ZooKeeper.
+    AwaitRollback,
 }
 
 /// A `kedge` command on the machine of the run.
@@ -44,7 +48,8 @@ pub enum HostOperation {
     CheckOffline,
     Export,
     Adopt,
-    Cancel,
+    CancelAdoption,
+    CancelExport,
     BackUp,
     PreviewFeatures,
     UpgradeFeatures,
@@ -71,9 +76,8 @@ pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Opera
         (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {
             (cluster(&[C::Preflight]), cluster(&[C::MonitorOn, C::Start, C::Verify]))
         }
-        (Direction::Forward, StepName::Migrate, Some(Phase::Changing | Phase::Dual)) => {
-            (vec![], cluster(&[C::Start, C::Verify]))
-        }
+        (Direction::Forward, StepName::Migrate, Some(Phase::Dual)) => (vec![], cluster(&[C::Verify])),
+        (Direction::Forward, StepName::Migrate, Some(Phase::Changing)) => (vec![], cluster(&[C::Start, C::Verify])),
         (Direction::Forward, StepName::Finalize, Some(Phase::Final)) => (vec![], cluster(&[C::Report])),
         (Direction::Forward, StepName::Finalize, _) => {
             (cluster(&[C::PreviewFinalize, C::BackUp]), cluster(&[C::Finalize, C::Report]))
@@ -91,12 +95,15 @@ pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Opera
         (Direction::Forward, StepName::Export, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Export])),
         (Direction::Forward, StepName::Adopt, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Adopt])),
         (Direction::Back, StepName::Prepare, _) => (vec![], cluster(&[C::Dismiss])),
-        (Direction::Back, StepName::Migrate, Some(Phase::ZooKeeper)) => (vec![], cluster(&[C::MonitorOff])),
+        (Direction::Back, StepName::Migrate, Some(Phase::ZooKeeper)) => {
+            (vec![Operation::AwaitRollback], cluster(&[C::MonitorOff]))
+        }
         (Direction::Back, StepName::Migrate, _) => (vec![], cluster(&[C::Rollback, C::MonitorOff])),
         (Direction::Back, StepName::Handover, Some(Phase::HandedOver)) => {
             (cluster(&[C::PreviewTake]), cluster(&[C::Take]))
         }
-        (Direction::Back, StepName::Export | StepName::Adopt, _) => (vec![], hosts(&[H::Cancel])),
+        (Direction::Back, StepName::Adopt, _) => (vec![], hosts(&[H::CancelAdoption])),
+        (Direction::Back, StepName::Export, _) => (vec![], hosts(&[H::CancelExport])),
         _ => (vec![], vec![]),
     };
     Operations { before, changes }

@@ -121,6 +121,9 @@ pub struct Launch {
     /// None for a separate controller on a live route.
     pub properties_file: Option<PathBuf>,
     pub overrides: BTreeMap<String, String>,
+    /// The directory of the broker's own jar, if it ran Apache Kafka.
+    #[serde(default)]
+    pub libraries_dir: Option<PathBuf>,
 }
 
 #[derive(Serialize, Deserialize)]

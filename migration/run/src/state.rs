@@ -72,14 +72,18 @@ impl NodeStatus {
 
 pub type Nodes = BTreeMap<BrokerId, NodeStatus>;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterStatus {
     pub phase: Phase,
     pub active_controller: Option<BrokerId>,
     pub released_voter: Option<BrokerId>,
+    /// The quorum's history has a finalization, which may have been undone.
+    pub was_finalized: bool,
+    /// Kedge cannot run at the cluster's feature levels.
+    pub has_new_features: bool,
 }
 
-/// One entry of the journal, which the first node's host keeps.
+/// One entry of the journal, which the host of the broker with the lowest ID keeps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry {
     pub at_ms: TimestampMs,
@@ -94,6 +98,8 @@ pub struct Entry {
 pub enum Fact {
     Began,
     Completed,
+    /// The operator has undone a finalization.
+    WasFinalized,
     Restarted {
         nodes: Vec<BrokerId>,
         setup: Setup,
@@ -119,7 +125,7 @@ pub fn recorded_progress(journal: &[Entry], step: StepName) -> Progress {
         (Fact::Began, _) => Some(Progress::Begun),
         (Fact::Completed, Direction::Forward) => Some(Progress::Complete),
         (Fact::Completed, Direction::Back) => Some(Progress::NotBegun),
-        (Fact::Restarted { .. } | Fact::Canary { .. }, _) => None,
+        (Fact::WasFinalized | Fact::Restarted { .. } | Fact::Canary { .. }, _) => None,
     };
     journal.iter().rev().filter(|entry| entry.step == step).find_map(progress).unwrap_or(Progress::NotBegun)
 }

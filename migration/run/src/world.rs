@@ -78,6 +78,8 @@ pub trait World {
     fn emit(&mut self, event: Event);
     fn approves(&mut self, step: StepName, approval: Approval) -> bool;
 
+    /// False if another run has the lock of a host.
+    fn try_lock(&mut self) -> Result<bool, Failure>;
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure>;
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure>;
     fn journal(&mut self) -> Result<Vec<Entry>, Failure>;

@@ -168,6 +168,8 @@ pub(super) const HANDOVER: &str = r"Examples:
 pub(super) const MIGRATE: &str = r"Examples:
   # Compare the routes, and write a runbook for this cluster
   kedge migrate plan --from server.properties --out plan
+  # Check the hosts, and show the steps of that plan
+  kedge migrate run plan
   # Check whether the cluster can be migrated
   kedge migrate preflight --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093
   # Show the steps of the migration without starting it

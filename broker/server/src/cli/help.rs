@@ -18,6 +18,7 @@ const KEDGE: &[Group] = &[
 
 const MIGRATE: &[Group] = &[
     ("Plan and check (begin with plan)", "plan preflight census rehearse"),
+    ("Execute a plan", "run"),
     ("Migrate a running cluster", "prepare start finalize config"),
     ("Watch the migration", "status verify monitor report safe-to-restart"),
     ("Pause and resume", "hold resume acknowledge"),

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "long")]
 mod long;
+mod run;
 mod scram;
 
 use std::{collections::BTreeMap, fs, path::Path};
@@ -56,18 +57,9 @@ impl Stage {
         n_brokers: i32,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> Stage {
-        // Nodes on one machine cannot share the admin port.
-        let properties = broker_properties(n_brokers as usize)
-            .with("zookeeper.session.timeout.ms", 18_000)
-            .with("broker.session.timeout.ms", 9_000)
-            .with("transaction.state.log.replication.factor", n_brokers)
-            .with("num.partitions", 2)
-            .with("kedge.admin.listen", "");
         let mut stage = Stage { site: site.clone(), zookeeper, configs: BTreeMap::new(), processes: BTreeMap::new() };
         for id in 1..=n_brokers {
-            let config = KafkaConfig::zookeeper_broker(site, id, &stage.connect()).unwrap();
-            let config =
-                change(with_all(config, &properties).without("controlled.shutdown.enable")).with_version(version);
+            let config = change(broker_config(site, id, n_brokers, &stage.connect())).with_version(version);
             let file = site.directory().join(format!("server {id}.properties"));
             fs::copy(config.write().unwrap(), &file).unwrap();
             stage.configs.insert(id, config);
@@ -205,6 +197,18 @@ impl Stage {
         assert!(paths.len() > 20 && stats.len() == paths.len() * 6, "{paths:?} {stats:?}");
         paths.iter().zip(stats.chunks(6)).map(|(path, stat)| format!("{path} {stat:?}")).collect()
     }
+}
+
+fn broker_config(site: &TestSite, id: i32, n_brokers: i32, connect: &str) -> KafkaConfig {
+    // Nodes on one machine cannot share the admin port.
+    let properties = broker_properties(n_brokers as usize)
+        .with("zookeeper.session.timeout.ms", 18_000)
+        .with("broker.session.timeout.ms", 9_000)
+        .with("transaction.state.log.replication.factor", n_brokers)
+        .with("num.partitions", 2)
+        .with("kedge.admin.listen", "");
+    with_all(KafkaConfig::zookeeper_broker(site, id, connect).unwrap(), &properties)
+        .without("controlled.shutdown.enable")
 }
 
 /// Words of a command, as the runbook's shell expands them.

@@ -28,7 +28,7 @@ pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<An
 pub(crate) struct Quorum {
     pub(super) connector: SharedConnector,
     pub(crate) cluster_id: String,
-    pub(super) addresses: BTreeMap<BrokerId, String>,
+    pub(crate) addresses: BTreeMap<BrokerId, String>,
 }
 
 /// The voters' answers to one round of queries.

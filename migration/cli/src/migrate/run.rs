@@ -129,10 +129,11 @@ fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exi
     let procedure = args.procedure().map_err(failed)?;
     let options = args.options();
     let mut world = RealWorld::open(args, &procedure, screen)?;
+    let mut engine = Engine::new(&procedure, options, &mut world);
     if args.confirmation.execute {
-        world.hosts.lock()?;
+        engine.lock()?;
     }
-    let observed = Engine::new(&procedure, options, &mut world).observe()?;
+    let observed = engine.observe()?;
     world.screen.steps(&observed);
     world.check_hosts(&observed)?;
     if procedure.has_downtime && !args.accept_downtime && !args.back {

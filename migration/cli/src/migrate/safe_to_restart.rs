@@ -4,7 +4,7 @@
 
 mod broker_view;
 mod partitions;
-mod programs;
+pub(super) mod programs;
 mod quorum;
 pub(super) mod verdict;
 

@@ -28,7 +28,9 @@ impl<W: World> Engine<'_, '_, W> {
         let is_together = step.restart.is_some_and(|restart| restart.pace == Pace::Together);
         let mut batch: Vec<BrokerId> = Vec::new();
         for &id in candidates {
-            let may_join = is_together || self.options.restarts_racks || observed.nodes[&id].is_restarting;
+            let node = &observed.nodes[&id];
+            let may_join =
+                is_together || self.options.restarts_racks || node.is_restarting || node.process == Process::None;
             if (batch.is_empty() || may_join) && self.stop(observed, id, intent, &batch)? {
                 batch.push(id);
             }
@@ -75,7 +77,9 @@ impl<W: World> Engine<'_, '_, W> {
                 self.execute(Operation::Host(id, *operation))?;
             }
         }
-        if !node.needs_stop_for(intent.setup) {
+        // Only a restart of Kedge undoes a release.
+        let needs_to_rejoin = intent.setup == Setup::KedgeKraft && observed.is_released(id);
+        if !node.needs_stop_for(intent.setup) && !needs_to_rejoin {
             return Ok(true);
         }
         let has_quorum = observed.has_quorum();
@@ -163,7 +167,8 @@ impl<W: World> Engine<'_, '_, W> {
                     _ => {
                         let program = procedure.nodes[&id].program(setup);
                         return Err(Failure::Failed(format!(
-                            "{program} has exited on {name}. The log of its service has the cause."
+                            "{program} has exited on {name}. Its log on {} has the cause; under systemd, see journalctl -u UNIT. \
+                             docs/run.md says where its start script and its properties file are.", procedure.nodes[&id].host
                         )));
                     }
                 }

@@ -9,7 +9,7 @@ use std::{
 
 use rustix::io::Errno;
 
-use super::{HostError, refuse};
+use super::{HostError, refuse, script::has_broker_jar};
 use crate::{protocol::Launch, state::ProcessId};
 
 const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.SupportedKafka"];
@@ -27,6 +27,7 @@ pub(super) struct CommandLine {
     pub file: Option<PathBuf>,
     overrides: BTreeMap<String, String>,
     login_options: Vec<String>,
+    class_path: Option<String>,
     reads_environment: bool,
 }
 
@@ -43,7 +44,8 @@ impl CommandLine {
         };
         let is_login_option = |word: &&String| LOGIN_OPTIONS.iter().any(|start| word.starts_with(start));
         let login_options = words.iter().filter(is_login_option).cloned().collect();
-        let mut line = CommandLine { is_java, login_options, ..CommandLine::default() };
+        let class_path = words.iter().skip_while(|word| !matches!(word.as_str(), "-cp" | "-classpath")).nth(1).cloned();
+        let mut line = CommandLine { is_java, login_options, class_path, ..CommandLine::default() };
         let mut arguments = words.iter().skip(first_argument).map(String::as_str);
         while let Some(word) = arguments.next() {
             let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };
@@ -144,6 +146,12 @@ impl NodeProcess {
         }
         let link = PathBuf::from(format!("/proc/{pid}/cwd"));
         let working_dir = PathBuf::from(fs::read_link(&link).map_err(HostError::at(&link))?.to_string_lossy().as_ref());
+        let class_path = line.class_path.as_ref().or(environment.get("CLASSPATH")).filter(|_| line.is_java);
+        let libraries_dir = class_path
+            .into_iter()
+            .flat_map(std::env::split_paths)
+            .filter_map(|entry| Some(working_dir.join(entry.parent()?)))
+            .find(|dir| has_broker_jar(dir));
         Ok(Launch {
             uid: second("Uid:")?,
             gid: second("Gid:")?,
@@ -153,6 +161,7 @@ impl NodeProcess {
             working_dir,
             environment,
             overrides: line.overrides.clone(),
+            libraries_dir,
         })
     }
 }

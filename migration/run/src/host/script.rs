@@ -12,11 +12,10 @@ use kedge_report::view::quoted;
 use crate::protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE};
 
 pub(super) const STOPPED_SCRIPT: &str = "start-nothing.sh";
-/// The variables that belong to one process. Apache Kafka's scripts add their own installation to `CLASSPATH`, and `-daemon` to `EXTRA_ARGS`.
-const NOT_COPIED: [&str; 16] = [
+/// The variables that belong to one process. Apache Kafka's scripts add `-daemon` to `EXTRA_ARGS`.
+const NOT_COPIED: [&str; 15] = [
     "_",
     "BASHOPTS",
-    "CLASSPATH",
     "EXTRA_ARGS",
     "INVOCATION_ID",
     "JOURNAL_STREAM",
@@ -59,18 +58,41 @@ pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
     }
 }
 
+pub fn has_broker_jar(dir: &Path) -> bool {
+    let mut names = dir.read_dir().into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    names.any(|name| name.starts_with("kafka_") && name.ends_with(".jar"))
+}
+
+/// Apache Kafka's scripts append their installation to an exported `CLASSPATH`, relative to their own directory.
+fn plugins(class_path: &str, launch: &Launch) -> String {
+    let is_installation = |entry: &str| {
+        let path = launch.working_dir.join(entry);
+        let is_library = launch.libraries_dir.as_deref().is_some_and(|dir| path.parent() == Some(dir));
+        is_library || path.to_string_lossy().contains("/bin/../")
+    };
+    class_path.split(':').filter(|entry| !entry.is_empty() && !is_installation(entry)).collect::<Vec<_>>().join(":")
+}
+
 pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BTreeMap<String, String> {
     let is_shell_name = |name: &str| {
         name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
     };
     let mut variables = launch.environment.clone();
     variables.retain(|name, _| is_shell_name(name) && !NOT_COPIED.contains(&name.as_str()));
+    if let Some(class_path) = variables.get_mut("CLASSPATH") {
+        // An empty value stays, because it overrides that of the unit.
+        *class_path = plugins(class_path, launch);
+    }
     if setup == Setup::Apache4 {
         // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
         variables.insert("KAFKA_LOG4J_OPTS".to_owned(), String::new());
         // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
         variables.entry("LOG_DIR".to_owned()).or_insert_with(|| assignment.file("logs"));
-        variables.extend(assignment.host.kafka_4_java_home.clone().map(|home| ("JAVA_HOME".to_owned(), home)));
+        if let Some(home) = &assignment.host.kafka_4_java_home {
+            variables.insert("JAVA_HOME".to_owned(), home.clone());
+            // Java 17 does not start with Java 8's options for the GC log, and the check of the host leaves them out.
+            variables.insert("KAFKA_GC_LOG_OPTS".to_owned(), String::new());
+        }
     }
     variables
 }

@@ -4,7 +4,6 @@ use std::{
     fs::File,
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::PathBuf,
-    time::{Duration, Instant},
 };
 
 use kedge_plan::steps::Setup;
@@ -21,13 +20,11 @@ use super::{
     json, refuse,
 };
 use crate::{
-    protocol::{Assignment, Launch, SESSION_TIMEOUT},
+    protocol::{Assignment, Launch},
     state::{Entry, Intent, ProcessId, Progress, recorded_progress},
 };
 
 const FORMAT: u32 = 1;
-/// The process of a run that has just ended needs a moment to exit.
-const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Stored {
@@ -74,26 +71,17 @@ impl Store {
         Ok(Store { dir, plan_id: assignment.plan_id.clone(), lock: None })
     }
 
-    pub(super) fn lock(&mut self) -> Result<(), HostError> {
+    /// False if another run has the lock.
+    pub(super) fn lock(&mut self) -> Result<bool, HostError> {
         create_dir(&self.dir)?;
         let path = self.dir.join("lock");
         let file = File::options().append(true).create(true).mode(0o600).open(&path).map_err(HostError::at(&path))?;
-        let began = Instant::now();
-        loop {
-            match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-                Ok(()) => break,
-                Err(Errno::WOULDBLOCK) if began.elapsed() < LOCK_TIMEOUT => std::thread::sleep(LOCK_TIMEOUT / 100),
-                Err(Errno::WOULDBLOCK) => {
-                    return refuse(format!(
-                        "another run is acting on this cluster. If its machine has failed, its lock ends within {} s",
-                        SESSION_TIMEOUT.as_secs()
-                    ));
-                }
-                Err(error) => return Err(HostError::File(path, error.into())),
-            }
+        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+            Ok(()) => self.lock = Some(file),
+            Err(Errno::WOULDBLOCK) => {}
+            Err(error) => return Err(HostError::File(path, error.into())),
         }
-        self.lock = Some(file);
-        Ok(())
+        Ok(self.lock.is_some())
     }
 
     pub(super) fn check_lock(&self) -> Result<(), HostError> {

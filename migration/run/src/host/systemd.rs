@@ -25,7 +25,8 @@ const HEADER: &str = "# Written by kedge migrate run.\n";
 /// Apache Kafka's stop script signals every broker on the host, and cannot find Kedge. A JVM exits with 143 after SIGTERM.
 const STOP_SETTINGS: &str = "ExecStop=\nKillMode=control-group\nKillSignal=SIGTERM\nSuccessExitStatus=143\n";
 const EXEC_START: &str = "ExecStart=/bin/sh ";
-const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,Job,ControlGroup,DropInPaths,ExecStart";
+const PROPERTIES: &str =
+    "--property=Id,LoadState,ActiveState,SubState,Job,ControlGroup,FragmentPath,DropInPaths,ExecStart";
 
 pub(super) struct Systemd {
     unit: String,
@@ -64,9 +65,12 @@ impl Systemd {
         if unit.get("Id") != name {
             return refuse(format!("{name} is an alias; set unit={} in the inventory", unit.get("Id")));
         }
-        let is_own = read_optional(&systemd.file())?.is_some_and(|text| text.starts_with(HEADER));
-        // systemd still knows a unit whose file was deleted just before an interruption.
-        if !is_broker && !is_own && state != "not-found" && !unit.get("ExecStart").contains("/start-") {
+        let is_available = match read_optional(&systemd.file())? {
+            Some(text) => text.starts_with(HEADER),
+            // systemd still knows a unit whose file was deleted just before an interruption.
+            None => state == "not-found" || Path::new(unit.get("FragmentPath")) == systemd.file(),
+        };
+        if !is_broker && !is_available {
             return refuse(format!(
                 "the unit {name} exists already; give the new controller another unit in the inventory"
             ));

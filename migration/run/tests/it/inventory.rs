@@ -15,7 +15,10 @@ fn read(change: impl Fn(String) -> String) -> Result<BTreeMap<i32, Host>, Invent
 
 #[test]
 fn a_node_can_have_its_own_values() {
-    let hosts = read(|text| text + "node.2.kedge=/opt/my kedge\nnode.2.host=ops@b\nnode.3.connection=local\nnode.3.sudo=false\n").unwrap();
+    let hosts = read(|text| {
+        text + "node.2.kedge=/opt/my kedge\nnode.2.host=ops@b\nnode.3.connection=local\nnode.3.sudo=false\n"
+    })
+    .unwrap();
     assert!(hosts[&1].command.join("|").ends_with("|--|kafka1|sudo -n -- /opt/kedge/bin/kedge migrate host"));
     assert!(hosts[&2].command.join("|").ends_with("|--|ops@b|sudo -n -- '/opt/my kedge' migrate host"));
     assert_eq!(hosts[&3].command, ["/opt/kedge/bin/kedge", "migrate", "host"]);

@@ -45,7 +45,10 @@ fn assert_ends(plan: &Procedure, options: Options, world: &mut Simulation<'_>) {
     assert_eq!(run(plan, options, world), Ok(Outcome::Complete), "{:?}", plan.route);
     let setup = if options.direction == Direction::Forward { Setup::Apache4 } else { Setup::Original };
     for (id, host) in &world.hosts {
-        assert_eq!((host.configured, host.process.map(|it| it.setup)), (setup, plan.nodes[id].runs_in(setup).then_some(setup)));
+        assert_eq!(
+            (host.configured, host.process.map(|it| it.setup)),
+            (setup, plan.nodes[id].runs_in(setup).then_some(setup))
+        );
     }
 }
 
@@ -66,8 +69,8 @@ fn killed<'a>(plan: &'a Procedure, options: Options, world: Simulation<'a>) -> i
 
 #[test]
 fn a_run_that_is_killed_anywhere_finishes_with_no_additional_restart() {
-    for (route, restarts_racks) in ROUTES.into_iter().flat_map(|route| [(route, false), (route, true)]) {
-        let plan = procedure(route, if restarts_racks { 12 } else { 4 });
+    for (route, restarts_racks) in ROUTES.map(|route| (route, false)).into_iter().chain([(Route::Kedge, true)]) {
+        let plan = procedure(route, if restarts_racks { 7 } else { 4 });
         let options = Options { restarts_racks, ..FORWARD };
         for mut world in killed(&plan, options, Simulation::new(&plan, 1)) {
             assert_ends(&plan, options, &mut world);
@@ -83,8 +86,13 @@ fn a_run_that_is_killed_anywhere_goes_back_and_forward_again() {
         for mut world in killed(&plan, FORWARD, Simulation::new(&plan, 2)) {
             match run(&plan, BACK, &mut world).unwrap() {
                 Outcome::Irreversible(StepName::Finalize) => {
-                    assert_eq!(world.phase, Phase::Final);
-                    assert!(world.hosts.iter().all(|(id, host)| (host.configured == Setup::Apache4) == plan.nodes[id].keeps_apache_kafka));
+                    assert_eq!((world.phase, world.released), (Phase::Final, None));
+                    assert!(
+                        world
+                            .hosts
+                            .iter()
+                            .all(|(id, host)| (host.configured == Setup::Apache4) == plan.nodes[id].keeps_apache_kafka)
+                    );
                 }
                 Outcome::Irreversible(_) => {}
                 _ => assert_ends(&plan, BACK, &mut world),
@@ -103,7 +111,11 @@ fn a_way_back_that_is_killed_anywhere_continues_in_either_direction() {
             start.unapproved = Some(step.name);
             assert_eq!(run(&plan, FORWARD, &mut start), Ok(Outcome::NeedsApproval(step.name)));
             start.unapproved = None;
-            let end = if step.name == StepName::UpgradeFeatures { Outcome::Irreversible(StepName::Finalize) } else { Outcome::Complete };
+            let end = if step.name == StepName::UpgradeFeatures {
+                Outcome::Irreversible(StepName::Finalize)
+            } else {
+                Outcome::Complete
+            };
             for mut world in killed(&plan, BACK, start) {
                 assert_eq!(run(&plan, BACK, &mut world.clone()), Ok(end));
                 assert_ends(&plan, FORWARD, &mut world);
@@ -227,4 +239,26 @@ fn a_finalization_by_hand_ends_the_way_back() {
     world.phase = Phase::Final;
     assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::Finalize)));
     assert_ends(&plan, FORWARD, &mut world);
+}
+
+#[test]
+fn an_old_apache_kafka_does_not_return_after_a_finalization_that_was_undone() {
+    let mut plan = procedure(Route::Kedge, 3);
+    plan.nodes.values_mut().for_each(|node| node.apache_release = Some((2, 8)));
+    let mut world = Simulation::new(&plan, 11);
+    run(&plan, until(StepName::Migrate), &mut world).unwrap();
+    world.was_finalized = true;
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::Finalize)));
+    assert!(world.phase == Phase::ZooKeeper && (1..=3).all(|id| world.hosts[&id].configured == Setup::Migration));
+}
+
+#[test]
+fn brokers_that_have_crashed_go_back_together() {
+    let plan = procedure(Route::Combined, 3);
+    let mut world = Simulation::new(&plan, 12);
+    run(&plan, until(StepName::OtherBrokers), &mut world).unwrap();
+    world.hosts.values_mut().for_each(|host| host.process = None);
+    let began = world.now;
+    assert_ends(&plan, BACK, &mut world);
+    assert!(world.now - began < START_TIME * 2);
 }

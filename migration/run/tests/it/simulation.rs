@@ -28,7 +28,8 @@ pub(crate) const START_TIME: Duration = Duration::from_secs(20);
 
 pub(crate) fn procedure(route: Route, n_brokers: i32) -> Procedure {
     let cluster = example_clusters::cluster(n_brokers, 3, 9);
-    let voters = route.has_separate_controllers().then(|| (3001..=3003).map(|id| (id, format!("ctl{id}:9093"))).collect());
+    let voters =
+        route.has_separate_controllers().then(|| (3001..=3003).map(|id| (id, format!("ctl{id}:9093"))).collect());
     let layout = Layout::new(&cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
     let mut procedure = Procedure::new(&layout, &Files::default(), "plan".to_owned());
     procedure.nodes.iter_mut().for_each(|(id, node)| node.rack = Some((id % RACKS).to_string()));
@@ -67,7 +68,8 @@ pub(crate) struct Simulation<'a> {
     pub phase: Phase,
     is_prepared: bool,
     is_exported: bool,
-    released: Option<i32>,
+    pub was_finalized: bool,
+    pub released: Option<i32>,
     active: i32,
     last_pid: u32,
     /// Counts the moments before and after each change.
@@ -84,13 +86,17 @@ pub(crate) struct Simulation<'a> {
 impl<'a> Simulation<'a> {
     pub(crate) fn new(procedure: &'a Procedure, seed: u64) -> Simulation<'a> {
         let mut random = Random::new(seed);
-        let brokers: Vec<i32> = procedure.nodes.iter().filter(|(_, node)| node.is_broker()).map(|(id, _)| *id).collect();
+        let brokers: Vec<i32> =
+            procedure.nodes.iter().filter(|(_, node)| node.is_broker()).map(|(id, _)| *id).collect();
         let mut partitions: BTreeMap<i32, Vec<[i32; 3]>> = procedure.nodes.keys().map(|id| (*id, Vec::new())).collect();
         for _ in 0..brokers.len() * 5 {
             // One partition in ten ignores the racks.
             let ignores_racks = random.one_in(10);
             let mut racks = BTreeSet::new();
-            let mut chosen = random.shuffled(brokers.iter().copied()).into_iter().filter(|id| ignores_racks || racks.insert(id % RACKS));
+            let mut chosen = random
+                .shuffled(brokers.iter().copied())
+                .into_iter()
+                .filter(|id| ignores_racks || racks.insert(id % RACKS));
             let replicas = [(); 3].map(|()| chosen.next().unwrap());
             replicas.iter().for_each(|id| partitions.get_mut(id).unwrap().push(replicas));
         }
@@ -104,6 +110,7 @@ impl<'a> Simulation<'a> {
             phase: Phase::ZooKeeper,
             is_prepared: false,
             is_exported: false,
+            was_finalized: false,
             released: None,
             active: 1,
             last_pid: 0,
@@ -151,7 +158,8 @@ impl<'a> Simulation<'a> {
     }
 
     fn can_do_without(&self, id: i32, counts: impl Fn(i32) -> bool) -> bool {
-        let has_enough = |members: &[i32]| members.iter().filter(|it| **it != id && counts(**it)).count() >= MIN_INSYNC_REPLICAS;
+        let has_enough =
+            |members: &[i32]| members.iter().filter(|it| **it != id && counts(**it)).count() >= MIN_INSYNC_REPLICAS;
         let is_voter = self.phase > Phase::ZooKeeper && self.voters().contains(&id);
         self.partitions[&id].iter().all(|replicas| has_enough(replicas)) && (!is_voter || has_enough(&self.voters()))
     }
@@ -164,16 +172,27 @@ impl<'a> Simulation<'a> {
 
     fn pass_moment(&mut self) -> Result<(), Failure> {
         self.moments += 1;
-        if self.killed_at.is_some_and(|at| self.moments >= at) { Err(Failure::Unknown("killed".to_owned())) } else { Ok(()) }
+        if self.killed_at.is_some_and(|at| self.moments >= at) {
+            Err(Failure::Unknown("killed".to_owned()))
+        } else {
+            Ok(())
+        }
     }
 
     fn stop(&mut self, id: i32) {
         if self.hosts[&id].process.is_none_or(|process| process.exits_at.is_some()) {
             return;
         }
-        assert!(self.procedure.route == Route::Offline || self.can_do_without(id, |it| self.is_in_sync(it)), "node {id} is needed");
+        assert!(
+            self.procedure.route == Route::Offline || self.can_do_without(id, |it| self.is_in_sync(it)),
+            "node {id} is needed"
+        );
         if self.active == id && self.phase == Phase::HandedOver {
-            self.active = self.voters().into_iter().find(|it| *it != id && self.runs(*it, Setup::Apache4)).expect("no voter can lead");
+            self.active = self
+                .voters()
+                .into_iter()
+                .find(|it| *it != id && self.runs(*it, Setup::Apache4))
+                .expect("no voter can lead");
         }
         self.host(id).process.as_mut().unwrap().exits_at = Some(self.now + STOP_TIME);
         self.host(id).stops += 1;
@@ -184,7 +203,9 @@ impl<'a> Simulation<'a> {
         let is_allowed = match (setup, self.procedure.route) {
             (Setup::Original, _) => self.phase == Phase::ZooKeeper && !self.is_prepared && !self.is_exported,
             (Setup::Apache4, Route::Offline) => self.hosts.values().all(|host| host.is_adopted),
-            (Setup::Apache4, _) if self.voters().contains(&id) => self.released == Some(id) || self.phase == Phase::HandedOver,
+            (Setup::Apache4, _) if self.voters().contains(&id) => {
+                self.released == Some(id) || self.phase == Phase::HandedOver
+            }
             (Setup::Apache4, Route::ApacheBrokers) => self.phase >= Phase::Dual,
             (Setup::Apache4 | Setup::KedgeKraft, _) => self.phase >= Phase::Final,
             (Setup::Stopped | Setup::Migration, _) => true,
@@ -209,12 +230,18 @@ impl<'a> Simulation<'a> {
                 self.is_prepared = it == C::Prepare;
             }
             Operation::Cluster(it @ (C::Start | C::Rollback)) => {
-                assert!(self.phase < Phase::Final && all_have(Setup::Migration));
+                assert_eq!(self.phase, if it == C::Start { Phase::ZooKeeper } else { Phase::Dual });
+                assert!(all_have(Setup::Migration));
                 assert_eq!(self.is_prepared, self.procedure.route == Route::Combined);
-                (self.phase, self.active) = if it == C::Start { (Phase::Dual, self.voters()[0]) } else { (Phase::ZooKeeper, 1) };
+                (self.phase, self.active) =
+                    if it == C::Start { (Phase::Dual, self.voters()[0]) } else { (Phase::ZooKeeper, 1) };
             }
-            Operation::Cluster(C::Finalize) => assert_eq!(std::mem::replace(&mut self.phase, Phase::Final), Phase::Dual),
-            Operation::Cluster(C::Release(id)) => assert!(self.active != id && self.released.replace(id).is_none_or(|it| it == id)),
+            Operation::Cluster(C::Finalize) => {
+                assert_eq!(std::mem::replace(&mut self.phase, Phase::Final), Phase::Dual)
+            }
+            Operation::Cluster(C::Release(id)) => {
+                assert!(self.active != id && self.released.replace(id).is_none_or(|it| it == id))
+            }
             Operation::Cluster(C::HandOver) => (self.phase, self.active) = (Phase::HandedOver, apache_voters[0]),
             Operation::Cluster(C::Take) => {
                 assert_eq!(apache_voters, [self.active]);
@@ -230,7 +257,7 @@ impl<'a> Simulation<'a> {
                 assert!(self.is_exported);
                 self.host(id).is_adopted = true;
             }
-            Operation::Host(id, HostOperation::Cancel) => {
+            Operation::Host(id, HostOperation::CancelAdoption | HostOperation::CancelExport) => {
                 assert!(all_have(Setup::Stopped));
                 self.host(id).is_adopted = false;
                 self.is_exported = self.hosts.values().any(|host| host.is_adopted);
@@ -262,6 +289,10 @@ impl World for Simulation<'_> {
 
     fn approves(&mut self, step: StepName, _: Approval) -> bool {
         self.unapproved != Some(step)
+    }
+
+    fn try_lock(&mut self) -> Result<bool, Failure> {
+        Ok(true)
     }
 
     fn inspect(&mut self, ids: &[i32]) -> Result<Nodes, Failure> {
@@ -308,7 +339,13 @@ impl World for Simulation<'_> {
             return Err(Failure::NotYet("no leader".to_owned()));
         }
         let released_voter = self.released.filter(|id| !self.runs(*id, Setup::Apache4));
-        Ok(ClusterStatus { phase: self.phase, active_controller: Some(self.active), released_voter })
+        Ok(ClusterStatus {
+            phase: self.phase,
+            active_controller: Some(self.active),
+            released_voter,
+            was_finalized: self.was_finalized && has_quorum,
+            has_new_features: false,
+        })
     }
 
     fn check_restart(&mut self, id: i32, _: bool) -> Result<BTreeSet<i32>, Failure> {

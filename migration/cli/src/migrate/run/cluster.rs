@@ -8,7 +8,7 @@ use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::{
     handover::{
         ClusterFacts,
-        voters::{Leader, Voter},
+        voters::{Leader, Plan, Voter, Voters},
     },
     node_api::MigrationStatus,
     state::MigrationState,
@@ -22,7 +22,7 @@ use crate::{
     handover::quorum::Quorum,
     migrate::{
         Places, TREE_TIMEOUT,
-        safe_to_restart::{self, verdict::Facts},
+        safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
     },
 };
 
@@ -39,9 +39,16 @@ fn phase_of(status: &MigrationStatus) -> Phase {
         MigrationState::Final => Phase::Final,
         MigrationState::Dual => Phase::Dual,
         MigrationState::Blocked(_) if last_recorded == Some(MigrationPhase::Dual) => Phase::Dual,
-        MigrationState::Zk | MigrationState::Prepared if status.rollback_pending.is_empty() => Phase::ZooKeeper,
+        MigrationState::Blocked(_) if matches!(last_recorded, None | Some(MigrationPhase::Prepared)) => {
+            Phase::ZooKeeper
+        }
+        MigrationState::Zk | MigrationState::Prepared => Phase::ZooKeeper,
         _ => Phase::Changing,
     }
+}
+
+fn has_been(status: &MigrationStatus, phase: MigrationPhase) -> bool {
+    status.history.entries.iter().any(|entry| entry.state == phase)
 }
 
 impl<'a> Cluster<'a> {
@@ -84,28 +91,54 @@ impl<'a> Cluster<'a> {
         let quorum = Quorum::find(&self.places).await.map_err(|error| self.not_yet(error))?;
         self.check_identity(&quorum.cluster_id, [].iter())?;
         let voters = quorum.survey().await.voters;
-        let (phase, leader_id) = match voters.leader() {
-            None => return Err(self.not_yet("the quorum has no leader")),
-            Some(Leader::ApacheKafka(id)) => (Phase::HandedOver, id),
-            Some(Leader::Kedge(id)) => {
-                let controllers = self.places.find_controllers().map_err(failed)?;
-                let status = controllers.find_active().await.map_err(|error| self.not_yet(error))?.status;
-                self.check_identity(
-                    &status.cluster_id,
-                    status.brokers.iter().filter(|(_, it)| it.is_alive).map(|(id, _)| id),
-                )?;
-                if matches!(status.state, MigrationState::RollingBack | MigrationState::Undoing) {
-                    return Err(Failure::NotYet(format!("the state is {}; see kedge migrate status", status.state)));
-                }
-                (phase_of(&status), id)
+        let handed_over = ClusterStatus { phase: Phase::HandedOver, ..ClusterStatus::default() };
+        match voters.leader() {
+            // A majority is passive, and only Apache Kafka or `kedge handover take` can give the quorum a leader.
+            None if matches!(voters.take(), Ok(Plan::Send { .. })) => Ok(handed_over),
+            None => Err(self.not_yet("the quorum has no leader")),
+            Some(Leader::ApacheKafka(id)) => {
+                let has_new_features =
+                    is_handover_impossible(&self.places.logins.controllers, &quorum.addresses[&id]).await;
+                Ok(ClusterStatus { active_controller: Some(id), has_new_features, ..handed_over })
             }
-        };
-        if phase == Phase::ZooKeeper {
-            return self.status_on_zookeeper().await;
+            Some(Leader::Kedge(_)) => self.status_under_kedge(&voters).await,
         }
+    }
+
+    async fn migration_status(&self) -> Result<MigrationStatus, Failure> {
+        let controllers = self.places.find_controllers().map_err(failed)?;
+        Ok(controllers.find_active().await.map_err(|error| self.not_yet(error))?.status)
+    }
+
+    async fn status_under_kedge(&self, voters: &Voters) -> Result<ClusterStatus, Failure> {
+        let status = self.migration_status().await?;
+        self.check_identity(&status.cluster_id, status.brokers.iter().filter(|(_, it)| it.is_alive).map(|(id, _)| id))?;
+        if matches!(status.state, MigrationState::RollingBack | MigrationState::Undoing) {
+            return Err(Failure::NotYet(format!("the state is {}; see kedge migrate status", status.state)));
+        }
+        let phase = phase_of(&status);
         let is_released = |voter: &Voter| matches!(voter, Voter::Kedge(it) if matches!(it.mode, VoterMode::Passive { is_released: true, .. }));
-        let released_voter = voters.0.iter().find(|(_, voter)| is_released(voter)).map(|(id, _)| *id);
-        Ok(ClusterStatus { phase, active_controller: Some(leader_id), released_voter })
+        Ok(ClusterStatus {
+            phase,
+            active_controller: match phase {
+                Phase::ZooKeeper => self.status_on_zookeeper().await?.active_controller,
+                _ => Some(status.node_id),
+            },
+            released_voter: voters.0.iter().find(|(_, voter)| is_released(voter)).map(|(id, _)| *id),
+            was_finalized: has_been(&status, MigrationPhase::Final),
+            has_new_features: false,
+        })
+    }
+
+    pub(super) async fn check_rollback_is_complete(&self) -> Result<(), Failure> {
+        let status = self.migration_status().await?;
+        // A quorum that never had the cluster may be unable to ask the brokers.
+        match status.rollback_pending.is_empty() || !has_been(&status, MigrationPhase::Dual) {
+            true => Ok(()),
+            false => {
+                Err(Failure::NotYet(format!("the rollback is not complete: {}", status.rollback_pending.join("; "))))
+            }
+        }
     }
 
     async fn status_on_zookeeper(&self) -> Result<ClusterStatus, Failure> {
@@ -121,7 +154,7 @@ impl<'a> Cluster<'a> {
         Ok(ClusterStatus {
             phase: Phase::ZooKeeper,
             active_controller: summary.controller.map(|it| it.node_id),
-            released_voter: None,
+            ..ClusterStatus::default()
         })
     }
 

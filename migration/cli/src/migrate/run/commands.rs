@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use kedge_config::host_and_port;
+use kedge_metadata_state::metadata_version::METADATA_VERSION_FEATURE;
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{files::CLIENT_FILE_NAME, procedure::Procedure, steps::Target};
 use kedge_run::{
@@ -87,7 +88,7 @@ impl<'a> Commands<'a> {
                 line("migrate prepare", &[zookeeper, logins, &option("on-brokers", list(ports)), execute])
             }
             C::Dismiss => line("migrate dismiss", &[zookeeper, logins, execute]),
-            C::Preflight => line("migrate preflight", &[zookeeper, quorum]),
+            C::Preflight => line("migrate preflight --json", &[zookeeper, quorum]),
             C::MonitorOn if args.no_canary => line("migrate monitor --guard-rails=on", &[quorum]),
             C::MonitorOn => line("migrate monitor --guard-rails=on --canary=on", &[quorum]),
             C::MonitorOff => line("migrate monitor --guard-rails=off --canary=off", &[quorum]),
@@ -104,7 +105,7 @@ impl<'a> Commands<'a> {
                 "migrate report",
                 &[quorum, &option("out", args.plan.join("report")), &optional("sign", args.sign.as_ref())],
             ),
-            C::CheckApache4 => line("handover check", &[quorum]),
+            C::CheckApache4 => line("handover check --json", &[quorum]),
             C::Release(id) => line("handover release", &[quorum, &option("voter", id.to_string()), execute]),
             C::PreviewHandover => line("handover start", &[quorum]),
             C::HandOver => line("handover start", &[quorum, execute]),
@@ -119,7 +120,11 @@ impl<'a> Commands<'a> {
 
     /// `levels` has one `NAME=LEVEL` on each line.
     pub(super) fn upgrade_features(&self, levels: &str, is_preview: bool) -> Words {
-        let levels: Words = levels.lines().flat_map(|level| option("feature", level)).collect();
+        // The tool sends one request for each feature, and the others depend on the new metadata.version.
+        let (first, others): (Vec<&str>, Vec<&str>) =
+            levels.lines().partition(|level| level.starts_with(METADATA_VERSION_FEATURE));
+        let levels = if is_preview { first } else { [first, others].concat() };
+        let levels: Words = levels.into_iter().flat_map(|level| option("feature", level)).collect();
         let upgrade = line(if is_preview { "upgrade --dry-run" } else { "upgrade" }, &[&levels]);
         line("features", &[&self.brokers("command-config"), &upgrade])
     }

@@ -109,11 +109,11 @@ impl Hosts {
         self.assignments.values().find(|it| it.node.is_broker()).expect("the plan was validated").node_id
     }
 
-    /// One host comes first, so that one of two competing runs gets all locks.
-    pub(super) fn lock(&mut self) -> Result<(), Failure> {
+    /// False if another run has a lock. One host comes first, so that one of two competing runs gets all locks.
+    pub(super) fn try_lock(&mut self) -> Result<bool, Failure> {
         let ids = self.ids();
-        self.call::<()>(ids[0], &Request::Lock)?;
-        self.call_all::<()>(&ids[1..], &Request::Lock).map(drop)
+        Ok(self.call(ids[0], &Request::Lock)?
+            && self.call_all(&ids, &Request::Lock)?.into_values().all(|is_locked: bool| is_locked))
     }
 
     pub(super) fn call<T: DeserializeOwned>(&mut self, id: BrokerId, request: &Request) -> Result<T, Failure> {

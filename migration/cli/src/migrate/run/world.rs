@@ -7,12 +7,14 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
+use kedge_migration::{codes, node_api::ProblemView};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
     procedure::Procedure,
     routes::Route,
-    steps::{Approval, StepName},
+    steps::{Approval, Phase, StepName},
 };
+use kedge_report::view;
 use kedge_run::{
     child,
     host::script,
@@ -38,7 +40,7 @@ pub(super) struct RealWorld<'a> {
     args: &'a RunArgs,
     procedure: &'a Procedure,
     pub screen: &'a mut Screen,
-    pub hosts: Hosts,
+    hosts: Hosts,
     commands: Commands<'a>,
     cluster: Cluster<'a>,
     runtime: Runtime,
@@ -47,6 +49,19 @@ pub(super) struct RealWorld<'a> {
     /// Each warning is printed once, and a repeated command too.
     warnings: BTreeSet<String>,
     last_command: String,
+}
+
+/// Whether the operator has to see a problem. The steps solve those of future timestamps, ZooKeeper-mode properties and Kedge voters.
+fn is_open(problem: &ProblemView) -> bool {
+    !["KM809", "KM811", "KM814"].contains(&problem.code.as_str())
+}
+
+/// None unless this is the JSON of a check.
+fn open_problems(json: &str) -> Option<String> {
+    let report: serde_json::Value = serde_json::from_str(json).ok()?;
+    let mut problems: Vec<ProblemView> = serde_json::from_value(report.get("problems")?.clone()).ok()?;
+    problems.retain(is_open);
+    Some(view::problems(&problems))
 }
 
 impl<'a> RealWorld<'a> {
@@ -88,8 +103,11 @@ impl<'a> RealWorld<'a> {
         let request = Request::Task(Task::Check { is_prepared, is_going_back: self.args.back });
         let mut ids = self.hosts.ids();
         // An untouched broker that is down must not keep another node from returning.
-        if self.args.back || observed.interrupted_step().is_some() {
+        if observed.interrupted_step().is_some() {
             ids.retain(|id| observed.nodes[id].intent.is_some() || !observed.down_nodes().contains(id));
+        }
+        if self.args.back {
+            ids.retain(|id| observed.returns_to_original(*id, self.args.until));
         }
         for (id, output) in self.hosts.call_all::<TaskOutput>(&ids, &request)? {
             output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
@@ -122,7 +140,7 @@ impl<'a> RealWorld<'a> {
 
     fn warn(&mut self, subject: &str, warning: String) {
         let message = format!("{subject}:\n{}", warning.trim_end());
-        if self.warnings.insert(warning) {
+        if !warning.is_empty() && self.warnings.insert(warning) {
             self.emit(Event::Warning { message });
         }
     }
@@ -148,12 +166,13 @@ impl<'a> RealWorld<'a> {
         let words = self.commands.of_cluster(operation);
         let name = commands::name(&words);
         let output = self.kedge(&words)?;
-        let failure = format!("{name} has failed:\n{}", output.text());
+        let text = open_problems(&output.stdout).unwrap_or_else(|| output.text());
+        let failure = format!("{name} has failed:\n{text}");
         match (operation, output.code) {
             (_, Some(0)) => {}
             // Before Kafka 2.2, and for a partition that lags, the controller's periodic rebalancing has to do it.
             (C::ElectPreferredLeaders, _) | (C::Rehearse | C::Preflight | C::CheckApache4, Some(2)) => {
-                self.warn(&name, output.text())
+                self.warn(&name, text)
             }
             // The code 1 of verify means a difference, which waiting must not hide.
             (C::Verify, Some(2..))
@@ -163,6 +182,9 @@ impl<'a> RealWorld<'a> {
             ) => {
                 return Err(Failure::NotYet(failure));
             }
+            // The command of an interrupted run has got there first.
+            (C::Start, Some(3))
+                if failure.contains(&codes::WRONG_STATE.to_string()) && self.cluster(true)?.phase == Phase::Dual => {}
             (_, Some(4) | None) => return Err(Failure::Unknown(failure)),
             _ => return Err(Failure::Failed(failure)),
         }
@@ -185,7 +207,8 @@ impl<'a> RealWorld<'a> {
         match operation {
             HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
             HostOperation::WriteKraftFile => {
-                let facts = self.runtime.block_on(self.cluster.facts())?;
+                let mut facts = self.runtime.block_on(self.cluster.facts())?;
+                facts.problems.retain(is_open);
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
             }
             HostOperation::Format => self.kedge_on(id, self.commands.format(node)),
@@ -196,8 +219,14 @@ impl<'a> RealWorld<'a> {
                 self.task(id, Task::WriteBundle(bundle))?;
                 self.kedge_on(id, self.commands.adopt(node))
             }
-            HostOperation::Cancel => {
-                self.kedge_on(id, self.commands.cancel(node))?;
+            HostOperation::CancelAdoption | HostOperation::CancelExport => {
+                match self.kedge_on(id, self.commands.cancel(node)) {
+                    // Only other nodes are still adopted. Cancelling the export fails if one is left.
+                    Err(Failure::Failed(text))
+                        if operation == HostOperation::CancelAdoption
+                            && text.contains(&codes::OFFLINE_ADOPTED_NODES.to_string()) => {}
+                    result => result?,
+                }
                 self.task(id, Task::DeleteConversion).map(drop)
             }
             HostOperation::BackUp => self.kedge_on(id, Commands::back_up_voter(node)),
@@ -240,6 +269,10 @@ impl World for RealWorld<'_> {
         self.args.approve.contains(&step) || self.screen.ask(step, approval)
     }
 
+    fn try_lock(&mut self) -> Result<bool, Failure> {
+        self.hosts.try_lock()
+    }
+
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
         self.hosts.call_all(ids, &Request::Inspect)
     }
@@ -271,6 +304,7 @@ impl World for RealWorld<'_> {
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
         match operation {
             Operation::Cluster(operation) => self.execute_in_cluster(operation),
+            Operation::AwaitRollback => self.runtime.block_on(self.cluster.check_rollback_is_complete()),
             Operation::Host(id, operation) => self.execute_on_host(id, operation),
         }
     }

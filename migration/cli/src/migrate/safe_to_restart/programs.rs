@@ -14,7 +14,7 @@ use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
 use crate::voter::{Answer, identify};
 
 /// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program.
-pub(super) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> bool {
+pub(crate) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> bool {
     let ask = async {
         let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
         node.call(3, &node_api::own_identity(), REQUEST_TIMEOUT).await

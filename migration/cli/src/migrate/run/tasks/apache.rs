@@ -27,13 +27,11 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
     let mut command = Command::new(script::apache_script(home, name));
     command.arg(argument).env_clear().envs(variables).env("LOG_DIR", logs.path());
     let output = child::run(&mut command, &[], JVM_TIMEOUT).map_err(ToolError::new)?;
+    // The JVM repeats the options from its environment, which may contain passwords.
+    let text = output.text().lines().filter(|line| !line.contains("Picked up ")).collect::<Vec<_>>().join("\n");
     match output.code {
-        Some(0) => Ok(output.text()),
-        _ => Err(ToolError(format!(
-            "{name} in {} has failed with the service's environment:\n{}",
-            home.display(),
-            output.text()
-        ))),
+        Some(0) => Ok(text),
+        _ => Err(ToolError(format!("{name} in {} has failed with the service's environment:\n{text}", home.display()))),
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn check(
 ) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     if is_going_back {
-        return job.launch.properties_file.iter().try_for_each(|original| read_properties(original).map(drop));
+        return check_original(job);
     }
     let temporary = tempfile::tempdir()?;
     let is_untouched = job.setup == Setup::Original;
@@ -43,6 +43,18 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+fn check_original(job: &Job) -> Result<(), ToolError> {
+    // From a later setup, the way back may end on Kedge.
+    let needed = job.launch.libraries_dir.as_ref().filter(|_| job.setup <= Setup::Migration);
+    if let Some(dir) = needed.filter(|dir| !script::has_broker_jar(dir)) {
+        return Err(ToolError(format!(
+            "its original Apache Kafka is no longer in {}; install it there again",
+            dir.display()
+        )));
+    }
+    job.launch.properties_file.iter().try_for_each(|original| read_properties(original).map(drop))
 }
 
 fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), ToolError> {

@@ -1,0 +1,71 @@
+//! `kedge migrate run` with the hook driver. `long_systemd` tests the other driver.
+
+mod hooked;
+#[cfg(feature = "long")]
+mod long;
+
+use std::fs;
+
+use kedge_harness::{SOON, load::Load, topics::create_on_the_wire};
+use kedge_real_parts::{ClassPath, KedgeProcess};
+use serde_json::Value;
+
+use self::hooked::{APPROVE_ALL, Hooked, OVERRIDE};
+
+/// Stops ZooKeeper, and uses the cluster.
+fn assert_migrated(cluster: &mut Hooked) {
+    cluster.zookeeper.stop_all().unwrap();
+    create_on_the_wire(&cluster.bootstrap, "afterwards", (1, 1), &[]).unwrap().unwrap();
+    let configs = cluster.tool("configs --describe --all --broker 1").success().unwrap();
+    assert!(configs.contains(OVERRIDE), "{configs}");
+    cluster.run("--accept-downtime", 0, "The migration is complete");
+}
+
+fn assert_nothing_is_lost(cluster: &Hooked, mut load: Load) {
+    load.wait_for_more(20, SOON);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+    let report: Value = serde_json::from_slice(&fs::read(cluster.path("plan/run-report.json")).unwrap()).unwrap();
+    let canary = &report["canary"];
+    assert!(canary["read"].as_u64() > Some(0) && canary["lost"] == 0 && canary["duplicated"] == 0, "{canary}");
+}
+
+fn assert_mistakes_change_nothing(cluster: &Hooked) {
+    let swapping_hook = cluster.path("swapping-hook");
+    hooked::write_script(&swapping_hook, r#"exec "$(dirname "$0")/hook" "$1" $((3 - $2))"#);
+    for (file, line, words) in [
+        (
+            "plan/inventory.properties",
+            "node.2.kedge=/nowhere/kedge",
+            "broker 2 on 127.0.0.1: cannot run /nowhere/kedge",
+        ),
+        ("plan/inventory.properties", &format!("hook={}", swapping_hook.display()), "this service is broker 2"),
+        ("server 2.properties", "num.partitions=many", "num.partitions"),
+    ] {
+        let before = cluster.append(file, line);
+        cluster.run("", 3, words);
+        fs::write(cluster.path(file), before).unwrap();
+    }
+    assert_eq!([1, 2].map(|id| cluster.starts(id)), [0, 0]);
+}
+
+#[test]
+fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
+    let mut cluster = Hooked::start(ClassPath::Kafka2_0_0, 2, &[1], "--to kedge");
+    let original = fs::read(cluster.path("server 1.properties")).unwrap();
+    KedgeProcess::run(&cluster.site, ["migrate", "run", "plan"], SOON).unwrap().success().unwrap();
+    assert!(!cluster.path("run state").exists());
+    assert_mistakes_change_nothing(&cluster);
+
+    let mut load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 50);
+    load.wait_for_more(20, SOON);
+    cluster.run("", 5, "--approve other-brokers");
+    cluster.run("--back", 0, "original program");
+    assert!([1, 2].iter().all(|id| cluster.command_line(*id).contains("kafka.Kafka\0server ")));
+    cluster.run("--approve other-brokers", 5, "--approve finalize");
+    cluster.run(APPROVE_ALL, 0, "The migration is complete");
+    cluster.run("--back", 3, "ends at the step finalize");
+    assert_eq!(cluster.starts(1) + cluster.starts(2), 4);
+    assert_eq!(fs::read(cluster.path("server 1.properties")).unwrap(), original);
+    assert_migrated(&mut cluster);
+    assert_nothing_is_lost(&cluster, load);
+}

@@ -12,7 +12,7 @@ use kedge_harness::{
     tools::run_tool,
     topics::{create_on_brokers, describe, wait_for_partitions},
 };
-use kedge_real_parts::JavaTool;
+use kedge_real_parts::{JavaTool, KedgeProcess};
 use serde_json::Value;
 
 use super::*;
@@ -62,6 +62,23 @@ impl Journey {
         let names = fs::read_dir(self.subject.config(id).log_dir()).unwrap();
         let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         names.filter(|name| name.starts_with(topic) && name.ends_with("-stray")).count()
+    }
+
+    /// Where a node's copy of the metadata log ends, if the leader knows that.
+    fn metadata_end_offset(&self, id: i32) -> Option<i64> {
+        let controllers = &self.subject.operator.controllers;
+        let args = ["metadata-quorum", "--bootstrap-controller", controllers, "describe", "--replication"];
+        let table = KedgeProcess::run(self.subject.site(), args, SOON).unwrap().success().ok()?;
+        let mut rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        let column = rows.next()?.iter().position(|name| *name == "LogEndOffset").unwrap();
+        rows.find(|row| row[0] == id.to_string()).map(|row| row[column].parse().unwrap())
+    }
+
+    fn assert_brokers_serve(&mut self) {
+        for broker in &mut self.subject.brokers {
+            assert_eq!(broker.process().exit_status(), None, "a broker has exited");
+        }
+        self.assert_healthy();
     }
 
     /// Stops the only controller, and formats and starts it again.
@@ -257,6 +274,43 @@ fn a_restarted_broker_gets_no_role_of_its_predecessor_and_the_quorum_survives_op
 }
 
 #[test]
+fn brokers_in_migration_mode_outlive_a_quorum_that_is_formatted_again() {
+    /// More than the old log can grow between the reading of its end and the kill.
+    const MARGIN: i64 = 20;
+    let mut journey = Journey::new("apache_formatted_again", 1, 2, Start::MigrationMode, &Properties::new());
+    journey.page.run_phase("ready");
+    let controller_id = node_id(&journey.subject.active_controller().config);
+    for id in [1, 2] {
+        wait_for(format!("broker {id} has fetched the log"), || journey.metadata_end_offset(id) > Some(0));
+    }
+    let old_end = journey.metadata_end_offset(controller_id).unwrap();
+    journey.format_again(&[]);
+    journey.assert_brokers_serve();
+
+    // From here on, the brokers' offsets are valid in the new log too.
+    wait_for("a longer log than the old one", || journey.metadata_end_offset(controller_id) > Some(old_end + MARGIN));
+    journey.assert_brokers_serve();
+    for id in [1, 2] {
+        let warning = format!("broker {id} has metadata records, but has not registered with this quorum");
+        journey.subject.active_controller().process.wait_for_log_line(&[&warning], SOON).unwrap();
+        assert_eq!(journey.metadata_end_offset(id), None, "broker {id} fetches the new log");
+    }
+
+    journey.subject.operator.order("start");
+    for id in [1, 2] {
+        let reason = format!("broker {id} has not reached the quorum");
+        journey.subject.operator.wait_for_status(&reason, |status| contains(&status["waiting"], &reason));
+        journey.assert_brokers_serve();
+        assert_eq!(journey.subject.operator.status().unwrap().state(), "joining");
+        journey.subject.roll(id, Start::MigrationMode);
+    }
+    journey.wait_until_all_follow();
+    journey.assert_brokers_serve();
+    journey.subject.operator.wait_until_equal();
+    journey.end();
+}
+
+#[test]
 fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
     let site = TestSite::new("apache_mixed").unwrap();
     let authorizer = Properties::new()
@@ -301,7 +355,7 @@ fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_dire
     let builder = ApacheMove::builder(&site, 1, 2).properties(&short_sessions()).log_dirs(2);
     let builder = builder.program([1, 2], Program::Apache(ClassPath::Kafka3_7_1));
     let mut journey = Journey::of(ApacheMove::start(builder, Start::ZooKeeperMode));
-    // This must show before the brokers restart: in migration mode, they would stop when the quorum is formatted again.
+    // This must show before the brokers restart: in migration mode, they would need another restart after the quorum is formatted again.
     journey.subject.operator.preflight_finds(&["KM202", "KM303", "KM419"]);
 
     let other_listener = Properties::new()

@@ -58,7 +58,10 @@ fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
     let duration = Duration::from_secs(60) * arguments.minutes;
     if !arguments.data_loss {
         let schedule = Schedule::new(scenario, seed, duration);
-        return if arguments.keep_metadata_logs { schedule } else { schedule.with_log_losses(LogLosses::One) };
+        if arguments.keep_metadata_logs {
+            return schedule;
+        }
+        return schedule.with_log_losses(LogLosses::One).with_log_losses_in_handover(LogLosses::One);
     }
     let needs = "--data-loss needs --brokers 3, a route with Kedge brokers, and --faults other than clock";
     Schedule::with_data_loss(scenario, seed, duration)

@@ -8,6 +8,7 @@ use super::{
 };
 
 const RUNS_WITH_LOG_LOSSES: [u64; 2] = [37, 38];
+const RUN_WITH_LOG_LOSSES_IN_HANDOVER: u64 = 39;
 
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let rows = include_str!("set.txt").lines().filter(|line| !line.starts_with('#'));
@@ -24,6 +25,9 @@ pub fn size() -> usize {
 pub fn run(number: u64) -> Option<Schedule> {
     let (_, scenario) = (1..).zip(scenarios()).find(|(index, _)| *index == number)?;
     let schedule = Schedule::new(scenario, number, Duration::ZERO);
+    if number == RUN_WITH_LOG_LOSSES_IN_HANDOVER {
+        return Some(schedule.with_log_losses_in_handover(LogLosses::EverySize));
+    }
     Some(if RUNS_WITH_LOG_LOSSES.contains(&number) { schedule.with_log_losses(LogLosses::EverySize) } else { schedule })
 }
 

@@ -7,10 +7,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{checks::Anomaly, schedule::LogLoss};
+use kedge_compat_tests::chaos::{
+    checks::Anomaly,
+    schedule::{LogLoss, State},
+};
 use kedge_protocol::split_mix::Random;
 
-use super::{Checked, Run, commands::Call, not_recovered, poll, server::Server, verdict::check_metadata};
+use super::{
+    Checked, Run,
+    commands::Call,
+    not_recovered, poll,
+    server::{Program, Server, Setup},
+    verdict::check_metadata,
+};
 use crate::SOON;
 
 const OLD_BACKUP: &str = "metadata.backup";
@@ -30,16 +39,21 @@ impl Run<'_> {
         let mut voters: Vec<i32> = quorum.voters.keys().copied().collect();
         // A replay then hits the leader again, whichever node that is.
         voters.sort_by_key(|id| *id != quorum.leader_id);
-        let voters = Random::new(seed).shuffled(voters);
+        let mut voters = Random::new(seed).shuffled(voters);
+        if self.state == State::ApacheLeads {
+            // Apache Kafka is to remain the leader, so a passive voter loses its log.
+            voters.sort_by_key(|id| *id == quorum.leader_id);
+        }
         let lost = &voters[..loss.n_voters];
         self.say(&format!("  the nodes {lost:?} lose their logs, and the leader is {}", quorum.leader_id));
-        if lost.len() * 2 < voters.len() {
+        if loss.is_minority_of(voters.len()) {
             self.summary.count_injected("losses of one voter's metadata log");
             self.replace_disk(lost[0])?;
             return self.rejoin(lost[0]);
         }
         self.summary.count_injected("losses of a majority's metadata logs");
         self.kill_majority(lost)?;
+        voters.iter().try_for_each(|id| self.switch_to_kedge(*id))?;
         lost.iter().try_for_each(|id| self.replace_disk(*id))?;
         // If any voter still has its log, the last one does.
         let chosen = voters[voters.len() - 1];
@@ -76,6 +90,18 @@ impl Run<'_> {
             ids.iter().for_each(|id| nodes.server(*id).kill());
             Ok(())
         })
+    }
+
+    /// Stops a voter that runs Apache Kafka. Its next start is on Kedge, with the same file.
+    fn switch_to_kedge(&mut self, id: i32) -> Checked<()> {
+        let server = self.nodes.server(id);
+        if !server.setup.program.is_kedge() {
+            server.supervise()?;
+            server.kill();
+            server.change_setup(Setup { program: Program::Kedge, ..server.setup.clone() });
+            self.summary.count_injected("recoveries during a handover");
+        }
+        Ok(())
     }
 
     fn replace_disk(&mut self, id: i32) -> Checked<()> {

@@ -40,7 +40,12 @@ impl Run<'_> {
             Restart::VoterToApache => {
                 let id = self.moved_voter("role", "released")?;
                 let file = self.nodes.server(id).file("apache-4.properties");
-                let setup = self.convert_file(id, "handover check", &file, APACHE_4)?;
+                // After a recovery, the voter may still run with its file from the first handover.
+                let setup = if file.exists() {
+                    Setup { program: APACHE_4, ..self.nodes.server(id).setup.clone() }
+                } else {
+                    self.convert_file(id, "handover check", &file, APACHE_4)?
+                };
                 self.restart_safely(id, setup)
             }
             Restart::VoterToKedge => {

@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use kedge_protocol::split_mix::Random;
 
-use super::{Action, Restart, Schedule, State, Task, Work};
+use super::{Action, Restart, Schedule, State, Step, Task, Work};
 use crate::chaos::{command::Command, scenario::LaterStep};
 
 const SPARE_TASKS_PER_LOSS: usize = 8;
@@ -22,6 +22,13 @@ pub struct LogLoss {
     pub kill_after: Option<Duration>,
     /// Whether a voter comes back with its lost log afterwards, and is reset.
     pub old_log_returns: bool,
+}
+
+impl LogLoss {
+    /// Whether the quorum goes on without `recover`.
+    pub fn is_minority_of(self, quorum_size: usize) -> bool {
+        self.n_voters * 2 < quorum_size
+    }
 }
 
 /// How many losses follow each milestone of the route.
@@ -52,12 +59,41 @@ impl Schedule {
                 self.tasks.push(added(Work::BackUp));
             }
             if is_milestone(&task.work) || task.spare.is_some() && random.one_in(SPARE_TASKS_PER_LOSS) {
-                let mut losses = draw_every_size(&mut random, self.scenario.n_voters());
-                if amount == LogLosses::One {
-                    losses.truncate(1);
-                }
+                let losses = draw_losses(&mut random, self.scenario.n_voters(), amount);
                 self.tasks.extend(losses.into_iter().map(Work::LoseLogs).map(added));
             }
+        }
+        self
+    }
+
+    /// Adds losses of metadata logs while Apache Kafka leads Kedge voters, and a backup if there is none yet.
+    #[must_use]
+    pub fn with_log_losses_in_handover(mut self, amount: LogLosses) -> Schedule {
+        let first_in = |state| self.tasks.iter().position(|task| task.state == state);
+        let (Some(release), Some(handover)) = (first_in(State::Released), first_in(State::ApacheLeads)) else {
+            return self;
+        };
+        let state_before = self.tasks[release - 1].state;
+        let quorum_size = self.scenario.n_voters();
+        let task = |work, state| Task { work, state, spare: None };
+        let run = |command| Work::Round(vec![Step { at: Duration::ZERO, action: Action::Run(command, None) }]);
+        let mut added = Vec::new();
+        for loss in draw_losses(&mut Random::new(self.seed.reverse_bits()), quorum_size, amount) {
+            if loss.is_minority_of(quorum_size) {
+                added.push(task(Work::LoseLogs(loss), State::ApacheLeads));
+            } else {
+                // Kedge runs the recovered quorum, so the operator repeats the handover.
+                added.extend([
+                    task(Work::LoseLogs(loss), state_before),
+                    task(run(Command::Release), State::Released),
+                    task(Work::Restart(Restart::VoterToApache), State::ApacheFollows),
+                    task(run(Command::HandOver), State::ApacheLeads),
+                ]);
+            }
+        }
+        self.tasks.splice(handover + 1..handover + 1, added);
+        if !self.tasks.iter().any(|task| task.work == Work::BackUp) {
+            self.tasks.insert(release, task(Work::BackUp, state_before));
         }
         self
     }
@@ -74,19 +110,23 @@ fn is_milestone(work: &Work) -> bool {
 }
 
 /// Each complication goes to one of the recoveries. A single voter has only one, which gets it half of the time.
-fn draw_every_size(random: &mut Random, quorum_size: usize) -> Vec<LogLoss> {
+fn draw_losses(random: &mut Random, quorum_size: usize, amount: LogLosses) -> Vec<LogLoss> {
     let sizes = [quorum_size - 1, quorum_size];
     let size_with_backup = random.one_of(&sizes);
     let size_with_kill = random.one_of(&sizes);
     let size_with_return = random.one_of(&sizes);
     let latest_kill_ms = random.one_of(&LATEST_KILLS_MS);
     let delay = Duration::from_millis(random.within(0..latest_kill_ms));
-    random.shuffled((1..=quorum_size).map(|n_voters| LogLoss {
+    let mut losses = random.shuffled((1..=quorum_size).map(|n_voters| LogLoss {
         n_voters,
         passes_old_backup: n_voters == size_with_backup,
         kill_after: (n_voters == size_with_kill).then_some(delay),
         old_log_returns: n_voters == size_with_return && quorum_size > 1,
-    }))
+    }));
+    if amount == LogLosses::One {
+        losses.truncate(1);
+    }
+    losses
 }
 
 impl fmt::Display for LogLoss {

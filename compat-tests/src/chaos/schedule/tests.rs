@@ -215,8 +215,28 @@ fn losses_of_metadata_logs_follow_a_backup_and_change_no_other_task() {
 }
 
 #[test]
-fn only_two_runs_of_the_set_lose_metadata_logs() {
+fn every_loss_in_a_handover_happens_while_apache_kafka_leads() {
+    for schedule in schedules() {
+        let tasks = schedule.clone().with_log_losses_in_handover(LogLosses::EverySize).tasks;
+        if schedule.tasks.iter().all(|task| task.state != State::ApacheLeads) {
+            assert_eq!(tasks, schedule.tasks);
+            continue;
+        }
+        let mut sizes = BTreeSet::new();
+        for (index, task) in tasks.iter().enumerate() {
+            let Work::LoseLogs(loss) = task.work else { continue };
+            assert!(tasks[..index].iter().any(|task| task.work == Work::BackUp));
+            assert_eq!(tasks[index - 1].state, State::ApacheLeads);
+            assert_eq!(task.state == State::ApacheLeads, loss.n_voters == 1);
+            sizes.insert(loss.n_voters);
+        }
+        assert_eq!(sizes, [1, 2, 3].into());
+    }
+}
+
+#[test]
+fn only_three_runs_of_the_set_lose_metadata_logs() {
     let loses_logs = |run: &Schedule| run.tasks.iter().any(|task| matches!(task.work, Work::LoseLogs(_)));
     let numbers: Vec<u64> = (1..).map_while(set::run).filter(loses_logs).map(|run| run.seed).collect();
-    assert_eq!(numbers, [37, 38]);
+    assert_eq!(numbers, [37, 38, 39]);
 }

@@ -33,7 +33,7 @@ chaos='test(/::chaos::|::long_chaos::\w+::/)'
 faults='test(/^\w+::(power_loss|lost_replica|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|disk_faults|lost_replica|network_faults|repair_with_apache|undo))::|::long_chaos::\w+$/)'
 versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
 apache='test(clients::apache_tests::)'
-scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal)::/)'
+scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal|systemd)::/)'
 case "$part" in
     all | fast) filter='all()' ;;
     faults | versions | apache | scale) filter=${!part} ;;

@@ -25,6 +25,8 @@ mod long_rehearsal;
 #[cfg(feature = "long")]
 mod long_secured_routes;
 #[cfg(feature = "long")]
+mod long_systemd;
+#[cfg(feature = "long")]
 mod long_tiered_storage;
 #[cfg(feature = "long")]
 mod long_undo;

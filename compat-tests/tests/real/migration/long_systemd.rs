@@ -1,0 +1,33 @@
+//! Runs `kedge migrate run` over ssh, on three hosts with real systemd. The hosts and the scenarios are in `compat-tests/hosts`.
+
+use std::process::Command;
+
+use kedge_real_parts::{KedgeProcess, Parts, TestSite};
+
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/hosts/run.sh");
+/// The script has printed why this machine cannot run the hosts.
+const SKIPPED: i32 = 3;
+
+fn run_scenario(name: &str) {
+    let site = TestSite::new(&format!("systemd-{name}")).unwrap();
+    let mut script = Command::new(SCRIPT);
+    script.arg(name).env("KEDGE_BIN", KedgeProcess::binary().unwrap());
+    script.env("KEDGE_CACHE", Parts::locate().unwrap().cache());
+    script.env("KEDGE_HOSTS_DIR", site.directory());
+    let status = script.status().unwrap();
+    assert!(
+        status.success() || status.code() == Some(SKIPPED),
+        "{status}: its logs are in {}",
+        site.directory().display()
+    );
+}
+
+#[test]
+fn a_secured_cluster_reaches_apache_kafka_4_despite_faults() {
+    run_scenario("secured");
+}
+
+#[test]
+fn a_separate_controller_and_the_offline_route_are_taken_back() {
+    run_scenario("plain");
+}

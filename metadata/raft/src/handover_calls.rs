@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kedge_metadata_state::MetadataLogId;
 use tokio::task::JoinSet;
 
 use crate::{
@@ -34,12 +35,21 @@ pub(crate) async fn call_voter(
 }
 
 /// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.
-pub(crate) async fn announce_seal(environment: &Environment, generation: i32) {
+pub(crate) async fn announce_seal(environment: &Environment, generation: i32, log_id: Option<MetadataLogId>) {
     let mut calls = JoinSet::new();
     for to in environment.config.other_voters() {
         let environment = environment.clone();
         let timeout = environment.config.timeouts.heartbeat;
-        calls.spawn(async move { call_voter(&environment, to, generation, HandoverRpc::Sealed, timeout).await });
+        let log_id = log_id.clone();
+        calls.spawn(async move {
+            // The request has no place for the ID, and a recovered quorum may have the same generation.
+            if let Some(id) = log_id
+                && environment.transport.lacks_log(to, &id, timeout).await.map_err(|error| error.to_string())?
+            {
+                return Ok(());
+            }
+            call_voter(&environment, to, generation, HandoverRpc::Sealed, timeout).await
+        });
     }
     // A voter that was not reached is told again for as long as there is no leader.
     calls.join_all().await;

@@ -291,7 +291,8 @@ impl RaftNode {
         let voter = self.openraft().ok_or(HandoverError::NotLeader)?;
         let (epoch, successor_id) = voter.seal(candidates).await?;
         let generation = voter.generation;
-        tokio::join!(self.change_if_due(Change::Sealed { generation }), announce_seal(environment, generation));
+        let announced = announce_seal(environment, generation, self.inner.log.id());
+        tokio::join!(self.change_if_due(Change::Sealed { generation }), announced);
         let resignation = KafkaRequest::EndEpoch { epoch, successor_id };
         let timeout = environment.config.timeouts.election;
         if let Err(error) = environment.transport.call_kafka(successor_id, resignation, timeout).await {

@@ -5,6 +5,7 @@
 //! - [`registration`] registers a controller with the active controller (KIP-919).
 //! - [`new_metadata_log`] and [`static_quorum`] refuse a start or an upgrade that would endanger existing data.
 //! - `other_controllers` asks whether the cluster has a metadata log already.
+//! - `former_log` keeps Apache Kafka brokers from fetching a log that has replaced theirs.
 
 mod former_log;
 pub(crate) mod new_metadata_log;

@@ -19,12 +19,25 @@ use tracing::warn;
 use super::{former_log::FormerLogBrokers, voters::Voters};
 
 pub(crate) struct RaftQuorum {
-    pub(crate) raft: RaftNode,
-    pub(crate) log: MetadataLog,
-    pub(crate) cluster_id: String,
-    pub(crate) voters: Voters,
-    pub(crate) own: (BrokerId, Uuid),
-    pub(crate) former_log_brokers: FormerLogBrokers,
+    raft: RaftNode,
+    log: MetadataLog,
+    cluster_id: String,
+    voters: Voters,
+    own: (BrokerId, Uuid),
+    former_log_brokers: FormerLogBrokers,
+}
+
+impl RaftQuorum {
+    pub(crate) fn new(raft: &RaftNode, cluster_id: &str, voters: &Voters, directory_id: Uuid) -> RaftQuorum {
+        RaftQuorum {
+            raft: raft.clone(),
+            log: raft.metadata_log().clone(),
+            cluster_id: cluster_id.to_owned(),
+            voters: voters.clone(),
+            own: (raft.node_id(), directory_id),
+            former_log_brokers: FormerLogBrokers::default(),
+        }
+    }
 }
 
 impl std::fmt::Debug for RaftQuorum {

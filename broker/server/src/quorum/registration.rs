@@ -72,6 +72,8 @@ pub(crate) async fn keep_registered(
         // Apache Kafka 3.9 would otherwise finalize kraft.version 1 in a static quorum, and a passive voter cannot follow that.
         if matches!(raft.status().mode, VoterMode::Passive { .. }) {
             own.features.remove(KRAFT_VERSION_FEATURE);
+            // Apache Kafka 4 stores false, so this registration would never be found in the log.
+            own.zk_migration_ready = false;
         }
         let image = log.image();
         let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);

@@ -153,14 +153,7 @@ pub(crate) async fn start(
     let migration = async { migration::start(config, &voters, common, &nodes, &raft, &handle, &commits) };
     let migration = common.controller_threads.adopt(migration).await;
     tasks.push(tokio::spawn(migration.clone().start_on_undo()));
-    let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
-        former_log_brokers: Default::default(),
-        raft: raft.clone(),
-        log: raft.metadata_log().clone(),
-        cluster_id: cluster_id.to_owned(),
-        voters: voters.clone(),
-        own: (config.node_id, directory_id),
-    });
+    let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum::new(&raft, cluster_id, &voters, directory_id));
     tasks.push(tokio::spawn(voters.clone().keep_recorded(handle.clone())));
     let mut apis = controller_api::controller_apis(&handle, &quorum);
     let log = raft.metadata_log().clone();

@@ -165,7 +165,7 @@ impl PassiveVoter {
         loop {
             tokio::time::sleep(self.environment.config.timeouts.heartbeat).await;
             if self.heard_leader(&self.state()).is_none() {
-                announce_seal(&self.environment, generation).await;
+                announce_seal(&self.environment, generation, self.log_id()).await;
             }
         }
     }

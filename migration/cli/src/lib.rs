@@ -1,7 +1,7 @@
 //! The commands that Kedge has in addition to Apache Kafka's tools: [`migrate`], [`handover`], [`explain`] and [`balance`].
 //!
 //! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
-//! `kedge_plan`, `kedge_offline` and `kedge_rehearsal`.
+//! `kedge_plan`, `kedge_run`, `kedge_offline` and `kedge_rehearsal`.
 //!
 //! Start with `migrate/mod.rs`, which lists the subcommands, and then read `migrate/controllers.rs`, which finds the active controller.
 //! `logins`, `variables`, `execute` and `output` have the options that the commands share. The `cli` module of `kedge-server` combines

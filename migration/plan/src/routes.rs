@@ -10,7 +10,7 @@ use kedge_migration::{
     node_api::ProblemView,
     readiness::Problem,
 };
-use kedge_report::{exit_code::Exit, format::thousands};
+use kedge_report::{exit_code::Exit, format::thousands, view::counted};
 use serde::{Deserialize, Serialize};
 
 use super::{cluster::Cluster, controller_listener};
@@ -81,7 +81,7 @@ impl Comparison {
     pub fn handover_restarts(&self) -> Option<String> {
         let counts = [(self.handover_broker_restarts, "broker"), (self.handover_controller_restarts, "controller")];
         let needed = counts.into_iter().filter(|(count, _)| *count > 0);
-        let parts: Vec<String> = needed.map(|(count, role)| format!("{count} {role} restarts")).collect();
+        let parts: Vec<String> = needed.map(|(count, role)| counted(count, &format!("{role} restarts"))).collect();
         (!parts.is_empty()).then(|| parts.join(" and "))
     }
 }

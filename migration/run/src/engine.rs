@@ -164,7 +164,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
 
     fn run_operations(&mut self, observed: &Observation<'_>, step: &Step) -> Result<(), Failure> {
         let direction = self.options.direction;
-        let operations = operations::of_step(step, direction, observed.cluster.map(|cluster| cluster.phase));
+        let operations = operations::of_step(step, direction, observed.cluster);
         operations.before.into_iter().try_for_each(|operation| self.execute(operation))?;
         if (step.name, direction) == (StepName::Adopt, Direction::Back) {
             // Cancelling the last adopted node also cancels the export.

@@ -5,7 +5,7 @@
 use kedge_metadata_state::BrokerId;
 use kedge_plan::steps::{Phase, Setup, Step, StepName};
 
-use crate::state::Direction;
+use crate::state::{ClusterStatus, Direction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -26,6 +26,7 @@ pub enum ClusterOperation {
     MonitorOff,
     Start,
     Verify,
+    PreviewRollback,
     Rollback,
     PreviewFinalize,
     BackUp,
@@ -63,14 +64,14 @@ pub struct Operations {
     pub changes: Vec<Operation>,
 }
 
-pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Operations {
+pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>) -> Operations {
     use ClusterOperation as C;
     use HostOperation as H;
     let cluster = |operations: &[C]| -> Vec<Operation> { operations.iter().copied().map(Operation::Cluster).collect() };
     let hosts = |operations: &[H]| -> Vec<Operation> {
         step.nodes.iter().flat_map(|id| operations.iter().map(|operation| Operation::Host(*id, *operation))).collect()
     };
-    let (before, changes) = match (direction, step.name, phase) {
+    let (before, changes) = match (direction, step.name, status.map(|it| it.phase)) {
         (Direction::Forward, StepName::Rehearse, _) => (cluster(&[C::Rehearse]), vec![]),
         (Direction::Forward, StepName::Prepare, _) => (vec![], cluster(&[C::Prepare])),
         (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {
@@ -88,6 +89,10 @@ pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Opera
         (Direction::Forward, StepName::Handover, Some(Phase::Final)) => {
             (cluster(&[C::PreviewHandover]), cluster(&[C::HandOver]))
         }
+        // Kedge can no longer read the log for a backup.
+        (Direction::Forward, StepName::UpgradeFeatures, _) if status.is_some_and(|it| it.has_new_features) => {
+            (vec![], hosts(&[H::UpgradeFeatures]))
+        }
         (Direction::Forward, StepName::UpgradeFeatures, _) => {
             (hosts(&[H::PreviewFeatures, H::BackUp]), hosts(&[H::UpgradeFeatures]))
         }
@@ -98,7 +103,9 @@ pub fn of_step(step: &Step, direction: Direction, phase: Option<Phase>) -> Opera
         (Direction::Back, StepName::Migrate, Some(Phase::ZooKeeper)) => {
             (vec![Operation::AwaitRollback], cluster(&[C::MonitorOff]))
         }
-        (Direction::Back, StepName::Migrate, _) => (vec![], cluster(&[C::Rollback, C::MonitorOff])),
+        (Direction::Back, StepName::Migrate, _) => {
+            (cluster(&[C::PreviewRollback]), cluster(&[C::Rollback, C::MonitorOff]))
+        }
         (Direction::Back, StepName::Handover, Some(Phase::HandedOver)) => {
             (cluster(&[C::PreviewTake]), cluster(&[C::Take]))
         }

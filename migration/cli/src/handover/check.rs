@@ -18,10 +18,10 @@ use kedge_report::{
 use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::quorum;
 use crate::migrate::{
     ConnectionArgs,
     kraft_properties::{self, WrittenFile},
+    quorum,
 };
 
 /// How long a node may take to answer.

@@ -15,13 +15,13 @@ use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
-use super::{
-    quorum::{Quorum, Survey},
-    status,
-};
+use super::status;
 use crate::{
     execute::ExecuteArgs,
-    migrate::{ConnectionArgs, controllers},
+    migrate::{
+        ConnectionArgs, controllers,
+        quorum::{Quorum, Survey},
+    },
     output::{Output, OutputArgs},
 };
 

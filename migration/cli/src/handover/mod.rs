@@ -2,13 +2,11 @@
 //!
 //! - `check` reports what would break, and writes a node's properties for Apache Kafka 4.
 //! - `command` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
-//! - `quorum` queries the voters on behalf of those four commands.
 //!
 //! The commands print problems and use exit codes in the same way as those of [`crate::migrate`].
 
 mod check;
 mod command;
-pub(crate) mod quorum;
 mod status;
 
 use std::{process::ExitCode, time::Duration};

@@ -10,8 +10,13 @@ use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::quorum::{Quorum, Survey};
-use crate::{migrate::ConnectionArgs, output::print_json};
+use crate::{
+    migrate::{
+        ConnectionArgs,
+        quorum::{Quorum, Survey},
+    },
+    output::print_json,
+};
 
 /// Arguments of `kedge handover status`.
 #[derive(Clone, Debug, Args)]

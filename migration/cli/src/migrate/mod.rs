@@ -9,7 +9,7 @@
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`monitor`] turns the canary and the guard rails on or off. [`report`] writes the record of the migration.
 //! - [`offline`] converts a stopped cluster instead.
-//! - [`controllers`] finds the active controller.
+//! - [`controllers`] finds the active controller, and `quorum` asks each voter what it runs.
 //!
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
@@ -25,6 +25,7 @@ pub mod offline;
 pub mod plan;
 pub mod preflight;
 pub mod prepare;
+pub(crate) mod quorum;
 pub mod rehearse;
 pub mod report;
 pub mod role_commands;

@@ -68,6 +68,7 @@ pub(crate) struct Simulation<'a> {
     pub phase: Phase,
     is_prepared: bool,
     is_exported: bool,
+    is_upgraded: bool,
     pub was_finalized: bool,
     pub released: Option<i32>,
     active: i32,
@@ -110,6 +111,7 @@ impl<'a> Simulation<'a> {
             phase: Phase::ZooKeeper,
             is_prepared: false,
             is_exported: false,
+            is_upgraded: false,
             was_finalized: false,
             released: None,
             active: 1,
@@ -262,7 +264,11 @@ impl<'a> Simulation<'a> {
                 self.host(id).is_adopted = false;
                 self.is_exported = self.hosts.values().any(|host| host.is_adopted);
             }
-            Operation::Host(_, HostOperation::UpgradeFeatures) => assert!(all_have(Setup::Apache4)),
+            Operation::Host(_, HostOperation::UpgradeFeatures) => {
+                assert!(all_have(Setup::Apache4));
+                self.is_upgraded = true;
+            }
+            Operation::Host(_, HostOperation::BackUp) => assert!(!self.is_upgraded),
             _ => {}
         }
     }
@@ -344,7 +350,7 @@ impl World for Simulation<'_> {
             active_controller: Some(self.active),
             released_voter,
             was_finalized: self.was_finalized && has_quorum,
-            has_new_features: false,
+            has_new_features: self.is_upgraded,
         })
     }
 

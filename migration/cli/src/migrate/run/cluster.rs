@@ -18,12 +18,10 @@ use kedge_run::{state::ClusterStatus, world::Failure};
 use kedge_tools::ToolError;
 
 use super::{commands::Commands, failed};
-use crate::{
-    handover::quorum::Quorum,
-    migrate::{
-        Places, TREE_TIMEOUT,
-        safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
-    },
+use crate::migrate::{
+    Places, TREE_TIMEOUT,
+    quorum::Quorum,
+    safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
 };
 
 pub(super) struct Cluster<'a> {

@@ -94,6 +94,7 @@ impl<'a> Commands<'a> {
             C::MonitorOff => line("migrate monitor --guard-rails=off --canary=off", &[quorum]),
             C::Start => line("migrate start", &[zookeeper, quorum, execute, wait]),
             C::Verify => line("migrate verify", &[quorum]),
+            C::PreviewRollback => line("migrate rollback", &[quorum]),
             C::Rollback => line("migrate rollback", &[quorum, execute, wait]),
             C::PreviewFinalize => line("migrate finalize", &[quorum]),
             C::BackUp => line(

@@ -51,9 +51,9 @@ pub(super) struct RealWorld<'a> {
     last_command: String,
 }
 
-/// Whether the operator has to see a problem. The steps solve those of future timestamps, ZooKeeper-mode properties and Kedge voters.
+/// Whether the operator has to see a problem. The steps solve those of future timestamps, ZooKeeper-mode properties and Kedge controllers.
 fn is_open(problem: &ProblemView) -> bool {
-    !["KM809", "KM811", "KM814"].contains(&problem.code.as_str())
+    !["KM809", "KM811", "KM812", "KM814"].contains(&problem.code.as_str())
 }
 
 /// None unless this is the JSON of a check.
@@ -177,7 +177,12 @@ impl<'a> RealWorld<'a> {
             // The code 1 of verify means a difference, which waiting must not hide.
             (C::Verify, Some(2..))
             | (
-                C::Preflight | C::PreviewFinalize | C::CheckApache4 | C::PreviewHandover | C::PreviewTake,
+                C::Preflight
+                | C::PreviewRollback
+                | C::PreviewFinalize
+                | C::CheckApache4
+                | C::PreviewHandover
+                | C::PreviewTake,
                 Some(3 | 4),
             ) => {
                 return Err(Failure::NotYet(failure));

@@ -1,10 +1,11 @@
 //! The checks of a host before a run. They write only to a temporary directory.
 
-use std::{net::TcpListener, path::Path, process::Command};
+use std::{path::Path, process::Command};
 
 use kedge_config::{Found, client_keys, host_and_port, kraft::NodeFile};
 use kedge_inspect::{converted_file, tree};
 use kedge_migration::node_api::ProblemView;
+use kedge_net::listener::{self, SocketOptions};
 use kedge_plan::{routes::Route, steps::Setup};
 use kedge_run::{
     child,
@@ -46,9 +47,7 @@ pub(super) fn check(
 }
 
 fn check_original(job: &Job) -> Result<(), ToolError> {
-    // From a later setup, the way back may end on Kedge.
-    let needed = job.launch.libraries_dir.as_ref().filter(|_| job.setup <= Setup::Migration);
-    if let Some(dir) = needed.filter(|dir| !script::has_broker_jar(dir)) {
+    if let Some(dir) = job.launch.libraries_dir.as_ref().filter(|dir| !script::has_broker_jar(dir)) {
         return Err(ToolError(format!(
             "its original Apache Kafka is no longer in {}; install it there again",
             dir.display()
@@ -96,11 +95,12 @@ fn check_voter_port(job: &Job) -> Result<(), ToolError> {
     let node = &job.assignment.node;
     let Some(address) = &node.voter_address else { return Ok(()) };
     // A broker may advertise an address that is not that of its own interface.
-    let bound = match host_and_port(address).map(|(_, port)| port).into_iter().find(|_| node.is_broker()) {
-        Some(port) => TcpListener::bind(("0.0.0.0", port)),
-        None => TcpListener::bind(address),
+    let bound = match host_and_port(address).into_iter().find(|_| node.is_broker()) {
+        Some((_, port)) => format!("0.0.0.0:{port}"),
+        None => address.clone(),
     };
-    bound.map(drop).map_err(|error| ToolError(format!("its controller listener cannot use {address}: {error}")))
+    let unusable = |error| ToolError(format!("its controller listener cannot use {address}: {error}"));
+    block_on(async { listener::bind(&bound, SocketOptions::default()).await.map(drop).map_err(unusable) })
 }
 
 fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {

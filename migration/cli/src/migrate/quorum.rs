@@ -19,14 +19,14 @@ use crate::{
 const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
 
 /// Asks one controller. The error says why it cannot take part in a handover.
-pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
+pub(crate) async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
     let answer = identify(connector, address).await?;
     answer.ok_or_else(|| format!("{address} is not a controller, or runs an older version of Kedge"))
 }
 
 /// The quorum, and how to reach its voters.
 pub(crate) struct Quorum {
-    pub(super) connector: SharedConnector,
+    pub(crate) connector: SharedConnector,
     pub(crate) cluster_id: String,
     pub(crate) addresses: BTreeMap<BrokerId, String>,
 }
@@ -34,9 +34,9 @@ pub(crate) struct Quorum {
 /// The voters' answers to one round of queries.
 pub(crate) struct Survey {
     pub(crate) voters: Voters,
-    pub(super) log_end_offsets: BTreeMap<BrokerId, i64>,
+    pub(crate) log_end_offsets: BTreeMap<BrokerId, i64>,
     /// The answer of each Kedge voter.
-    pub(super) facts: BTreeMap<BrokerId, VoterFacts>,
+    pub(crate) facts: BTreeMap<BrokerId, VoterFacts>,
 }
 
 impl Quorum {

@@ -26,6 +26,11 @@ const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
 const DELETION_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ReplicaManager {
+    /// Ends replication from the leaders, for good.
+    pub fn stop_fetching(&self) {
+        self.fetchers.stop();
+    }
+
     /// Starts fetchers and periodic work on the present runtime. Called once, before or after the first image.
     pub fn start_background(self: &Arc<Self>) {
         self.fetchers.start(Handle::current());

@@ -286,6 +286,9 @@ impl Node {
             if is_controlled {
                 broker.lifecycle.shut_down(settings::controlled_shutdown_timeout(&self.config)).await;
             }
+            // One more fetch could put this broker back into an ISR, where it would hold up writes with acks=all. Old Apache Kafka
+            // controllers accept that even after the broker is gone.
+            broker.services.replicas.stop_fetching();
             for listener in broker.listeners {
                 listener.stop(LISTENER_GRACE).await;
             }

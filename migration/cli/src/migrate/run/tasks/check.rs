@@ -99,8 +99,9 @@ fn check_voter_port(job: &Job) -> Result<(), ToolError> {
         Some((_, port)) => format!("0.0.0.0:{port}"),
         None => address.clone(),
     };
+    let options = SocketOptions { send_buffer_bytes: None, receive_buffer_bytes: None, backlog: 1 };
     let unusable = |error| ToolError(format!("its controller listener cannot use {address}: {error}"));
-    block_on(async { listener::bind(&bound, SocketOptions::default()).await.map(drop).map_err(unusable) })
+    block_on(async { listener::bind(&bound, options).await.map(drop).map_err(unusable) })
 }
 
 fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {

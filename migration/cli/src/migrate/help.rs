@@ -130,3 +130,10 @@ pub(super) const RESUME: &str = "Example:
 
 pub(super) const ACKNOWLEDGE: &str = "Example:
   kedge migrate acknowledge --bootstrap-controller ctl1:9093";
+
+pub(super) const HOST: &str = "Example:
+  kedge migrate host
+
+kedge migrate run starts this command, and sends its requests to standard input. Their format is private.
+
+Exit codes: 0 the input has ended, 1 the output was closed.";

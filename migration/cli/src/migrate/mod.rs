@@ -82,7 +82,7 @@ pub enum MigrateCommand {
     #[command(after_help = help::RUN)]
     Run(run::RunArgs),
     /// Acts for kedge migrate run on the host of one node.
-    #[command(hide = true)]
+    #[command(hide = true, after_help = help::HOST)]
     Host,
     /// Runs a migration, a rollback and a finalization on a copy of the cluster's znodes. Changes nothing.
     #[command(after_help = help::REHEARSE)]

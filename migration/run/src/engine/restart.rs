@@ -86,23 +86,9 @@ impl<W: World> Engine<'_, '_, W> {
         // Neither a controller that is being removed nor a cluster that was stopped has to stay available.
         let needs_check = self.procedure.nodes[&id].runs_in(intent.setup) && intent.step != StepName::StopBrokers;
         if needs_check && batch.is_empty() {
-            self.wait(self.options.timeout, |world| match world.check_restart(id, has_quorum) {
-                // An earlier run has stopped it, and the cluster may have to wait for its return.
-                Err(Failure::NotYet(_))
-                    if node.process == Process::Stopping && world.inspect(&[id])?[&id].process == Process::None =>
-                {
-                    Ok(())
-                }
-                result => result.map(drop),
-            })?;
-        } else if needs_check {
-            // The cluster may still count the others as in sync, so the check holds only for partitions that they do not have.
-            let is_voter = self.procedure.nodes[&id].voter_address.is_some();
-            match self.world.check_restart(id, has_quorum) {
-                Ok(peers) if !is_voter && batch.iter().all(|other| !peers.contains(other)) => {}
-                Ok(_) | Err(Failure::NotYet(_)) => return Ok(false),
-                Err(failure) => return Err(failure),
-            }
+            self.wait_until_safe(id, node.process, has_quorum)?;
+        } else if needs_check && !self.can_join(id, batch, has_quorum)? {
+            return Ok(false);
         }
         let kedge_leads = observed.cluster.is_none_or(|cluster| cluster.phase < Phase::HandedOver);
         if intent == (Intent { step: StepName::FirstVoter, setup: Setup::Apache4 })
@@ -114,6 +100,28 @@ impl<W: World> Engine<'_, '_, W> {
         self.world.emit(Event::Stopping { node_id: id });
         self.world.act(id, Action::Stop(intent))?;
         Ok(true)
+    }
+
+    fn wait_until_safe(&mut self, id: BrokerId, process: Process, has_quorum: bool) -> Result<(), Failure> {
+        self.wait(self.options.timeout, |world| match world.check_restart(id, has_quorum) {
+            // An earlier run has stopped it, and the cluster may have to wait for its return.
+            Err(Failure::NotYet(_))
+                if process == Process::Stopping && world.inspect(&[id])?[&id].process == Process::None =>
+            {
+                Ok(())
+            }
+            result => result.map(drop),
+        })
+    }
+
+    /// The cluster may still count the nodes of `batch` as in sync, so the check holds only for partitions that they do not have.
+    fn can_join(&mut self, id: BrokerId, batch: &[BrokerId], has_quorum: bool) -> Result<bool, Failure> {
+        let is_voter = self.procedure.nodes[&id].voter_address.is_some();
+        match self.world.check_restart(id, has_quorum) {
+            Ok(peers) => Ok(!is_voter && batch.iter().all(|other| !peers.contains(other))),
+            Err(Failure::NotYet(_)) => Ok(false),
+            Err(failure) => Err(failure),
+        }
     }
 
     fn start(&mut self, id: BrokerId, intent: Intent) -> Result<(), Failure> {

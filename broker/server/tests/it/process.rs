@@ -21,13 +21,15 @@ use kedge_protocol::messages::{
     MetadataRequest, OffsetCommitRequest,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
+use kedge_real_parts::PortBlock;
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A port that nobody listened on a moment ago.
+/// A port that belongs to this test until it ends. The kernel could give a port of its own choice to another test's connection.
 fn free_port() -> u16 {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap().port()
+    thread_local!(static PORTS: PortBlock = PortBlock::take().unwrap());
+    PORTS.with(PortBlock::next_port)
 }
 
 /// Moves a combined node away from the ports of its file. Returns where clients reach it.

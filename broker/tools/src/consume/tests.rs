@@ -89,7 +89,8 @@ fn records_are_printed_as_kafka_prints_them() {
 /// With every broker down `--timeout-ms` did not count.
 #[tokio::test]
 async fn it_waits_no_longer_for_a_broker_than_for_a_record() {
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let ports = kedge_real_parts::PortBlock::take().unwrap();
+    let port = ports.next_port();
     let mut options = options("--topic t --timeout-ms 200").unwrap();
     options.servers = format!("127.0.0.1:{port}");
     let mut printer = Printer::new(Formatter::configured(&KeyValues::default()).unwrap(), Vec::new());

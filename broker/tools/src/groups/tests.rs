@@ -156,7 +156,8 @@ fn a_time_after_the_last_record_is_the_end() {
 /// Apache's tool gives up after its `--timeout` of five seconds, tells why on standard output, and ends with 0.
 #[test]
 fn a_cluster_that_is_down_is_not_waited_for() {
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let ports = kedge_real_parts::PortBlock::take().unwrap();
+    let closed = std::net::SocketAddr::from(([127, 0, 0, 1], ports.next_port()));
     // Connections are taken, and nobody answers.
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     for address in [closed, frozen.local_addr().unwrap()] {

@@ -76,7 +76,8 @@ YAML
         --feature-gates PodTopologyLabelsAdmission=true
     wait_for kubectl get --raw /readyz
     in_background controller-manager kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false \
-        --use-service-account-credentials --service-account-private-key-file "$dir/accounts.key"
+        --use-service-account-credentials --service-account-private-key-file "$dir/accounts.key" \
+        --root-ca-file "$dir/certificates/apiserver.crt"
     in_background scheduler kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false
     cat >"$dir/Corefile" <<TEXT
 cluster.local {
@@ -133,17 +134,25 @@ kernel/keys/root_maxbytes 25000000
 TUNABLES
 }
 
-# An image whose only process holds the addresses of a pod.
-pause_image() {
-    local root="$dir/pause"
-    mkdir "$root"
-    tar -C "$cache/debian/bin" -cf "$root/layer.tar" busybox
-    cat >"$root/config.json" <<JSON
-{"architecture": "$(dpkg --print-architecture)", "os": "linux", "config": {"Cmd": ["/busybox", "tail", "-f", "/dev/null"]},
- "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum "$root/layer.tar" | cut -d ' ' -f 1)"]}}
+# Builds the image NAME:1 from each directory in $dir/images. It gets BusyBox, and starts the file /entrypoint.
+build_images() {
+    local root name work applet
+    # The only process of this one holds the addresses of a pod.
+    mkdir -p "$dir/images/pause"
+    printf '#!/bin/sh\nexec tail -f /dev/null\n' | install /dev/stdin "$dir/images/pause/entrypoint"
+    for root in "$dir"/images/*/; do
+        name=$(basename "$root")
+        work="$dir/layers/$name"
+        mkdir -p "$work" "$root/bin"
+        for applet in $("$cache/debian/bin/busybox" --list); do ln -sfn /busybox "$root/bin/$applet"; done
+        tar -cf "$work/layer.tar" -C "$root" . -C "$cache/debian/bin" busybox
+        cat >"$work/config.json" <<JSON
+{"architecture": "$(dpkg --print-architecture)", "os": "linux", "config": {"Cmd": ["/entrypoint"]},
+ "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum "$work/layer.tar" | cut -d ' ' -f 1)"]}}
 JSON
-    echo '[{"Config": "config.json", "RepoTags": ["docker.io/library/pause:1"], "Layers": ["layer.tar"]}]' >"$root/manifest.json"
-    tar -C "$root" -cf "$dir/pause.tar" manifest.json config.json layer.tar
+        printf '[{"Config": "config.json", "RepoTags": ["docker.io/library/%s:1"], "Layers": ["layer.tar"]}]' "$name" >"$work/manifest.json"
+        tar -C "$work" -cf "$dir/images/$name.tar" manifest.json config.json layer.tar
+    done
 }
 
 # A machine's own part, in its namespaces.
@@ -179,7 +188,7 @@ cni = {bin_dir = "$cache/conda/lib/cni", conf_dir = "$own/cni"}
 TOML
     in_background "machine-$number/containerd" containerd --config "$own/containerd.toml"
     wait_for ctr version
-    for archive in "$image" "$dir/pause.tar"; do ctr --namespace k8s.io images import "$archive" >/dev/null; done
+    for archive in "$image" "$dir"/images/*.tar; do ctr --namespace k8s.io images import "$archive" >/dev/null; done
     # The same once more, to upgrade to.
     ctr --namespace k8s.io images tag "$(ctr --namespace k8s.io images list --quiet | grep /kedge:)" docker.io/library/kedge:next >/dev/null
 
@@ -234,7 +243,7 @@ case "${1:-}" in
             ip -n "machine-$number" route add default via "$server"
         done
         ip -n machine-1 address add "$name_server/24" dev eth0
-        pause_image
+        build_images
         for number in $(seq 2 "$n_machines"); do in_background "machine-$number" enter "$number"; done
         enter 1 "$@"
         ;;

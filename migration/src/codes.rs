@@ -445,7 +445,7 @@ codes! {
     pub(crate) HANDOVER_DRAINING 808 Block, "brokers with cordoned log directories",
         "An Apache Kafka 4 controller cannot change or delete cordoned.log.dirs below metadata.version 30.",
         "Let each drain finish or cancel it, and then delete cordoned.log.dirs with kedge configs.";
-    pub(crate) HANDOVER_FUTURE_TIMESTAMPS 809 Warn, "brokers that accept timestamps far in the future by default",
+    pub HANDOVER_FUTURE_TIMESTAMPS 809 Warn, "brokers that accept timestamps far in the future by default",
         "By default, Apache Kafka 4 rejects a record whose timestamp is more than one hour in the future.",
         "Set log.message.timestamp.after.max.ms. The file from kedge handover check --write sets it to keep the \
          current behaviour.";
@@ -453,11 +453,11 @@ codes! {
         "These clients have used API versions that Apache Kafka 4 has removed. A broker reports every such client \
          that it has seen since it started.",
         "Upgrade them first. kedge migrate census shows their API versions, and when each was last seen.";
-    pub(crate) HANDOVER_ZOOKEEPER_PROPERTIES 811 Warn, "brokers with ZooKeeper-mode properties",
+    pub HANDOVER_ZOOKEEPER_PROPERTIES 811 Warn, "brokers with ZooKeeper-mode properties",
         "Apache Kafka 4 does not start without process.roles and the other KRaft settings.",
         "On each broker, run kedge handover check --from FILE --write NEW_FILE, and start Apache Kafka with the new \
          file.";
-    pub(crate) HANDOVER_MIXED_CLUSTER 812 Warn, "Apache Kafka 4 brokers under Kedge controllers",
+    pub HANDOVER_MIXED_CLUSTER 812 Warn, "Apache Kafka 4 brokers under Kedge controllers",
         "A Kedge controller rejects the topic configs that are new in Kafka 4, and keeps metadata.version at 21 or \
          lower.",
         "No action is needed, unless you need those configs or the features of a higher metadata.version.";
@@ -465,7 +465,7 @@ codes! {
         "The consumer group protocol (KIP-848) is enabled. An Apache Kafka 3.9 controller exits when it reads this \
          feature level.",
         "Use Apache Kafka 4.0 or later for the controller.";
-    pub(crate) HANDOVER_COMBINED_NODES 814 Warn, "brokers that are also voters of a quorum with several voters",
+    pub HANDOVER_COMBINED_NODES 814 Warn, "brokers that are also voters of a quorum with several voters",
         "Apache Kafka replaces the voter together with the broker, and does not start while Kedge's quorum still \
          needs that voter.",
         "Replace these nodes by the procedure for controllers, which begins with kedge handover release.";

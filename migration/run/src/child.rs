@@ -3,9 +3,11 @@
 use std::{
     fs::File,
     io::{self, Read as _, Seek as _, Write as _},
-    process::{Command, Stdio},
+    process::{self, Command},
     time::{Duration, Instant},
 };
+
+use rustix::fs::{MemfdFlags, memfd_create};
 
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(50);
 
@@ -40,8 +42,8 @@ fn name(command: &Command) -> String {
 }
 
 pub fn run(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Output, ChildError> {
-    let output = try_run(command, input, timeout).map_err(|error| ChildError::Io(name(command), error))?;
-    output.ok_or_else(|| ChildError::TimedOut(name(command), timeout))
+    let output = run_to_end(command, input, timeout)?;
+    Ok(Output { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) })
 }
 
 /// The standard output of a program that has to succeed.
@@ -50,17 +52,33 @@ pub fn stdout(command: &mut Command, timeout: Duration) -> Result<String, ChildE
     if output.code == Some(0) { Ok(output.stdout) } else { Err(ChildError::Failed(name(command), output.text())) }
 }
 
-fn try_run(command: &mut Command, input: &[u8], timeout: Duration) -> io::Result<Option<Output>> {
-    // A pipe would stay open in a server that the program has started.
-    let stdout = tempfile::tempfile()?;
-    let stderr = tempfile::tempfile()?;
-    let mut child = command.stdin(Stdio::piped()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
-    // If the program has failed before it has read its input, its own message says more.
-    let _ = child.stdin.take().expect("it is piped").write_all(input);
+/// As [`stdout`], for output that may be binary or secret, and never becomes part of an error.
+pub(crate) fn stdout_bytes(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Vec<u8>, ChildError> {
+    let output = run_to_end(command, input, timeout)?;
+    match output.status.success() {
+        true => Ok(output.stdout),
+        false => Err(ChildError::Failed(name(command), text(output.stderr.trim_ascii_end()))),
+    }
+}
+
+fn run_to_end(command: &mut Command, input: &[u8], timeout: Duration) -> Result<process::Output, ChildError> {
+    let output = try_run(command, input, timeout).map_err(|error| ChildError::Io(name(command), error))?;
+    output.ok_or_else(|| ChildError::TimedOut(name(command), timeout))
+}
+
+fn try_run(command: &mut Command, input: &[u8], timeout: Duration) -> io::Result<Option<process::Output>> {
+    // A pipe would stay open in a server that the program has started, and a container may have no writable directory.
+    let in_memory = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
+    let stdout = in_memory()?;
+    let stderr = in_memory()?;
+    let mut stdin = in_memory()?;
+    stdin.write_all(input)?;
+    stdin.rewind()?;
+    let mut child = command.stdin(stdin).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
     let began = Instant::now();
     loop {
         if let Some(status) = child.try_wait()? {
-            return Ok(Some(Output { code: status.code(), stdout: read_all(stdout)?, stderr: read_all(stderr)? }));
+            return Ok(Some(process::Output { status, stdout: read_all(stdout)?, stderr: read_all(stderr)? }));
         }
         if began.elapsed() > timeout {
             child.kill()?;
@@ -70,9 +88,13 @@ fn try_run(command: &mut Command, input: &[u8], timeout: Duration) -> io::Result
     }
 }
 
-pub(crate) fn read_all(mut file: File) -> io::Result<String> {
+pub(crate) fn read_all(mut file: File) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     file.rewind()?;
     file.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(bytes)
+}
+
+pub(crate) fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
 }

@@ -18,7 +18,7 @@ use crate::{
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub struct Connection {
+pub(crate) struct Connection {
     /// Such as `broker 1 on kafka1`.
     name: String,
     child: Child,
@@ -29,7 +29,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn open(name: &str, assignment: &Assignment) -> Result<Connection, Failure> {
+    pub(crate) fn open(name: &str, assignment: &Assignment) -> Result<Connection, Failure> {
         let command = &assignment.host.command;
         let mut connection = Connection::spawn(name, command)
             .map_err(|error| Failure::Failed(format!("{name}: cannot run {}: {error}", command[0])))?;
@@ -66,7 +66,7 @@ impl Connection {
         Ok(Connection { name: name.to_owned(), child, requests: Some(requests), responses, stderr })
     }
 
-    pub fn call<T: DeserializeOwned>(&mut self, request: &Request, timeout: Duration) -> Result<T, Failure> {
+    pub(crate) fn call<T: DeserializeOwned>(&mut self, request: &Request, timeout: Duration) -> Result<T, Failure> {
         let line = serde_json::to_string(request).expect("its paths are UTF-8");
         let is_sent = self.requests.as_ref().is_some_and(|requests| requests.send(line).is_ok());
         let response = is_sent.then(|| self.responses.recv_timeout(timeout).ok()).flatten();
@@ -79,7 +79,7 @@ impl Connection {
 
     /// What ssh, sudo or Kedge has written to standard error.
     fn last_words(&self) -> String {
-        let text = self.stderr.try_clone().and_then(child::read_all).unwrap_or_default();
+        let text = child::text(&self.stderr.try_clone().and_then(child::read_all).unwrap_or_default());
         if text.trim().is_empty() { "no response".to_owned() } else { text.trim().to_owned() }
     }
 }

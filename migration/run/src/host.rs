@@ -1,12 +1,15 @@
 //! `kedge migrate host`: the process that acts for a run on the host of one node.
 //!
 //! `node` has the actions and `store` the files that record them. `service` is what `systemd` and `hook` implement. `process` reads
-//! what runs, [`script`] writes what will run, and `service_user` performs tasks with the service's rights.
+//! what runs, [`script`] writes what will run, and `service_user` performs tasks with the service's rights. In a container, `pod`
+//! performs them, with the broker's `saved_files`.
 
 pub mod files;
 mod hook;
 mod node;
+mod pod;
 mod process;
+mod saved_files;
 pub mod script;
 mod service;
 mod service_user;
@@ -88,6 +91,8 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         }
         (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
         (Request::Perform(job), _) => perform(&job).map(json).map_err(HostError::Refused),
+        (Request::InPod(task), _) => pod::perform(*task).map(json),
+        (Request::ForwardSignal, _) => pod::forward_signal().map(json),
         (_, None) => refuse("no node was named"),
         (Request::Lock, Some(node)) => node.store.lock().map(json),
         (Request::Inspect, Some(node)) => node.inspect().map(json),

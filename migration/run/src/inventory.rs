@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 
 pub const FILE_NAME: &str = "inventory.properties";
 
-/// Each key with its default and its comment.
-const KEYS: [(&str, &str, &str); 13] = [
-    ("connection", "ssh", "ssh, or local for a node on this machine."),
+/// A key with its default and its comment.
+pub(crate) type Key = (&'static str, &'static str, &'static str);
+
+const KEYS: [Key; 13] = [
+    ("connection", "ssh", "ssh, or local for a node on this machine. For pods, see docs/run-kubernetes.md."),
     ("ssh.config", "", "A file for ssh -F. By default, ssh reads your own configuration."),
     ("sudo", "true", "Whether to run Kedge with sudo on the hosts. systemd needs root."),
     ("kedge", "/opt/kedge/bin/kedge", "The kedge binary on the hosts, of the same version as on this machine."),
@@ -30,8 +32,14 @@ const KEYS: [(&str, &str, &str); 13] = [
 /// What manages a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Service {
-    Systemd { unit: String },
-    Hook { program: PathBuf },
+    Systemd {
+        unit: String,
+    },
+    Hook {
+        program: PathBuf,
+    },
+    /// Of a StatefulSet.
+    Pod,
 }
 
 /// The settings for one node. Its paths are those on its host.
@@ -55,10 +63,14 @@ pub struct Host {
 pub enum InventoryError {
     #[error("{0:?} is not a key of the inventory, or names no node of the plan")]
     UnknownKey(String),
-    #[error("{key} of node {node_id} is {value:?}, but must be {expected}")]
-    Invalid { node_id: BrokerId, key: &'static str, value: String, expected: &'static str },
+    #[error("{key} is {value:?}, but must be {expected}")]
+    Invalid { key: String, value: String, expected: &'static str },
     #[error("the nodes {0} and {1} have the same host and unit")]
     SameService(BrokerId, BrokerId),
+    #[error(
+        "on Kubernetes, every node must be a broker that runs Apache Kafka; write the plan with --route combined or --route offline, and with voters on the brokers"
+    )]
+    NotForKubernetes,
 }
 
 /// The file that `kedge migrate plan` writes.
@@ -100,7 +112,7 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<BTreeMap<BrokerI
     let mut hosts = BTreeMap::new();
     let mut units: BTreeMap<(Vec<String>, String), BrokerId> = BTreeMap::new();
     for &node_id in procedure.nodes.keys() {
-        let host = NodeKeys { file, node_id }.host()?;
+        let host = NodeKeys { known: &KEYS, file, node_id: Some(node_id) }.host()?;
         if let Service::Systemd { unit } = &host.service
             && let Some(other) = units.insert((host.command.clone(), unit.clone()), node_id)
         {
@@ -111,18 +123,21 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<BTreeMap<BrokerI
     Ok(hosts)
 }
 
-struct NodeKeys<'a> {
-    file: &'a Properties,
-    node_id: BrokerId,
+pub(crate) struct NodeKeys<'a> {
+    pub known: &'static [Key],
+    pub file: &'a Properties,
+    /// None for the keys that all nodes share.
+    pub node_id: Option<BrokerId>,
 }
 
 impl NodeKeys<'_> {
-    fn get(&self, key: &str) -> &str {
-        let (_, default, _) = KEYS.iter().find(|(known, ..)| *known == key).expect("the key is listed");
-        self.file.get(&format!("node.{}.{key}", self.node_id)).or(self.file.get(key)).unwrap_or(default).trim()
+    pub(crate) fn get(&self, key: &str) -> &str {
+        let (_, default, _) = self.known.iter().find(|(known, ..)| *known == key).expect("the key is listed");
+        let own = self.node_id.and_then(|id| self.file.get(&format!("node.{id}.{key}")));
+        own.or(self.file.get(key)).unwrap_or(default).trim()
     }
 
-    fn checked(
+    pub(crate) fn checked(
         &self,
         key: &'static str,
         expected: &'static str,
@@ -132,7 +147,8 @@ impl NodeKeys<'_> {
         if is_valid(&value) {
             Ok(value)
         } else {
-            Err(InventoryError::Invalid { node_id: self.node_id, key, value, expected })
+            let key = self.node_id.map_or(key.to_owned(), |id| format!("{key} of node {id}"));
+            Err(InventoryError::Invalid { key, value, expected })
         }
     }
 
@@ -145,14 +161,14 @@ impl NodeKeys<'_> {
     }
 
     /// A path that needs no escaping in a unit file or in a reference to a config provider.
-    fn path(&self, key: &'static str) -> Result<String, InventoryError> {
+    pub(crate) fn path(&self, key: &'static str) -> Result<String, InventoryError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-+@/ ".contains(c);
         self.checked(key, "an absolute path of letters, digits, spaces and ._-+@", |value| {
             value.starts_with('/') && value.chars().all(is_plain)
         })
     }
 
-    fn optional_path(&self, key: &'static str) -> Result<Option<String>, InventoryError> {
+    pub(crate) fn optional_path(&self, key: &'static str) -> Result<Option<String>, InventoryError> {
         (!self.get(key).is_empty()).then(|| self.path(key)).transpose()
     }
 

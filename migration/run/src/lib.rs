@@ -3,14 +3,17 @@
 //! Start with [`state`], which is what a run observes, and [`next`], which chooses the next step from that. [`engine`] carries the steps
 //! out, with the [`operations`] of each, against a [`world::World`] that is real or simulated.
 //!
-//! [`inventory`] says how to reach each host. A [`connection`] starts [`host`] there, and the two exchange the messages of [`protocol`].
-//! [`child`] runs other programs.
+//! The real world has [`hosts`] of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says, and the two
+//! exchange the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. [`child`] runs other programs.
 
 pub mod child;
-pub mod connection;
+mod connection;
 pub mod engine;
 pub mod host;
+pub mod hosts;
 pub mod inventory;
+pub mod kubernetes;
+pub mod machines;
 pub mod next;
 pub mod operations;
 pub mod protocol;

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -13,7 +13,11 @@ use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{procedure::Node, routes::Route, steps::Setup};
 use serde::{Deserialize, Serialize};
 
-use crate::{inventory::Host, state::Entry, world::Action};
+use crate::{
+    inventory::{Host, Service},
+    state::Entry,
+    world::Action,
+};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Begins each response, because a login script may write to standard output too.
@@ -25,6 +29,8 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 pub const MIGRATION_FILE: &str = "migration.properties";
 pub const KRAFT_FILE: &str = "kraft.properties";
 pub const BUNDLE_FILE: &str = "cluster.bundle";
+/// An empty volume in each pod, for the log files of Apache Kafka 4.
+pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
 
 /// What a host is told about its node.
 #[derive(Clone, Serialize, Deserialize)]
@@ -46,6 +52,9 @@ pub struct Assignment {
 impl Assignment {
     /// Belongs to the user of `kedge migrate host`.
     pub fn node_dir(&self) -> PathBuf {
+        if self.host.service == Service::Pod {
+            return self.host.directory.clone();
+        }
         // Old cluster IDs are Base64, but any text is possible.
         let cluster = self.cluster_id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
         self.host.directory.join(format!("node-{}-{cluster}", self.node_id))
@@ -75,6 +84,9 @@ pub enum Request {
     Journal,
     Record(Entry),
     Task(Task),
+    /// Each of these two is the only request to a process in a broker's container.
+    InPod(Box<PodTask>),
+    ForwardSignal,
     /// From `kedge migrate host` to a copy of itself that runs as the service's user. That starts another with the service's environment,
     /// which a privileged process must not get.
     EnterEnvironment(Box<Job>),
@@ -84,11 +96,8 @@ pub enum Request {
 /// Work with the user, the environment and the working directory of the node's service.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Task {
-    /// Changes nothing. `is_prepared` says that a broker may have its controller listener already.
-    Check {
-        is_prepared: bool,
-        is_going_back: bool,
-    },
+    /// Changes nothing.
+    Check(Check),
     WriteMigrationFile,
     WriteKraftFile(Box<ClusterFacts>),
     /// Runs `kedge` with these arguments.
@@ -101,6 +110,13 @@ pub enum Task {
     DeleteBundle,
     /// The `NAME=LEVEL` of each feature in the installed release of Apache Kafka 4, one on each line.
     ListFeatures,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Check {
+    /// A broker may have its controller listener already.
+    pub is_prepared: bool,
+    pub is_going_back: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -133,6 +149,41 @@ pub struct Job {
     /// What the node is meant to run now.
     pub setup: Setup,
     pub task: Task,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct PodTask {
+    pub assignment: Assignment,
+    /// What the node is meant to run now.
+    pub setup: Setup,
+    /// The settings are read from the running broker, and not from their saved copy.
+    pub runs_original: bool,
+    pub facts: PodFacts,
+    pub task: Task,
+}
+
+/// What a container cannot find out about its own pod.
+#[derive(Serialize, Deserialize)]
+pub struct PodFacts {
+    pub mounts: BTreeMap<PathBuf, Volume>,
+    /// The addresses of the pod and of its Kubernetes node.
+    pub changing_addresses: Vec<String>,
+}
+
+/// What becomes of a file when its pod is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Volume {
+    Persistent,
+    /// The next pod gets it too, for example from a Secret.
+    Provided,
+    /// It belongs to the image or to this pod.
+    Temporary,
+}
+
+impl PodFacts {
+    pub fn volume_of(&self, path: &Path) -> Volume {
+        path.ancestors().find_map(|dir| self.mounts.get(dir)).copied().unwrap_or(Volume::Temporary)
+    }
 }
 
 pub type Response<T> = Result<T, String>;

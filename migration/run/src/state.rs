@@ -129,3 +129,8 @@ pub fn recorded_progress(journal: &[Entry], step: StepName) -> Progress {
     };
     journal.iter().rev().filter(|entry| entry.step == step).find_map(progress).unwrap_or(Progress::NotBegun)
 }
+
+/// Whether no step of the journal has left a change, so that another plan can begin.
+pub(crate) fn is_taken_back(journal: &[Entry]) -> bool {
+    journal.iter().all(|entry| entry.step.is_check() || recorded_progress(journal, entry.step) == Progress::NotBegun)
+}

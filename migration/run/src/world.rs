@@ -24,6 +24,15 @@ pub enum Failure {
     Unknown(String),
 }
 
+impl Failure {
+    /// Puts the subject before the message.
+    pub(crate) fn about(mut self, subject: &str) -> Failure {
+        let (Failure::NotYet(message) | Failure::Failed(message) | Failure::Unknown(message)) = &mut self;
+        *message = format!("{subject}: {message}");
+        self
+    }
+}
+
 /// A change of a node's service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {

@@ -1,5 +1,8 @@
 //! Runs `docs/kubernetes.md` as it is written, under load, in a real Kubernetes cluster. `scripts/kubernetes.sh` creates it and runs this.
 
+mod images;
+mod run;
+
 use std::{path::Path, process::Command};
 
 use kedge_harness::{SOON, load::Load, page::Page, wait_for};
@@ -14,10 +17,11 @@ const SKIPPED: i32 = 3;
 
 /// Runs the test of this name again, on a machine of a Kubernetes that ends with it; there, `work` is done.
 fn in_kubernetes(test: &str, work: impl FnOnce(&TestSite)) {
-    let site = TestSite::new(test).unwrap();
+    let site = TestSite::new("kubernetes").unwrap();
     if std::env::var_os(INSIDE).is_some() {
         return work(&site);
     }
+    images::write(&site.directory().join("images"));
     let mut script = Command::new(Path::new(MANIFESTS).join("../../kubernetes.sh"));
     let full_name = format!("packaging::long_kubernetes::{test}");
     script.arg(std::env::current_exe().unwrap()).args([&full_name, "--exact", "--nocapture"]).env(INSIDE, "1");
@@ -103,7 +107,7 @@ fn a_cluster_grows_shrinks_and_is_upgraded() {
 }
 
 /// Three brokers of Apache Kafka on ZooKeeper, in pods that run Java and the jars of this machine.
-fn start_old_cluster(page: &Page, site: &TestSite) {
+fn start_old_cluster(page: &Page, site: &TestSite, brokers: &str) {
     let parts = Parts::locate().unwrap();
     let (java, jars) = (parts.java().canonicalize().unwrap(), parts.cache().join("m2").display().to_string());
     let java_home = java.ancestors().nth(2).unwrap();
@@ -115,12 +119,12 @@ fn start_old_cluster(page: &Page, site: &TestSite) {
         let items = shared.iter().enumerate().map(|(number, (from, to))| item(number, from, to));
         items.collect::<Vec<_>>().join(", ")
     };
-    let class_path = |product: ClassPath| parts.class_path(product).unwrap().replace(&jars, "/jars");
-    let text = include_str!("kubernetes/old-cluster.yaml")
+    let text = [include_str!("kubernetes/old-cluster.yaml"), brokers]
+        .join("---\n")
         .replace("IMAGE", &format!("kedge:{}", env!("CARGO_PKG_VERSION")))
-        .replace("JAVA", &format!("{} -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1", java.display()))
-        .replace("ZOOKEEPER", &class_path(ClassPath::ZooKeeper3_9_5))
-        .replace("KAFKA", &class_path(ClassPath::Kafka3_9_2))
+        .replace("JAVA", &images::java())
+        .replace("ZOOKEEPER", &images::class_path(ClassPath::ZooKeeper3_9_5))
+        .replace("KAFKA", &images::class_path(ClassPath::Kafka3_9_2))
         .replace("MOUNTS", &list(&|number, _, to| format!("{{name: v{number}, mountPath: {to}}}")))
         .replace("VOLUMES", &list(&|number, from, _| format!("{{name: v{number}, hostPath: {{path: {from}}}}}")));
     std::fs::write(site.directory().join("old-cluster.yaml"), text).unwrap();
@@ -131,7 +135,7 @@ fn start_old_cluster(page: &Page, site: &TestSite) {
 fn a_cluster_on_zookeeper_moves() {
     in_kubernetes("a_cluster_on_zookeeper_moves", |site| {
         let page = follow(site);
-        start_old_cluster(&page, site);
+        start_old_cluster(&page, site, include_str!("kubernetes/brokers-with-command.yaml"));
         let bootstrap = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";
         kedge_harness::topics::create_topic_with(site, bootstrap, TOPIC, 6, 3, &[]);
         let mut load = Load::start(site, bootstrap, TOPIC, 1, 200);

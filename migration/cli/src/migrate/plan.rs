@@ -28,7 +28,7 @@ use kedge_plan::{
     steps::Target,
 };
 use kedge_report::exit_code::{CheckReport, Exit};
-use kedge_run::inventory;
+use kedge_run::{inventory, kubernetes};
 use kedge_security::{Secret, sasl::jaas::jvm_property};
 use kedge_tools::{ToolError, in_file, read_properties};
 
@@ -121,7 +121,8 @@ fn write_files(
     let runbook = runbook::runbook(&layout, plan, &files);
     files.texts.insert(runbook::FILE_NAME.to_owned(), runbook);
     let procedure = Procedure::new(&layout, &files, random_uuid().to_string());
-    files.texts.insert(inventory::FILE_NAME.to_owned(), inventory::template(&procedure));
+    let hosts = kubernetes::inventory::template(&procedure).unwrap_or_else(|| inventory::template(&procedure));
+    files.texts.insert(inventory::FILE_NAME.to_owned(), hosts);
     files
         .texts
         .insert(procedure::FILE_NAME.to_owned(), serde_json::to_string_pretty(&procedure).map_err(ToolError::new)?);

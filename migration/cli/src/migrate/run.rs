@@ -153,9 +153,7 @@ fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exi
     let outcome = Engine::new(&procedure, options, &mut world).run();
     let summary = world.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
-        Outcome::Complete if args.back => {
-            (Exit::Success, "Every broker runs its original program and file.".to_owned())
-        }
+        Outcome::Complete if args.back => (Exit::Success, world.finish_way_back()?),
         Outcome::Complete => (Exit::Success, world.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
         Outcome::NeedsApproval(step) => {

@@ -35,7 +35,7 @@ impl<W: World> Engine<'_, '_, W> {
                 batch.push(id);
             }
         }
-        batch.iter().try_for_each(|id| self.start(*id, intent))?;
+        batch.iter().try_for_each(|id| self.start(*id, intent, observed.nodes[id].needs_stop_for(setup)))?;
 
         let has_quorum = observed.has_quorum() || step.name == StepName::StartControllers;
         let running = batch.iter().filter(|id| self.procedure.nodes[id].runs_in(setup));
@@ -124,11 +124,12 @@ impl<W: World> Engine<'_, '_, W> {
         }
     }
 
-    fn start(&mut self, id: BrokerId, intent: Intent) -> Result<(), Failure> {
+    fn start(&mut self, id: BrokerId, intent: Intent, was_stopped: bool) -> Result<(), Failure> {
         let status =
             self.wait_for_service(id, "its process has not exited yet", |node| !node.needs_stop_for(intent.setup))?;
         let node = &self.procedure.nodes[&id];
-        if status.process == Process::None && node.runs_in(intent.setup) {
+        // Kubernetes starts the next pod without being asked.
+        if (was_stopped || status.process == Process::None) && node.runs_in(intent.setup) {
             self.world.emit(Event::Starting { node_id: id, program: node.program(intent.setup) });
         }
         self.world.act(id, Action::Start(intent))
@@ -175,8 +176,8 @@ impl<W: World> Engine<'_, '_, W> {
                     _ => {
                         let program = procedure.nodes[&id].program(setup);
                         return Err(Failure::Failed(format!(
-                            "{program} has exited on {name}. Its log on {} has the cause; under systemd, see journalctl -u UNIT. \
-                             docs/run.md says where its start script and its properties file are.", procedure.nodes[&id].host
+                            "{program} has exited on {name}. Its log on {} has the cause; see journalctl -u UNIT, or kubectl logs \
+                             and kubectl describe pod. docs/run.md says where its start script and its properties file are.", procedure.nodes[&id].host
                         )));
                     }
                 }

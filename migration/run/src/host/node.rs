@@ -36,6 +36,7 @@ impl Node {
         let driver: Box<dyn Driver> = match &assignment.host.service {
             Service::Systemd { unit } => Box::new(Systemd::open(unit, assignment.node.is_broker())?),
             Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
+            Service::Pod => return refuse("a pod has no service of its own"),
         };
         let node = Node { store: Store::open(&assignment)?, assignment, driver };
         if let Some(script) = node.driver.status()?.script
@@ -135,7 +136,7 @@ impl Node {
     pub(super) fn perform(&self, task: Task) -> Result<TaskOutput, HostError> {
         let launch = self.launch()?;
         let setup = self.store.read()?.setup();
-        if !matches!(task, Task::Check { .. }) {
+        if !matches!(task, Task::Check(_)) {
             self.store.check_lock()?;
             create_dir_for(&launch, &self.assignment.files_dir())?;
             if let Some(dir) = &self.assignment.node.controller_dir {

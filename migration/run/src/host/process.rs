@@ -77,14 +77,18 @@ fn read(pid: u32, name: &str) -> Result<Option<String>, HostError> {
     }
 }
 
+pub(super) fn all() -> Result<Vec<u32>, HostError> {
+    let root = Path::new("/proc");
+    let entries: Vec<fs::DirEntry> = fs::read_dir(root).and_then(Iterator::collect).map_err(HostError::at(root))?;
+    Ok(entries.iter().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect())
+}
+
 pub(super) fn in_control_group(group: &str) -> Result<Vec<u32>, HostError> {
     let mut pids = Vec::new();
     if group.is_empty() {
         return Ok(pids);
     }
-    let root = Path::new("/proc");
-    for entry in fs::read_dir(root).map_err(HostError::at(root))? {
-        let Ok(pid) = entry.map_err(HostError::at(root))?.file_name().to_string_lossy().parse() else { continue };
+    for pid in all()? {
         let is_in_group =
             |line: &str| line.splitn(3, ':').nth(2).is_some_and(|path| Path::new(path).starts_with(group));
         if read(pid, "cgroup")?.is_some_and(|groups| groups.lines().any(is_in_group)) {

@@ -9,7 +9,10 @@ use std::{
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
 
-use crate::protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE};
+use crate::{
+    inventory::Service,
+    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE},
+};
 
 pub(super) const STOPPED_SCRIPT: &str = "start-nothing.sh";
 /// The variables that belong to one process. Apache Kafka's scripts add `-daemon` to `EXTRA_ARGS`.
@@ -32,15 +35,18 @@ const NOT_COPIED: [&str; 15] = [
 ];
 
 /// None for the original setup.
-pub fn path(assignment: &Assignment, setup: Setup) -> Option<PathBuf> {
-    let name = match setup {
+pub fn name(setup: Setup) -> Option<&'static str> {
+    Some(match setup {
         Setup::Original => return None,
         Setup::Stopped => STOPPED_SCRIPT,
         Setup::Migration => "start-migration.sh",
         Setup::KedgeKraft => "start-kedge.sh",
         Setup::Apache4 => "start-apache-4.sh",
-    };
-    Some(assignment.node_dir().join(name))
+    })
+}
+
+pub fn path(assignment: &Assignment, setup: Setup) -> Option<PathBuf> {
+    Some(assignment.node_dir().join(name(setup)?))
 }
 
 /// A script of an Apache Kafka installation. Confluent's have no extension.
@@ -56,6 +62,15 @@ pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
         Setup::Migration if assignment.node.keeps_apache_kafka => Some(&assignment.host.kafka_home),
         _ => None,
     }
+}
+
+/// Reads the output of `kafka-server-start --version`. Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
+pub fn parse_apache_version(output: &str) -> Option<(u8, u8)> {
+    output.lines().find_map(|line| {
+        let mut numbers = line.split('.').map(|number| number.parse::<u8>().ok());
+        let major = numbers.next()??;
+        Some((if line.contains("-ccs") { major.checked_sub(4)? } else { major }, numbers.next()??))
+    })
 }
 
 pub fn has_broker_jar(dir: &Path) -> bool {
@@ -107,6 +122,8 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         environment(assignment, launch, setup).iter().map(|(name, value)| format!("export {name}={}\n", quoted(value))),
     );
     let program = match apache_home(assignment, setup) {
+        // The script is written before the pod has that installation, which may be Confluent's.
+        Some(home) if assignment.host.service == Service::Pod => word(&home.join("bin/kafka-server-start")) + "*",
         Some(home) => word(&apache_script(home, "kafka-server-start")),
         None => format!("{} server", word(&assignment.host.kedge)),
     };
@@ -115,4 +132,19 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         "# The metadata log contains credentials.\numask g-w,o-rwx\ncd {} || exit\nexec {program} {file}\n",
         word(&launch.working_dir)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_is_found_among_log_lines() {
+        assert_eq!(
+            parse_apache_version("[2025-01-01 10:00:00,000] INFO Registered kafka.utils.Log4j\n4.4.0\n"),
+            Some((4, 4))
+        );
+        assert_eq!(parse_apache_version("7.9.1-ccs"), Some((3, 9)));
+        assert_eq!(parse_apache_version("USAGE: kafka-server-start.sh"), None);
+    }
 }

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     protocol::{Assignment, Launch},
-    state::{Entry, Intent, ProcessId, Progress, recorded_progress},
+    state::{Entry, Intent, ProcessId, is_taken_back},
 };
 
 const FORMAT: u32 = 1;
@@ -44,9 +44,7 @@ impl Stored {
 
     /// Whether another plan can start from here.
     fn is_original(&self) -> bool {
-        let is_undone =
-            |entry: &Entry| entry.step.is_check() || recorded_progress(&self.journal, entry.step) == Progress::NotBegun;
-        self.setup() == Setup::Original && !self.is_restarting && self.journal.iter().all(is_undone)
+        self.setup() == Setup::Original && !self.is_restarting && is_taken_back(&self.journal)
     }
 }
 

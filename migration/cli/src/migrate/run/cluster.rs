@@ -95,8 +95,9 @@ impl<'a> Cluster<'a> {
             None if matches!(voters.take(), Ok(Plan::Send { .. })) => Ok(handed_over),
             None => Err(self.not_yet("the quorum has no leader")),
             Some(Leader::ApacheKafka(id)) => {
-                let has_new_features =
-                    is_handover_impossible(&self.places.logins.controllers, &quorum.addresses[&id]).await;
+                let has_new_features = is_handover_impossible(&self.places.logins.controllers, &quorum.addresses[&id])
+                    .await
+                    .ok_or_else(|| self.not_yet("the active controller has not reported its feature levels"))?;
                 Ok(ClusterStatus { active_controller: Some(id), has_new_features, ..handed_over })
             }
             Some(Leader::Kedge(_)) => self.status_under_kedge(&voters).await,
@@ -169,19 +170,21 @@ impl<'a> Cluster<'a> {
         facts.map_err(|error| self.not_yet(format!("{}: {error}", self.procedure.node_name(id))))
     }
 
+    /// The brokers that share a partition with the node. None if it is not registered, has no replica and is no voter.
     pub(super) async fn check_restart(
         &self,
         id: BrokerId,
         has_quorum: bool,
         accepts_downtime: bool,
-    ) -> Result<BTreeSet<BrokerId>, Failure> {
+    ) -> Result<Option<BTreeSet<BrokerId>>, Failure> {
         let facts = self.node_facts(id, has_quorum).await?;
-        // Without a verdict, the node is not registered, has no replica and is no voter.
-        if let Some(verdict) = facts.verdict(accepts_downtime).filter(|verdict| !verdict.is_safe) {
+        let Some(verdict) = facts.verdict(accepts_downtime) else { return Ok(None) };
+        if !verdict.is_safe {
             let text = safe_to_restart::screen(&verdict).trim_end().to_owned();
             return Err(if verdict.needs_accept_downtime { Failure::Failed(text) } else { self.not_yet(text) });
         }
-        Ok(facts.broker.iter().flat_map(|broker| &broker.partitions).flat_map(|it| &it.replicas).copied().collect())
+        let partitions = facts.broker.iter().flat_map(|broker| &broker.partitions);
+        Ok(Some(partitions.flat_map(|it| &it.replicas).copied().collect()))
     }
 
     pub(super) async fn check_in_sync(&self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {

@@ -37,7 +37,7 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
     let dir = job.assignment.files_dir();
     let bundle = dir.join(BUNDLE_FILE);
     match &job.task {
-        Task::Check { is_prepared, is_going_back } => check::check(job, *is_prepared, *is_going_back, output)?,
+        Task::Check(options) => check::check(job, *options, output)?,
         // A file that the node already uses may have the operator's corrections.
         Task::WriteMigrationFile if job.setup >= Setup::Migration => {}
         Task::WriteKraftFile(_) if job.setup >= Setup::KedgeKraft => {}

@@ -18,9 +18,10 @@ use kedge_report::view;
 use kedge_run::{
     child,
     host::script,
+    hosts::Hosts,
     next::Observation,
     operations::{ClusterOperation, HostOperation, Operation},
-    protocol::{Request, Task, TaskOutput},
+    protocol::{Check, Task},
     state::{ClusterStatus, Entry, Nodes, Progress, recorded_progress},
     world::{Action, Event, Failure, World},
 };
@@ -31,8 +32,7 @@ use super::{
     canary::Canary,
     cluster::Cluster,
     commands::{self, Commands, Words},
-    failed,
-    hosts::Hosts,
+    failed, hosts,
     screen::Screen,
 };
 
@@ -40,7 +40,7 @@ pub(super) struct RealWorld<'a> {
     args: &'a RunArgs,
     procedure: &'a Procedure,
     pub screen: &'a mut Screen,
-    hosts: Hosts,
+    hosts: Box<dyn Hosts>,
     commands: Commands<'a>,
     cluster: Cluster<'a>,
     runtime: Runtime,
@@ -49,11 +49,20 @@ pub(super) struct RealWorld<'a> {
     /// Each warning is printed once, and a repeated command too.
     warnings: BTreeSet<String>,
     last_command: String,
+    /// The results of tasks that several operations need.
+    bundle: Option<String>,
+    feature_levels: Option<String>,
 }
 
-/// Whether the operator has to see a problem. The steps solve those of future timestamps, ZooKeeper-mode properties and Kedge controllers.
+/// Whether the operator has to see a problem, because no step solves it.
 fn is_open(problem: &ProblemView) -> bool {
-    !["KM809", "KM811", "KM812", "KM814"].contains(&problem.code.as_str())
+    let solved = [
+        codes::HANDOVER_FUTURE_TIMESTAMPS,
+        codes::HANDOVER_ZOOKEEPER_PROPERTIES,
+        codes::HANDOVER_MIXED_CLUSTER,
+        codes::HANDOVER_COMBINED_NODES,
+    ];
+    solved.iter().all(|code| code.to_string() != problem.code)
 }
 
 /// None unless this is the JSON of a check.
@@ -84,7 +93,7 @@ impl<'a> RealWorld<'a> {
             screen,
             cluster: Cluster::new(procedure, &commands).map_err(failed)?,
             commands,
-            hosts: Hosts::open(&args.plan, procedure, args.options().timeout)?,
+            hosts: hosts::open(&args.plan, procedure, args.options().timeout)?,
             runtime: tokio::runtime::Builder::new_multi_thread()
                 .worker_threads(1)
                 .enable_all()
@@ -94,22 +103,25 @@ impl<'a> RealWorld<'a> {
             began: Instant::now(),
             warnings: BTreeSet::new(),
             last_command: String::new(),
+            bundle: None,
+            feature_levels: None,
         })
     }
 
     pub(super) fn check_hosts(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
         self.announce("checking every host".to_owned());
         let is_prepared = recorded_progress(&observed.journal, StepName::Prepare) > Progress::NotBegun;
-        let request = Request::Task(Task::Check { is_prepared, is_going_back: self.args.back });
-        let mut ids = self.hosts.ids();
+        let check = Check { is_prepared, is_going_back: self.args.back };
+        let mut ids: Vec<BrokerId> = self.procedure.nodes.keys().copied().collect();
         // An untouched broker that is down must not keep another node from returning.
         if observed.interrupted_step().is_some() {
-            ids.retain(|id| observed.nodes[id].intent.is_some() || !observed.down_nodes().contains(id));
+            let down = observed.down_nodes();
+            ids.retain(|id| observed.nodes[id].intent.is_some() || !down.contains(id));
         }
         if self.args.back {
             ids.retain(|id| observed.returns_to_original(*id, self.args.until));
         }
-        for (id, output) in self.hosts.call_all::<TaskOutput>(&ids, &request)? {
+        for (id, output) in self.hosts.check(&ids, check)? {
             output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
         }
         Ok(())
@@ -117,15 +129,15 @@ impl<'a> RealWorld<'a> {
 
     /// Cleans up after the last step, and says what configuration management has to adopt.
     pub(super) fn finish(&mut self) -> Result<String, Failure> {
-        let ids = self.hosts.ids();
+        let ids: Vec<BrokerId> = self.procedure.nodes.keys().copied().collect();
         if self.procedure.route == Route::Offline {
-            self.hosts.call_all::<TaskOutput>(&ids, &Request::Task(Task::DeleteBundle))?;
+            ids.iter().try_for_each(|id| self.task(*id, Task::DeleteBundle).map(drop))?;
         }
         let mut text = "The migration is complete, and the cluster no longer uses ZooKeeper. Your configuration management must keep \
             these start commands, or adopt them (\"After the migration\" in docs/run.md):"
             .to_owned();
         for (id, node) in self.inspect(&ids)? {
-            let assignment = &self.hosts.assignments[&id];
+            let assignment = &self.hosts.assignments()[&id];
             let command = script::path(assignment, node.setup())
                 .map_or("unchanged".to_owned(), |path| path.display().to_string());
             text += &format!(
@@ -136,6 +148,12 @@ impl<'a> RealWorld<'a> {
             );
         }
         Ok(text)
+    }
+
+    /// Cleans up after the first step has been taken back.
+    pub(super) fn finish_way_back(&mut self) -> Result<String, Failure> {
+        let left_to_do = self.hosts.restore()?.map(|advice| format!("\n{advice}")).unwrap_or_default();
+        Ok(format!("Every broker runs its original program and file.{left_to_do}"))
     }
 
     fn warn(&mut self, subject: &str, warning: String) {
@@ -197,7 +215,7 @@ impl<'a> RealWorld<'a> {
     }
 
     fn task(&mut self, id: BrokerId, task: Task) -> Result<String, Failure> {
-        let output: TaskOutput = self.hosts.call(id, &Request::Task(task))?;
+        let output = self.hosts.perform(id, task)?;
         output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
         Ok(output.text)
     }
@@ -208,7 +226,7 @@ impl<'a> RealWorld<'a> {
     }
 
     fn execute_on_host(&mut self, id: BrokerId, operation: HostOperation) -> Result<(), Failure> {
-        let node = &self.hosts.assignments[&id].clone();
+        let node = &self.hosts.assignments()[&id].clone();
         match operation {
             HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
             HostOperation::WriteKraftFile => {
@@ -220,7 +238,9 @@ impl<'a> RealWorld<'a> {
             HostOperation::CheckOffline => self.kedge_on(id, self.commands.check_offline(node)),
             HostOperation::Export => self.kedge_on(id, self.commands.export(node)),
             HostOperation::Adopt => {
-                let bundle = self.task(self.hosts.first_broker(), Task::ReadBundle)?;
+                let bundle =
+                    self.bundle.take().map_or_else(|| self.task(self.hosts.first_broker(), Task::ReadBundle), Ok)?;
+                self.bundle = Some(bundle.clone());
                 self.task(id, Task::WriteBundle(bundle))?;
                 self.kedge_on(id, self.commands.adopt(node))
             }
@@ -236,7 +256,8 @@ impl<'a> RealWorld<'a> {
             }
             HostOperation::BackUp => self.kedge_on(id, Commands::back_up_voter(node)),
             HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
-                let levels = self.task(id, Task::ListFeatures)?;
+                let levels = self.feature_levels.take().map_or_else(|| self.task(id, Task::ListFeatures), Ok)?;
+                self.feature_levels = Some(levels.clone());
                 let is_preview = operation == HostOperation::PreviewFeatures;
                 let output = self.kedge(&self.commands.upgrade_features(&levels, is_preview))?;
                 match output.code {
@@ -279,19 +300,19 @@ impl World for RealWorld<'_> {
     }
 
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
-        self.hosts.call_all(ids, &Request::Inspect)
+        self.hosts.inspect(ids)
     }
 
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
-        self.hosts.call(id, &Request::Act(action))
+        self.hosts.act(id, action)
     }
 
     fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
-        self.hosts.call(self.hosts.first_broker(), &Request::Journal)
+        self.hosts.journal()
     }
 
     fn record(&mut self, entry: Entry) -> Result<(), Failure> {
-        self.hosts.call(self.hosts.first_broker(), &Request::Record(entry))
+        self.hosts.record(entry)
     }
 
     fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
@@ -299,7 +320,12 @@ impl World for RealWorld<'_> {
     }
 
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {
-        self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.args.accept_downtime))
+        match self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.args.accept_downtime))? {
+            Some(peers) => Ok(peers),
+            // A broker without replicas that has failed to register must be able to go back.
+            None if self.inspect(&[id])?[&id].is_restarting => Ok(BTreeSet::new()),
+            None => Err(Failure::NotYet(format!("the cluster does not know {}", self.procedure.node_name(id)))),
+        }
     }
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {

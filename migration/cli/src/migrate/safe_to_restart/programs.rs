@@ -13,14 +13,16 @@ use kedge_net::{client::NodeConnection, connector::SharedConnector, node_api};
 use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
 use crate::voter::{Answer, identify};
 
-/// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program.
-pub(crate) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> bool {
+/// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program. None if it
+/// does not answer, or does not know them yet.
+pub(crate) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
     let ask = async {
         let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
         node.call(3, &node_api::own_identity(), REQUEST_TIMEOUT).await
     };
-    let Ok(served) = ask.await else { return false };
-    served.finalized_features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level))
+    let features = ask.await.ok()?.finalized_features;
+    let are_known = features.iter().any(|feature| feature.name == METADATA_VERSION_FEATURE);
+    are_known.then(|| features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level)))
 }
 
 /// Kedge does not run at other levels of `metadata.version`, and does not hand a dynamic quorum over.
@@ -56,6 +58,14 @@ pub(super) async fn ask(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_node_that_does_not_answer_proves_nothing() {
+        let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = socket.local_addr().unwrap().to_string();
+        tokio::spawn(async move { while socket.accept().await.is_ok() {} });
+        assert_eq!(is_handover_impossible(&kedge_net::connector::plain(), &address).await, None);
+    }
 
     #[test]
     fn only_levels_at_which_kedge_cannot_be_mixed_in_exclude_a_handover() {

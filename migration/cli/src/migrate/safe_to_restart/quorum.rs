@@ -89,7 +89,7 @@ pub(super) async fn read(
     let is_old_leader = matches!(source, Source::Controllers(_)) && second.addresses.is_empty();
     let is_uniform = all.len() < HANDOVER_VOTERS_MIN
         || is_old_leader
-        || programs::is_handover_impossible(connector, &second.given_by).await;
+        || programs::is_handover_impossible(connector, &second.given_by).await == Some(true);
     let programs = if is_uniform { None } else { Some(read_programs(logins, &second, &caught_up).await?) };
     Ok(Quorum::Voters { all, caught_up, programs })
 }

@@ -35,15 +35,6 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
     }
 }
 
-/// Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
-fn parse_version(output: &str) -> Option<(u8, u8)> {
-    output.lines().find_map(|line| {
-        let mut numbers = line.split('.').map(|number| number.parse::<u8>().ok());
-        let major = numbers.next()??;
-        Some((if line.contains("-ccs") { major.checked_sub(4)? } else { major }, numbers.next()??))
-    })
-}
-
 pub(super) fn check_installation(job: &Job, setup: Setup, home: &Path) -> Result<(), ToolError> {
     let advice = match setup {
         Setup::Apache4 => {
@@ -53,7 +44,7 @@ pub(super) fn check_installation(job: &Job, setup: Setup, home: &Path) -> Result
     };
     let output = run_script(job, setup, home, "kafka-server-start", "--version")
         .map_err(|error| ToolError(format!("{error}\n{advice}")))?;
-    match parse_version(&output) {
+    match script::parse_apache_version(&output) {
         Some((4.., _)) if setup == Setup::Apache4 => Ok(()),
         // The plan may know only a lower bound of the broker's release.
         Some(found @ (3, _)) if setup == Setup::Migration && Some(found) >= job.assignment.node.apache_release => {
@@ -76,17 +67,5 @@ pub(super) fn feature_levels(job: &Job) -> Result<Vec<String>, ToolError> {
     match levels.iter().any(|level| level.starts_with(METADATA_VERSION_FEATURE)) {
         true => Ok(levels),
         false => Err(ToolError(format!("kafka-storage version-mapping has not printed the feature levels:\n{output}"))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_version_is_found_among_log_lines() {
-        assert_eq!(parse_version("[2025-01-01 10:00:00,000] INFO Registered kafka.utils.Log4j\n4.4.0\n"), Some((4, 4)));
-        assert_eq!(parse_version("7.9.1-ccs"), Some((3, 9)));
-        assert_eq!(parse_version("USAGE: kafka-server-start.sh"), None);
     }
 }

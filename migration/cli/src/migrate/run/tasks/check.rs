@@ -10,7 +10,8 @@ use kedge_plan::{routes::Route, steps::Setup};
 use kedge_run::{
     child,
     host::script,
-    protocol::{Job, TaskOutput},
+    inventory::Service,
+    protocol::{Check, Job, TaskOutput},
 };
 use kedge_tools::{ToolError, block_on, read_properties};
 
@@ -19,8 +20,7 @@ use crate::migrate::{TREE_TIMEOUT, jvm_options, kraft_properties};
 
 pub(super) fn check(
     job: &Job,
-    is_prepared: bool,
-    is_going_back: bool,
+    Check { is_prepared, is_going_back }: Check,
     output: &mut TaskOutput,
 ) -> Result<(), ToolError> {
     let assignment = &job.assignment;
@@ -38,6 +38,8 @@ pub(super) fn check(
     }
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
         match (script::apache_home(assignment, setup), &file) {
+            // The driver has tried the image.
+            (Some(_), _) if assignment.host.service == Service::Pod => {}
             (Some(home), _) => apache::check_installation(job, setup, home)?,
             (None, Some(file)) => check_with_kedge(job, file)?,
             (None, None) => {}
@@ -65,7 +67,7 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
         match kraft_properties::stored_node_id(&file, &assignment.cluster_id)? {
             Some(id) if id == assignment.node_id => {}
             Some(id) => {
-                return Err(ToolError(format!("this service is broker {id}; check host and unit in the inventory")));
+                return Err(ToolError(format!("this service is broker {id}; check its entries in the inventory")));
             }
             None => return Err(ToolError::new("the log directories in its properties file have no meta.properties")),
         }
@@ -85,9 +87,9 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
     let summary = block_on(async { tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new) })?;
     match summary.cluster_id.as_ref() == Some(&assignment.cluster_id) {
         true => Ok(()),
-        false => Err(ToolError(format!(
-            "its ZooKeeper, {connect}, has another cluster; check host and unit in the inventory"
-        ))),
+        false => {
+            Err(ToolError(format!("its ZooKeeper, {connect}, has another cluster; check its entries in the inventory")))
+        }
     }
 }
 

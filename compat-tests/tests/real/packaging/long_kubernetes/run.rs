@@ -1,0 +1,211 @@
+//! `kedge migrate run` with the StatefulSet driver, as `docs/run-kubernetes.md` describes it.
+
+use std::{process::Command, time::Duration};
+
+use kedge_harness::{
+    SOON,
+    load::Load,
+    page::Page,
+    shares::all_topics,
+    topics::{all_in_sync, create_in_sync},
+    wait_for,
+};
+use kedge_real_parts::TestSite;
+
+use super::{MANIFESTS, TOPIC, in_kubernetes, start_old_cluster};
+
+const BOOTSTRAP: &str = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";
+const PODS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
+const RUN_TIME: Duration = Duration::from_secs(1200);
+const COMPLETE: &str = "The migration is complete";
+
+struct Cluster {
+    site: TestSite,
+    page: Page,
+    id: String,
+}
+
+impl Cluster {
+    fn start(site: &TestSite, security: &str) -> Cluster {
+        let mut page = Page::read(site, "run-kubernetes.md");
+        page.names = [
+            ("registry.example.org/kedge:0.2.0", concat!("kedge:", env!("CARGO_PKG_VERSION"))),
+            ("apache/kafka:4.4.0", "kafka-4:1"),
+            ("/etc/kafka/docker/run", "/entrypoint"),
+            ("run/kubernetes.yml", &format!("{MANIFESTS}/../run/kubernetes.yml")),
+        ]
+        .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
+        .to_vec();
+        let brokers = include_str!("../kubernetes/brokers-with-entrypoint.yaml").replace("none", security);
+        start_old_cluster(&page, site, &brokers);
+        let mut cluster = Cluster { site: site.clone(), page, id: String::new() };
+        let pods = cluster.pod_ids();
+        cluster.page.run_phase("prepare");
+        cluster.id =
+            wait_for("three brokers", || all_topics(BOOTSTRAP).ok().filter(|it| it.brokers.len() == 3)?.cluster_id);
+        create_in_sync(BOOTSTRAP, TOPIC, (6, 3), &[]);
+        assert_eq!(cluster.pod_ids(), pods);
+        cluster
+    }
+
+    fn plan(&mut self, options: &str) {
+        self.page.run_phase_with("plan", &[("--route combined --to apache-4", options.to_owned())]);
+    }
+
+    fn kubectl(&self, arguments: &str) -> String {
+        let output = self.page.shell(&format!("kubectl {arguments}"));
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn pod_ids(&self) -> String {
+        self.kubectl("get pods -l app=kafka -o 'jsonpath={.items[*].metadata.uid}'")
+    }
+
+    fn spec(&self) -> String {
+        self.kubectl("get statefulset kafka -o 'jsonpath={.spec}'")
+    }
+
+    fn append(&self, file: &str, lines: &str) {
+        self.kubectl(&format!("exec -i kedge-migrate -- sh -c 'cat >> {file}' <<'END'\n{lines}\nEND"));
+    }
+
+    /// Runs a script in the pod of the commands. Its function `run` executes the plan.
+    #[track_caller]
+    fn script(&self, script: &str, exit_code: i32, words: &str) {
+        let run = format!("kedge migrate run plan --execute --cluster={} --quiet-period 0", self.id);
+        let mut command = Command::new("kubectl");
+        command.args(["exec", "kedge-migrate", "--", "sh", "-c", &format!("run() {{ exec {run} \"$@\"; }}; {script}")]);
+        let output = self.site.run("run", command, RUN_TIME).unwrap();
+        println!("$ {script}\n{}{}", output.stdout, output.stderr);
+        assert!(output.exit_code() == Some(exit_code) && output.stdout.contains(words), "{script}");
+    }
+
+    /// The pods whose processes have these words in their command lines.
+    fn pods_running(&self, words: &str) -> Vec<&'static str> {
+        let processes = |pod: &str| self.kubectl(&format!("exec {pod} -- sh -c 'cat /proc/[0-9]*/cmdline || true'"));
+        PODS.into_iter().filter(|pod| processes(pod).replace('\0', " ").contains(words)).collect()
+    }
+
+    fn replace_pods(&self, pods: &[&str]) {
+        self.kubectl(&format!("delete pod {}", pods.join(" ")));
+        self.page.succeed(&format!("kubectl wait --for=condition=Ready --timeout=150s pod {}", pods.join(" ")));
+        all_in_sync(BOOTSTRAP);
+    }
+
+    fn assert_works_without_zookeeper(&self, program: &str) {
+        self.kubectl("delete statefulset zookeeper --cascade=foreground");
+        self.replace_pods(&PODS[..1]);
+        assert_eq!(self.pods_running(program), PODS);
+        create_in_sync(BOOTSTRAP, "afterwards", (3, 3), &[]);
+        self.script(
+            &format!("kedge configs --bootstrap-server {BOOTSTRAP} --describe --all --broker 0"),
+            0,
+            "log.retention.hours=777",
+        );
+    }
+}
+
+fn assert_mistakes_change_nothing(cluster: &Cluster) {
+    let before = (cluster.spec(), cluster.pod_ids());
+    cluster.script("cp plan/inventory.properties inventory", 0, "");
+    for (lines, words) in [
+        ("namespace=other", "forbidden"),
+        ("directory=/generated/run", "not on a volume claim"),
+        ("directory=/data/logs/run", "inside the log directory"),
+        ("kafka4.image=kafka-2:1", "must have Apache Kafka 4"),
+        ("node.0.pod=kafka-1\nnode.1.pod=kafka-0", "this service is broker 1"),
+    ] {
+        cluster.append("plan/inventory.properties", lines);
+        cluster.script("run", 3, words);
+        cluster.script("cp inventory plan/inventory.properties", 0, "");
+    }
+    assert_eq!((cluster.spec(), cluster.pod_ids()), before);
+    assert_eq!(cluster.kubectl("get configmap kafka-kedge-run --ignore-not-found"), "");
+}
+
+#[test]
+fn a_stateful_set_goes_back_and_then_to_apache_4() {
+    in_kubernetes("run::a_stateful_set_goes_back_and_then_to_apache_4", |site| {
+        let mut cluster = Cluster::start(site, "none");
+        cluster.plan("--route combined --to apache-4");
+        cluster.page.run_phase("preview");
+        assert_mistakes_change_nothing(&cluster);
+        let original = cluster.spec();
+        let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 20);
+        load.wait_for_more(20, SOON);
+
+        // The second run has to wait for the lock of the killed one, and restarts no further pod.
+        cluster.script(
+            "run > log & until grep 'not exited yet' log; do kill -0 $! || exit; sleep 0.1; done; kill -9 $!",
+            0,
+            "",
+        );
+        cluster.script("run --wait-timeout 3", 3, "another run");
+        cluster.script("run", 5, "--approve other-brokers");
+        let [first] = cluster.pods_running("kedge server")[..] else { panic!("one broker runs Kedge") };
+        assert_eq!(cluster.kubectl("get events --field-selector reason=Killing -o name").matches("/kafka-").count(), 1);
+
+        // Each pod returns with its own program.
+        cluster.replace_pods(&[first]);
+        cluster.replace_pods(&[PODS.into_iter().find(|pod| *pod != first).unwrap()]);
+        assert_eq!(cluster.pods_running("kedge server"), [first]);
+
+        cluster.script("run --approve other-brokers", 5, "--approve finalize");
+        cluster.script("run --back", 0, "original program");
+        assert_eq!(cluster.pods_running("kafka.Kafka /generated/"), PODS);
+        assert_eq!(cluster.spec(), original);
+
+        cluster.script("run --approve other-brokers,finalize,upgrade-features", 0, COMPLETE);
+        cluster.assert_works_without_zookeeper("4.4.0");
+        load.wait_for_more(20, SOON);
+        assert_eq!(load.stop_and_judge(SOON).faults, []);
+    });
+}
+
+#[test]
+fn a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start() {
+    in_kubernetes("run::a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start", |site| {
+        let mut cluster = Cluster::start(site, "sasl");
+        cluster.append("server.properties", &cluster.kubectl("exec kafka-0 -- cat /generated/server.properties"));
+        cluster.plan("--route combined --to kedge --from server.properties");
+        let module =
+            r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="hunter2";"#;
+        cluster.append("plan/controller-client.properties", &format!("sasl.jaas.config={module}"));
+        let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 20);
+        load.wait_for_more(20, SOON);
+        cluster.script("run", 5, "nothing renews: /generated/jaas.conf");
+
+        let [first] = cluster.pods_running("kedge server")[..] else { panic!("one broker runs Kedge") };
+        cluster.kubectl(&format!("exec {first} -- rm /data/kedge-run/files/migration.properties"));
+        cluster.kubectl(&format!("delete pod {first}"));
+        cluster.page.succeed(&format!("kubectl get pod {first} | grep CrashLoopBackOff"));
+        cluster.script("run --back", 0, "original program");
+
+        cluster.script("run --approve other-brokers,finalize", 0, COMPLETE);
+        assert!(!cluster.kubectl("get statefulsets,pods,configmaps -o json").contains("hunter2"));
+        cluster.assert_works_without_zookeeper("kedge server");
+        assert!(cluster.pods_running("/usr/bin/kedge server").contains(&PODS[0]));
+        load.wait_for_more(20, SOON);
+        assert_eq!(load.stop_and_judge(SOON).faults, []);
+    });
+}
+
+#[test]
+fn a_stateful_set_is_converted_offline_at_the_second_attempt() {
+    in_kubernetes("run::a_stateful_set_is_converted_offline_at_the_second_attempt", |site| {
+        let mut cluster = Cluster::start(site, "none");
+        let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 100);
+        load.wait_for_more(200, SOON);
+        load.stop_producers(SOON);
+        load.stop_groups(SOON);
+        cluster.plan("--route offline");
+        let original = cluster.spec();
+        cluster.script("run --approve stop-brokers,export", 5, "--approve start-kraft");
+        cluster.script("run --back", 0, "original program");
+        assert_eq!(cluster.spec(), original);
+        cluster.script("run --approve stop-brokers,export,start-kraft", 0, COMPLETE);
+        cluster.assert_works_without_zookeeper("4.4.0");
+        assert_eq!(load.judge_log(BOOTSTRAP, SOON).faults, []);
+    });
+}

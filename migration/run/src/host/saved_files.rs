@@ -1,0 +1,106 @@
+//! Saves the files to which a broker's settings refer, if they end with its container: keystores, JAAS files, Java agents.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Component, Path, PathBuf},
+};
+
+use super::{
+    HostError,
+    files::{Access, replace_file},
+};
+use crate::protocol::{PodFacts, Volume};
+
+pub(super) struct SavedFiles<'a> {
+    facts: &'a PodFacts,
+    dir: PathBuf,
+    /// The copy of each file that was seen, if it needs one.
+    copies: BTreeMap<String, Option<PathBuf>>,
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || "\"'=:,;{}".contains(c)
+}
+
+impl<'a> SavedFiles<'a> {
+    pub(super) fn new(facts: &'a PodFacts, dir: PathBuf) -> SavedFiles<'a> {
+        SavedFiles { facts, dir, copies: BTreeMap::new() }
+    }
+
+    /// Returns the text with the paths of the copies.
+    pub(super) fn redirect(&mut self, text: &str) -> Result<String, HostError> {
+        let mut result = String::new();
+        for part in text.split_inclusive(is_separator) {
+            let word = part.trim_end_matches(is_separator);
+            match self.copy(word)? {
+                Some(copy) => result += &part.replacen(word, &copy.to_string_lossy(), 1),
+                None => result += part,
+            }
+        }
+        Ok(result)
+    }
+
+    fn copy(&mut self, word: &str) -> Result<Option<PathBuf>, HostError> {
+        let path = Path::new(word);
+        if !path.is_absolute() || !path.is_file() {
+            return Ok(None);
+        }
+        if let Some(copy) = self.copies.get(word) {
+            return Ok(copy.clone());
+        }
+        // Files may refer to each other.
+        self.copies.insert(word.to_owned(), None);
+        let content = fs::read(path).map_err(HostError::at(path))?;
+        let redirected = match str::from_utf8(&content) {
+            Ok(text) => self.redirect(text)?.into_bytes(),
+            Err(_) => content.clone(),
+        };
+        if self.facts.volume_of(path) != Volume::Temporary && redirected == content {
+            return Ok(None);
+        }
+        let relative: PathBuf = path.components().filter(|part| matches!(part, Component::Normal(_))).collect();
+        let copy = self.write(&Path::new("root").join(relative), &redirected)?;
+        self.copies.insert(word.to_owned(), Some(copy.clone()));
+        Ok(Some(copy))
+    }
+
+    pub(super) fn write(&self, name: &Path, content: &[u8]) -> Result<PathBuf, HostError> {
+        let path = self.dir.join(name);
+        replace_file(&path, content, Access::Private).map(|()| path)
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        let copied = self.copies.iter().filter(|(_, copy)| copy.is_some());
+        let names: Vec<&str> = copied.map(|(name, _)| name.as_str()).collect();
+        (!names.is_empty())
+            .then(|| format!("The new programs use copies of these files, which nothing renews: {}", names.join(", ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mounted_file_is_copied_only_if_it_refers_to_a_temporary_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let root = dir.path().display();
+        let write =
+            |name: &str, content: &[u8]| replace_file(&dir.path().join(name), content, Access::Private).unwrap();
+        write("image/keytab", &[0xff, 0]);
+        write("secret/store.jks", &[0xfe]);
+        write("secret/jaas.conf", format!("// {root}/secret/jaas.conf\nkeyTab=\"{root}/image/keytab\";").as_bytes());
+        let facts =
+            PodFacts { mounts: [(dir.path().join("secret"), Volume::Provided)].into(), changing_addresses: vec![] };
+        let mut saved = SavedFiles::new(&facts, dir.path().join("saved"));
+
+        let options =
+            |jaas_root: &str| format!("-Da={root}/secret/store.jks  -Db={jaas_root}/secret/jaas.conf -Dc={root}/none");
+        let copies = format!("{root}/saved/root{root}");
+        assert_eq!(saved.redirect(&options(&root.to_string())).unwrap(), options(&copies));
+        let jaas = fs::read_to_string(format!("{copies}/secret/jaas.conf")).unwrap();
+        assert!(jaas.ends_with(&format!("keyTab=\"{copies}/image/keytab\";")), "{jaas}");
+        assert_eq!(fs::read(format!("{copies}/image/keytab")).unwrap(), [0xff, 0]);
+    }
+}

@@ -1,0 +1,228 @@
+//! The driver for brokers in a StatefulSet. A restart changes the pod template, and deletes one pod.
+//!
+//! [`inventory`] names the StatefulSet. `template` is the change, `store` has the intents and the lock, and `snapshot` derives each
+//! node's status from the `objects` that `kubectl` returns. `actions` restarts a pod. Before that, `checks` applies the `requirements`,
+//! tries the `images`, and puts an `installation` of Kedge on each volume, which performs the tasks in the broker's own container.
+
+mod actions;
+mod checks;
+mod images;
+mod installation;
+pub mod inventory;
+mod kubectl;
+mod objects;
+mod requirements;
+mod snapshot;
+mod store;
+mod template;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use kedge_config::host_and_port;
+use kedge_metadata_state::BrokerId;
+use kedge_plan::{procedure::Procedure, steps::Setup};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use self::{
+    inventory::Inventory,
+    kubectl::{Kubectl, Shell},
+    objects::{Lifecycle, lifecycle, pod_facts},
+    snapshot::Snapshot,
+    store::Store,
+    template::{User, Workload},
+};
+use crate::{
+    hosts::{Assignments, Hosts},
+    inventory::{Host, Service},
+    protocol::{Check, PodTask, Request, Task, TaskOutput, parse_response},
+    state::{Entry, NodeStatus, Nodes},
+    world::{Action, Failure},
+};
+
+pub struct StatefulSet {
+    kubectl: Kubectl,
+    /// Such as `statefulset/kafka`.
+    name: String,
+    workload: Workload,
+    store: Store,
+    assignments: Assignments,
+    /// The brokers for whose new pods this run waits.
+    awaited: BTreeSet<BrokerId>,
+}
+
+fn host(workload: &Workload, pod: &str) -> Host {
+    Host {
+        name: pod.to_owned(),
+        command: Vec::new(),
+        service: Service::Pod,
+        kedge: installation::path(&workload.directory),
+        kafka_home: Default::default(),
+        kafka_4_home: workload.inventory.kafka_4_home.clone(),
+        kafka_4_java_home: None,
+        directory: workload.directory.clone(),
+        controller_user: String::new(),
+        controller_kafka_opts: String::new(),
+    }
+}
+
+impl StatefulSet {
+    /// `run_id` must be random. `assign` adds the plan's settings to the hosts.
+    pub fn open(
+        procedure: &Procedure,
+        inventory: Inventory,
+        run_id: String,
+        timeout: Duration,
+        assign: impl FnOnce(BTreeMap<BrokerId, Host>) -> Result<Assignments, Failure>,
+    ) -> Result<StatefulSet, Failure> {
+        let kubectl = Kubectl::new(&inventory, timeout);
+        let name = format!("statefulset/{}", inventory.stateful_set);
+        let set = kubectl.get(&name)?.ok_or_else(|| kubectl.missing(&name))?;
+        let store = Store::new(kubectl.clone(), &inventory.stateful_set, procedure.id.clone(), run_id);
+        let addresses = procedure.nodes.values().filter_map(|node| node.broker_address.as_deref());
+        let port = addresses.flat_map(host_and_port).map(|(_, port)| port).next();
+        let port = port.ok_or_else(|| Failure::Failed("The plan has no address of a broker.".to_owned()))?;
+        let workload = requirements::workload(inventory, &set, port)?;
+        let hosts = workload.inventory.pods.iter().map(|(id, pod)| (*id, host(&workload, pod))).collect();
+        Ok(StatefulSet { kubectl, name, workload, store, assignments: assign(hosts)?, awaited: BTreeSet::new() })
+    }
+
+    fn ids(&self) -> Vec<BrokerId> {
+        self.assignments.keys().copied().collect()
+    }
+
+    fn snapshot(&self, ids: &[BrokerId]) -> Result<Snapshot, Failure> {
+        let pods: Vec<String> = ids.iter().map(|id| format!("pod/{}", self.workload.inventory.pods[id])).collect();
+        let names: Vec<&str> = [&self.name, &self.store.name].into_iter().chain(&pods).map(String::as_str).collect();
+        let mut objects = self.kubectl.get_all(&names)?;
+        let snapshot = Snapshot {
+            set: objects.remove(&self.name).ok_or_else(|| self.kubectl.missing(&self.name))?,
+            stored: self.store.parse(objects.get(&self.store.name))?,
+            pods: ids.iter().zip(&pods).filter_map(|(id, name)| Some((*id, objects.remove(name)?))).collect(),
+        };
+        if template::is_changed(snapshot.template()) && snapshot.stored.nodes.is_empty() {
+            return Err(Failure::Failed(format!(
+                "A run has changed {}, but {} has no record of that. Restore the ConfigMap, or continue by hand.",
+                self.name, self.store.name
+            )));
+        }
+        Ok(snapshot)
+    }
+
+    /// Runs commands in a broker's container, and names the broker if they fail.
+    fn in_pod<T>(&self, id: BrokerId, work: impl FnOnce(&Shell<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
+        let pod = &self.workload.inventory.pods[&id];
+        work(&Shell { kubectl: &self.kubectl, pod, container: &self.workload.container })
+            .map_err(|failure| failure.about(&format!("broker {id} in {pod}")))
+    }
+
+    fn user(&self, id: BrokerId) -> Result<User, Failure> {
+        self.in_pod(id, |shell| {
+            let output = shell.text("id -u; id -g", &[])?;
+            match output.lines().map(str::parse).collect::<Result<Vec<u32>, _>>().as_deref() {
+                Ok(&[uid, gid]) => Ok(User { uid, gid }),
+                _ => Err(Failure::Failed(format!("id has printed {output:?}"))),
+            }
+        })
+    }
+
+    fn call<T: DeserializeOwned>(&self, id: BrokerId, request: &Request) -> Result<T, Failure> {
+        self.in_pod(id, |shell| {
+            let kedge = self.assignments[&id].host.kedge.to_string_lossy();
+            let output = shell.bytes(r#"exec "$1" migrate host"#, &[&kedge], json!(request).to_string().as_bytes())?;
+            match String::from_utf8_lossy(&output).lines().find_map(parse_response) {
+                Some(response) => response.map_err(Failure::Failed),
+                None => Err(Failure::Unknown("the connection was lost".to_owned())),
+            }
+        })
+    }
+
+    fn is_running(&self, snapshot: &Snapshot, id: BrokerId) -> bool {
+        snapshot
+            .pods
+            .get(&id)
+            .is_some_and(|pod| matches!(lifecycle(pod, &self.workload.container), Lifecycle::Running(_)))
+    }
+
+    fn perform_in(&self, snapshot: &Snapshot, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
+        if !self.is_running(snapshot, id) {
+            return self.in_pod(id, |_| Err(Failure::NotYet("its container is not running".to_owned())));
+        }
+        let pod = &snapshot.pods[&id];
+        let setup = snapshot.stored.setup(id);
+        let task = PodTask {
+            assignment: self.assignments[&id].clone(),
+            setup,
+            runs_original: setup == Setup::Original && self.workload.setup_of(pod)? == Setup::Original,
+            facts: pod_facts(pod, &self.workload.container),
+            task,
+        };
+        self.call(id, &Request::InPod(Box::new(task)))
+    }
+}
+
+impl Hosts for StatefulSet {
+    fn assignments(&self) -> &Assignments {
+        &self.assignments
+    }
+
+    fn try_lock(&mut self) -> Result<bool, Failure> {
+        self.store.try_lock()
+    }
+
+    fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
+        let snapshot = self.snapshot(ids)?;
+        let is_configured = snapshot.is_configured(&self.workload)?;
+        // One restart repairs the template of all nodes.
+        let is_any_restarting = snapshot.stored.nodes.values().any(|node| node.is_restarting);
+        let mut nodes = Nodes::new();
+        for &id in ids {
+            let stored = snapshot.stored.nodes.get(&id);
+            let status = NodeStatus {
+                intent: stored.map(|node| node.intent),
+                is_restarting: stored.is_some_and(|node| node.is_restarting),
+                is_configured: is_configured || is_any_restarting,
+                process: snapshot.process(&self.workload, id, self.awaited.contains(&id))?,
+            };
+            nodes.insert(id, status);
+        }
+        Ok(nodes)
+    }
+
+    fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
+        let mut snapshot = self.snapshot(&[id])?;
+        match action {
+            Action::Stop(intent) => self.stop(&mut snapshot, id, intent),
+            Action::Start(intent) => self.start(&mut snapshot, id, intent),
+            Action::Complete => self.complete(&mut snapshot, id),
+        }
+    }
+
+    fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
+        Ok(self.store.read()?.journal)
+    }
+
+    fn record(&mut self, entry: Entry) -> Result<(), Failure> {
+        let mut stored = self.store.read()?;
+        stored.journal.push(entry);
+        self.store.write(&stored)
+    }
+
+    fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
+        // The way back has to work when a new image does not.
+        if check.is_going_back { Ok(BTreeMap::new()) } else { self.check_way_forward(ids, check) }
+    }
+
+    fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
+        self.perform_in(&self.snapshot(&[id])?, id, task)
+    }
+
+    fn restore(&mut self) -> Result<Option<String>, Failure> {
+        self.restore_update_strategy()
+    }
+}

@@ -1,0 +1,160 @@
+//! Restarts a pod. The intent is stored first, then the template is changed, and only then is the pod deleted.
+
+use std::time::{Duration, Instant};
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::Setup;
+use serde_json::{Value, json};
+
+use super::{
+    StatefulSet,
+    kubectl::Mode,
+    objects::{Lifecycle, is_observed, is_up_to_date, lifecycle, text},
+    snapshot::Snapshot,
+    store::{Original, StoredNode},
+};
+use crate::{
+    protocol::{Request, Task},
+    state::Intent,
+    world::Failure,
+};
+
+/// Kubernetes always kills a pod in the end.
+const DEFAULT_STOP_TIMEOUT_SECONDS: u32 = 24 * 60 * 60;
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const UPDATE_STRATEGY: &str = "/spec/updateStrategy";
+
+impl StatefulSet {
+    pub(super) fn stop(&mut self, snapshot: &mut Snapshot, id: BrokerId, intent: Intent) -> Result<(), Failure> {
+        let Some(pod) = snapshot.pods.get(&id).cloned() else { return self.begin(snapshot, id, intent, None) };
+        let uid = text(&pod["metadata"]["uid"]);
+        let setup = self.workload.setup_of(&pod)?;
+        let stopping = snapshot.stored.nodes.get(&id).and_then(|node| node.stopping.as_deref());
+        if setup == intent.setup && stopping.is_some_and(|stopping| stopping != uid) {
+            // This is already the successor of the pod that an interrupted run has deleted.
+            return self.begin(snapshot, id, intent, None);
+        }
+        if snapshot.stored.setup(id) == Setup::Original && intent.setup == Setup::Stopped {
+            // The broker's settings end with its container, and may have changed since they were checked.
+            self.perform_in(snapshot, id, Task::WriteMigrationFile)?;
+        }
+        self.begin(snapshot, id, intent, Some(uid.to_owned()))?;
+        self.delete(&pod)?;
+        if setup == Setup::Original {
+            // This fails if the container has exited, which is its aim.
+            let _ = self.call::<()>(id, &Request::ForwardSignal);
+        }
+        Ok(())
+    }
+
+    pub(super) fn start(&mut self, snapshot: &mut Snapshot, id: BrokerId, intent: Intent) -> Result<(), Failure> {
+        let Some(pod) = snapshot.pods.get(&id).cloned() else { return self.begin(snapshot, id, intent, None) };
+        let setup = self.workload.setup_of(&pod)?;
+        let state = lifecycle(&pod, &self.workload.container);
+        if matches!(state, Lifecycle::Running(_)) && setup != intent.setup && setup != Setup::Stopped {
+            return Err(Failure::Failed(format!("Kubernetes has just started the container of broker {id} again.")));
+        }
+        let is_from_earlier_run = !self.awaited.contains(&id);
+        self.begin(snapshot, id, intent, None)?;
+        // The operator may have corrected the image or a file since then.
+        let needs_new_attempt = match state {
+            Lifecycle::Failed(_) => true,
+            Lifecycle::Starting => !is_up_to_date(&snapshot.set, &pod),
+            Lifecycle::Running(_) | Lifecycle::Terminating => false,
+        };
+        if setup != intent.setup || (is_from_earlier_run && needs_new_attempt) { self.delete(&pod) } else { Ok(()) }
+    }
+
+    pub(super) fn complete(&mut self, snapshot: &mut Snapshot, id: BrokerId) -> Result<(), Failure> {
+        // The other brokers need their template again after one has gone back.
+        let had_original_template = snapshot.stored.needs_original_template();
+        snapshot.stored.nodes.entry(id).and_modify(|node| node.is_restarting = false);
+        if had_original_template != snapshot.stored.needs_original_template() {
+            self.configure(snapshot)?;
+        }
+        self.awaited.remove(&id);
+        self.store.write(&snapshot.stored)
+    }
+
+    fn begin(
+        &mut self,
+        snapshot: &mut Snapshot,
+        id: BrokerId,
+        intent: Intent,
+        stopping: Option<String>,
+    ) -> Result<(), Failure> {
+        if snapshot.stored.original.is_none() {
+            let update_strategy = snapshot.set["spec"]["updateStrategy"].clone();
+            snapshot.stored.original = Some(Original { user: self.user(id)?, update_strategy });
+        }
+        snapshot.stored.nodes.insert(id, StoredNode { intent, is_restarting: true, stopping });
+        self.store.write(&snapshot.stored)?;
+        self.awaited.insert(id);
+        self.configure(snapshot)
+    }
+
+    /// Returns when new pods get the wanted template.
+    fn configure(&self, snapshot: &mut Snapshot) -> Result<(), Failure> {
+        if !snapshot.is_configured(&self.workload)? {
+            snapshot.set =
+                self.set_template(&snapshot.set, &snapshot.wanted_template(&self.workload)?, Mode::Execute)?;
+        }
+        let began = Instant::now();
+        while !is_observed(&snapshot.set) {
+            if began.elapsed() > CONTROLLER_TIMEOUT {
+                return Err(Failure::Failed(format!(
+                    "Kubernetes' controller has not noticed the change of {}.",
+                    self.name
+                )));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+            snapshot.set = self.snapshot(&[])?.set;
+        }
+        match snapshot.is_configured(&self.workload)? {
+            true => Ok(()),
+            false => Err(Failure::Failed(format!(
+                "Something has reverted the change of {}. Pause the tool that deploys it.",
+                self.name
+            ))),
+        }
+    }
+
+    /// With `OnDelete`, Kubernetes leaves the restarts to the run.
+    pub(super) fn set_template(&self, set: &Value, template: &Value, mode: Mode) -> Result<Value, Failure> {
+        self.patch(set, &[(UPDATE_STRATEGY, &json!({"type": "OnDelete"})), ("/spec/template", template)], mode)
+    }
+
+    fn patch(&self, set: &Value, changes: &[(&str, &Value)], mode: Mode) -> Result<Value, Failure> {
+        self.kubectl.patch(&self.name, &[("/metadata/generation", &set["metadata"]["generation"])], changes, mode)
+    }
+
+    fn delete(&self, pod: &Value) -> Result<(), Failure> {
+        let seconds = self.workload.inventory.stop_timeout_seconds.unwrap_or(DEFAULT_STOP_TIMEOUT_SECONDS);
+        match lifecycle(pod, &self.workload.container) {
+            Lifecycle::Terminating => Ok(()),
+            _ => self.kubectl.delete(pod, json!({"gracePeriodSeconds": seconds})),
+        }
+    }
+
+    /// A rolling update would restart pods with another template without any check, so the strategy stays while there is one.
+    pub(super) fn restore_update_strategy(&self) -> Result<Option<String>, Failure> {
+        let mut snapshot = self.snapshot(&self.ids())?;
+        self.configure(&mut snapshot)?;
+        snapshot.stored.nodes.clear();
+        let outdated = snapshot.pods.values().filter(|pod| !is_up_to_date(&snapshot.set, pod));
+        let outdated: Vec<&str> = outdated.map(|pod| text(&pod["metadata"]["name"])).collect();
+        if let Some(original) = snapshot.stored.original.take_if(|_| outdated.is_empty()) {
+            self.patch(&snapshot.set, &[(UPDATE_STRATEGY, &original.update_strategy)], Mode::Execute)?;
+        }
+        self.store.write(&snapshot.stored)?;
+        Ok(snapshot.stored.original.is_some().then(|| {
+            format!(
+                "{} keeps the update strategy OnDelete, because these pods have another template: {}. Delete each one when it is \
+                 safe to restart, and repeat this command.",
+                self.name,
+                outdated.join(", ")
+            )
+        }))
+    }
+}

@@ -1,0 +1,102 @@
+//! Checks the StatefulSet, the operator's rights, the images and every broker before a pod is deleted.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::Setup;
+use serde_json::json;
+
+use super::{
+    StatefulSet,
+    images::TrialPod,
+    installation::{self, Installation},
+    kubectl::Mode,
+    objects::text,
+    requirements,
+    snapshot::Snapshot,
+    template::User,
+};
+use crate::{
+    hosts::in_parallel,
+    protocol::{Check, Task, TaskOutput},
+    world::Failure,
+};
+
+impl StatefulSet {
+    pub(super) fn check_way_forward(
+        &self,
+        ids: &[BrokerId],
+        check: Check,
+    ) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
+        let snapshot = self.snapshot(ids)?;
+        self.check_requirements(&snapshot)?;
+        let user = match &snapshot.stored.original {
+            Some(original) => original.user,
+            None => self.user(ids[0])?,
+        };
+        self.check_changes_are_accepted(&snapshot, user)?;
+        let trial = TrialPod::start(&self.kubectl, &self.workload, snapshot.template(), user)?;
+
+        // A pod that a run is restarting may end at any moment. It was checked before its stop.
+        let is_steady = |id: &BrokerId| match snapshot.stored.nodes.get(id) {
+            Some(node) => !node.is_restarting && self.is_running(&snapshot, *id),
+            None => true,
+        };
+        let steady = || ids.iter().filter(|id| is_steady(id)).map(|id| (id, *id));
+        let directory = &self.workload.directory;
+        let is_missing =
+            in_parallel(steady(), |id| self.in_pod(id, |shell| installation::is_missing(shell, directory)))?;
+        if is_missing.values().any(|it| *it) {
+            let kedge = Installation::read(&trial.kedge())?;
+            let targets = steady().filter(|(id, _)| is_missing[id]);
+            in_parallel(targets, |id| self.in_pod(id, |shell| kedge.write(shell, directory)))?;
+        }
+        in_parallel(steady(), |id| {
+            self.check_entrypoint(&snapshot, id)?;
+            self.perform_in(&snapshot, id, Task::Check(check))
+        })
+    }
+
+    fn check_requirements(&self, snapshot: &Snapshot) -> Result<(), Failure> {
+        let name = format!("service/{}", text(&snapshot.set["spec"]["serviceName"]));
+        let service = self.kubectl.get(&name)?.ok_or_else(|| self.kubectl.missing(&name))?;
+        let obstacles = requirements::obstacles(&self.workload, snapshot, &service)?;
+        match obstacles.is_empty() {
+            true => Ok(()),
+            false => Err(Failure::Failed(format!(
+                "{} is not ready for a migration. See docs/run-kubernetes.md.\n- {}",
+                self.name,
+                obstacles.join("\n- ")
+            ))),
+        }
+    }
+
+    fn check_changes_are_accepted(&self, snapshot: &Snapshot, user: User) -> Result<(), Failure> {
+        let last = if self.workload.inventory.kafka_4_image.is_some() { Setup::Apache4 } else { Setup::KedgeKraft };
+        for setup in [Setup::Migration, last] {
+            let setups = self.workload.inventory.pods.values().map(|pod| (pod.clone(), setup)).collect();
+            let wanted = self.workload.with_setups(snapshot.template(), &setups, user)?;
+            let accepted = self.set_template(&snapshot.set, &wanted, Mode::DryRun)?;
+            if !self.workload.starts_the_same(&accepted["spec"]["template"], &wanted) {
+                return Err(Failure::Failed(format!(
+                    "An admission webhook would change the image, the command, the probes or the user that a run gives {}.",
+                    self.name
+                )));
+            }
+        }
+        let running = snapshot.pods.iter().find(|(id, _)| self.is_running(snapshot, **id));
+        running.map_or(Ok(()), |(_, pod)| self.kubectl.delete(pod, json!({"dryRun": ["All"]})))
+    }
+
+    fn check_entrypoint(&self, snapshot: &Snapshot, id: BrokerId) -> Result<(), Failure> {
+        let program =
+            self.workload.inventory.entrypoint.first().filter(|_| snapshot.stored.setup(id) == Setup::Original);
+        let Some(program) = program else { return Ok(()) };
+        self.in_pod(id, |shell| match shell.text(r#"command -v "$1" || true"#, &[program])?.is_empty() {
+            true => {
+                Err(Failure::Failed(format!("its image has no program {program}; check entrypoint in the inventory")))
+            }
+            false => Ok(()),
+        })
+    }
+}

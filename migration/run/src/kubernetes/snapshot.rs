@@ -1,0 +1,58 @@
+//! What the StatefulSet, its pods and the stored intents say about each node. Pure.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::Setup;
+use serde_json::Value;
+
+use super::{
+    objects::{Lifecycle, lifecycle, text},
+    store::Stored,
+    template::{Setups, Workload},
+};
+use crate::{state::Process, world::Failure};
+
+pub(super) struct Snapshot {
+    pub set: Value,
+    pub stored: Stored,
+    /// Those that were asked for and exist.
+    pub pods: BTreeMap<BrokerId, Value>,
+}
+
+impl Snapshot {
+    pub(super) fn template(&self) -> &Value {
+        &self.set["spec"]["template"]
+    }
+
+    pub(super) fn wanted_template(&self, workload: &Workload) -> Result<Value, Failure> {
+        let pods = workload.inventory.pods.iter();
+        let setups: Setups = pods.map(|(id, pod)| (pod.clone(), self.stored.setup(*id))).collect();
+        match self.stored.original.as_ref().filter(|_| !self.stored.needs_original_template()) {
+            Some(original) => workload.with_setups(self.template(), &setups, original.user),
+            None => workload.original(self.template()),
+        }
+    }
+
+    /// Whether every pod would start its intended setup, and Kubernetes restarts none by itself.
+    pub(super) fn is_configured(&self, workload: &Workload) -> Result<bool, Failure> {
+        let is_manual = self.stored.nodes.is_empty() || self.set["spec"]["updateStrategy"]["type"] == "OnDelete";
+        Ok(is_manual && workload.starts_the_same(self.template(), &self.wanted_template(workload)?))
+    }
+
+    /// A pod that has not started may never start. So only the run that has asked for it waits, and a later one can replace it.
+    pub(super) fn process(&self, workload: &Workload, id: BrokerId, is_awaited: bool) -> Result<Process, Failure> {
+        let not_started = if is_awaited { Process::Changing } else { Process::None };
+        let Some(pod) = self.pods.get(&id) else { return Ok(not_started) };
+        let stopping = self.stored.nodes.get(&id).and_then(|node| node.stopping.as_deref());
+        if stopping == Some(text(&pod["metadata"]["uid"])) {
+            return Ok(Process::Stopping);
+        }
+        Ok(match (lifecycle(pod, &workload.container), workload.setup_of(pod)?) {
+            (Lifecycle::Starting, _) => not_started,
+            (Lifecycle::Terminating, _) => Process::Changing,
+            (Lifecycle::Failed(_), _) | (Lifecycle::Running(_), Setup::Stopped) => Process::None,
+            (Lifecycle::Running(process), setup) => Process::Running(setup, process),
+        })
+    }
+}

@@ -1,0 +1,189 @@
+//! The ConfigMap that records what runs have done, and that holds their lock. It contains no secret.
+//!
+//! Every write is conditional on the lock, so a run that has lost it changes nothing.
+
+use std::{
+    collections::BTreeMap,
+    sync::mpsc::{self, RecvTimeoutError, SyncSender},
+    thread::JoinHandle,
+    time::Instant,
+};
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::steps::Setup;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    kubectl::{Kubectl, Mode},
+    objects::text,
+    template::User,
+};
+use crate::{
+    protocol::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
+    state::{Entry, Intent, is_taken_back},
+    world::Failure,
+};
+
+const FORMAT: u32 = 1;
+const HOLDER: &str = "/data/holder";
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct StoredNode {
+    pub intent: Intent,
+    pub is_restarting: bool,
+    /// The UID of the pod that a run has decided to delete.
+    pub stopping: Option<String>,
+}
+
+/// What is known only before the first restart.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Original {
+    pub user: User,
+    pub update_strategy: Value,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Stored {
+    format: u32,
+    plan_id: String,
+    pub original: Option<Original>,
+    pub nodes: BTreeMap<BrokerId, StoredNode>,
+    pub journal: Vec<Entry>,
+}
+
+impl Stored {
+    pub(super) fn setup(&self, id: BrokerId) -> Setup {
+        self.nodes.get(&id).map_or(Setup::Original, |node| node.intent.setup)
+    }
+
+    /// A broker that goes back gets the original template, so that the way back depends on nothing that a run has added. All later
+    /// steps have been taken back by then, so another pod that restarts at that time can run its original program too.
+    pub(super) fn needs_original_template(&self) -> bool {
+        let is_any_restarting = self.nodes.values().any(|node| node.is_restarting);
+        let mut deciding = self.nodes.values().filter(|node| node.is_restarting || !is_any_restarting);
+        deciding.all(|node| node.intent.setup == Setup::Original)
+    }
+}
+
+struct Lock {
+    /// Dropping it ends the heartbeats.
+    keep_beating: SyncSender<()>,
+    heartbeats: JoinHandle<()>,
+}
+
+pub(super) struct Store {
+    kubectl: Kubectl,
+    /// Such as `configmap/kafka-kedge-run`.
+    pub name: String,
+    plan_id: String,
+    run_id: Value,
+    lock: Option<Lock>,
+    /// The last version that another holder has written, and when this run first saw it. The machines' clocks may differ.
+    last_heartbeat: Option<(Value, Instant)>,
+}
+
+impl Store {
+    pub(super) fn new(kubectl: Kubectl, stateful_set: &str, plan_id: String, run_id: String) -> Store {
+        let name = format!("configmap/{stateful_set}-kedge-run");
+        Store { kubectl, name, plan_id, run_id: run_id.into(), lock: None, last_heartbeat: None }
+    }
+
+    /// False if another run has the lock.
+    pub(super) fn try_lock(&mut self) -> Result<bool, Failure> {
+        let before = self.kubectl.get(&self.name)?;
+        let taken = match &before {
+            None => self.kubectl.create(&json!({
+                "apiVersion": "v1",
+                "kind": "ConfigMap",
+                "metadata": {"name": self.name.trim_start_matches("configmap/")},
+                "data": {"holder": self.run_id},
+            })),
+            Some(object) if !self.is_free(object) => return Ok(false),
+            Some(object) => {
+                let unchanged = ("/metadata/resourceVersion", &object["metadata"]["resourceVersion"]);
+                self.kubectl.patch(&self.name, &[unchanged], &[(HOLDER, &self.run_id)], Mode::Execute)
+            }
+        };
+        match taken {
+            Ok(_) => self.lock = Some(self.start_heartbeats()),
+            // Another run was faster.
+            Err(_) if self.kubectl.get(&self.name)? != before => {}
+            Err(failure) => return Err(failure),
+        }
+        Ok(self.lock.is_some())
+    }
+
+    fn is_free(&mut self, object: &Value) -> bool {
+        let version = &object["metadata"]["resourceVersion"];
+        self.last_heartbeat.take_if(|(seen, _)| seen != version);
+        let (_, since) = self.last_heartbeat.get_or_insert_with(|| (version.clone(), Instant::now()));
+        text(&object["data"]["holder"]).is_empty() || since.elapsed() > SESSION_TIMEOUT
+    }
+
+    fn start_heartbeats(&self) -> Lock {
+        let (keep_beating, stopped) = mpsc::sync_channel(0);
+        let kubectl = self.kubectl.clone();
+        let name = self.name.clone();
+        let run_id = self.run_id.clone();
+        let heartbeats = std::thread::spawn(move || {
+            for count in
+                (0_u64..).take_while(|_| stopped.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout))
+            {
+                // If another run takes the lock meanwhile, this one notices it at its next request.
+                let heartbeat = ("/data/heartbeat", &Value::from(count.to_string()));
+                let _ = kubectl.patch(&name, &[(HOLDER, &run_id)], &[heartbeat], Mode::Execute);
+            }
+        });
+        Lock { keep_beating, heartbeats }
+    }
+
+    pub(super) fn parse(&self, object: Option<&Value>) -> Result<Stored, Failure> {
+        let data = object.map_or(&Value::Null, |object| &object["data"]);
+        if self.lock.is_some() && data["holder"] != self.run_id {
+            return Err(Failure::Failed(format!("This run has lost its lock in {}.", self.name)));
+        }
+        let new = Stored { format: FORMAT, plan_id: self.plan_id.clone(), ..Stored::default() };
+        let Some(state) = data["state"].as_str() else { return Ok(new) };
+        match serde_json::from_str::<Stored>(state).ok().filter(|stored| stored.format == FORMAT) {
+            Some(stored) if stored.plan_id == self.plan_id => Ok(stored),
+            Some(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal) => {
+                Ok(Stored { original: stored.original, ..new })
+            }
+            Some(_) => Err(Failure::Failed(
+                "Another plan has changed this StatefulSet. Continue with that plan, or take it back with --back."
+                    .to_owned(),
+            )),
+            None => {
+                Err(Failure::Failed(format!("{} is damaged, or was written by a later version of Kedge.", self.name)))
+            }
+        }
+    }
+
+    pub(super) fn read(&self) -> Result<Stored, Failure> {
+        self.parse(self.kubectl.get(&self.name)?.as_ref())
+    }
+
+    fn set(&self, pointer: &str, value: String) -> Result<Value, Failure> {
+        self.kubectl.patch(&self.name, &[(HOLDER, &self.run_id)], &[(pointer, &value.into())], Mode::Execute)
+    }
+
+    pub(super) fn write(&self, stored: &Stored) -> Result<(), Failure> {
+        self.set("/data/state", json!(stored).to_string()).map(drop)
+    }
+}
+
+impl Drop for Store {
+    /// A lock that cannot be released expires.
+    fn drop(&mut self) {
+        let Some(Lock { keep_beating, heartbeats }) = self.lock.take() else { return };
+        drop(keep_beating);
+        let _ = heartbeats.join();
+        if let Ok(object) = self.set(HOLDER, String::new())
+            && object["data"]["state"].is_null()
+        {
+            let unchanged = json!({"preconditions": {"resourceVersion": object["metadata"]["resourceVersion"]}});
+            let _ = self.kubectl.delete(&object, unchanged);
+        }
+    }
+}

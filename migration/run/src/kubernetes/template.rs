@@ -1,0 +1,207 @@
+//! The pod template that makes each pod of a StatefulSet start its own setup. Pure.
+//!
+//! The template records the setups, so a pod tells what it runs. It also records what it has replaced, so it can be restored.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use kedge_plan::steps::Setup;
+use kedge_report::view::quoted;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{
+    inventory::Inventory,
+    objects::{items, named, text},
+};
+use crate::{host::script, protocol::POD_LOG_DIR, world::Failure};
+
+const ANNOTATION: &str = "kedge-run";
+const POD_VARIABLE: &str = "KEDGE_RUN_POD";
+/// Set where the image has Kedge, which then takes the place of the copy on the volume.
+pub(super) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
+pub(super) const KEDGE_IN_IMAGE: &str = "/usr/bin/kedge";
+const LOG_VOLUME: &str = "kedge-run-logs";
+const GRACE_PERIOD: &str = "terminationGracePeriodSeconds";
+/// For evictions. It is the same as in Kedge's own manifests.
+const GRACE_SECONDS_MIN: u64 = 180;
+const REPLACED_FIELDS: [&str; 8] =
+    ["image", "command", "args", "lifecycle", "livenessProbe", "readinessProbe", "startupProbe", "securityContext"];
+/// The first process of a container ignores signals for which it has no handler.
+pub(super) const WAIT_FOR_SIGNAL: &str = "trap 'exit 0' TERM; while :; do sleep 1; done";
+
+/// By the name of the pod.
+pub(super) type Setups = BTreeMap<String, Setup>;
+
+/// The user of the original image, who owns the data.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct User {
+    pub uid: u32,
+    pub gid: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Annotation {
+    setups: Setups,
+    original_container: Map<String, Value>,
+    original_grace_period: Value,
+}
+
+/// The brokers' StatefulSet, with the defaults of the inventory filled in.
+pub(super) struct Workload {
+    pub inventory: Inventory,
+    pub container: String,
+    pub directory: PathBuf,
+    pub broker_port: u16,
+}
+
+fn annotation(template: &Value) -> Result<Option<Annotation>, Failure> {
+    let parsed = template["metadata"]["annotations"][ANNOTATION].as_str().map(serde_json::from_str).transpose();
+    parsed.map_err(|_| Failure::Failed(format!("The annotation {ANNOTATION} of the brokers' pods is damaged.")))
+}
+
+/// Whether a run has changed this template, or the template of this pod.
+pub(super) fn is_changed(template: &Value) -> bool {
+    !template["metadata"]["annotations"][ANNOTATION].is_null()
+}
+
+/// Kubernetes stores neither null nor an empty list.
+fn set(object: &mut Value, key: &str, value: Value) {
+    if !value.is_null() && value != json!([]) {
+        object[key] = value;
+    } else if let Some(fields) = object.as_object_mut() {
+        fields.remove(key);
+    }
+}
+
+fn push(list: &mut Value, item: Value) {
+    *list = items(list).iter().cloned().chain([item]).collect();
+}
+
+fn remove_named(object: &mut Value, key: &str, names: &[&str]) {
+    let kept = items(&object[key]).iter().filter(|item| !names.contains(&text(&item["name"]))).cloned().collect();
+    set(object, key, kept);
+}
+
+impl User {
+    pub(super) fn apply_to(self, container: &mut Value) {
+        container["securityContext"]["runAsUser"] = self.uid.into();
+        container["securityContext"]["runAsGroup"] = self.gid.into();
+    }
+}
+
+impl Workload {
+    pub(super) fn container<'a>(&self, template: &'a Value) -> &'a Value {
+        named(&template["spec"]["containers"], &self.container)
+    }
+
+    fn container_mut<'a>(&self, template: &'a mut Value) -> Result<&'a mut Value, Failure> {
+        let mut containers = template["spec"]["containers"].as_array_mut().into_iter().flatten();
+        containers
+            .find(|container| container["name"] == self.container)
+            .ok_or_else(|| Failure::Failed(format!("The StatefulSet no longer has the container {}.", self.container)))
+    }
+
+    /// What a pod runs. A deployment tool may have restored the command and left the annotation.
+    pub(super) fn setup_of(&self, pod: &Value) -> Result<Setup, Failure> {
+        let name = text(&pod["metadata"]["name"]);
+        let has_launcher = text(&self.container(pod)["command"][2]).contains(POD_VARIABLE);
+        Ok(match annotation(pod)? {
+            Some(annotation) if has_launcher => annotation.setups.get(name).copied().unwrap_or(Setup::Stopped),
+            _ => Setup::Original,
+        })
+    }
+
+    /// The template without the changes of a run. The operator's changes of other fields stay.
+    pub(super) fn original(&self, template: &Value) -> Result<Value, Failure> {
+        let mut template = template.clone();
+        let Some(annotation) = annotation(&template)? else { return Ok(template) };
+        let container = self.container_mut(&mut template)?;
+        for (key, value) in annotation.original_container {
+            set(container, &key, value);
+        }
+        remove_named(container, "env", &[POD_VARIABLE, BINARY_VARIABLE]);
+        remove_named(container, "volumeMounts", &[LOG_VOLUME]);
+        remove_named(&mut template["spec"], "volumes", &[LOG_VOLUME]);
+        set(&mut template["spec"], GRACE_PERIOD, annotation.original_grace_period);
+        let metadata = &mut template["metadata"];
+        set(&mut metadata["annotations"], ANNOTATION, Value::Null);
+        if metadata["annotations"] == json!({}) {
+            set(metadata, "annotations", Value::Null);
+        }
+        Ok(template)
+    }
+
+    pub(super) fn with_setups(&self, template: &Value, setups: &Setups, user: User) -> Result<Value, Failure> {
+        let mut template = self.original(template)?;
+        let original = self.container(&template);
+        let annotation = Annotation {
+            setups: setups.clone(),
+            original_container: REPLACED_FIELDS.iter().map(|key| ((*key).to_owned(), original[key].clone())).collect(),
+            original_grace_period: template["spec"][GRACE_PERIOD].clone(),
+        };
+        let container = self.container_mut(&mut template)?;
+        self.set_program(container, setups);
+        self.set_probes(container);
+        user.apply_to(container);
+        push(&mut container["volumeMounts"], json!({"name": LOG_VOLUME, "mountPath": POD_LOG_DIR}));
+        push(&mut template["spec"]["volumes"], json!({"name": LOG_VOLUME, "emptyDir": {}}));
+        template["spec"][GRACE_PERIOD] = annotation.original_grace_period.as_u64().max(Some(GRACE_SECONDS_MIN)).into();
+        template["metadata"]["annotations"][ANNOTATION] = json!(annotation).to_string().into();
+        Ok(template)
+    }
+
+    /// Kedge runs in any image, and no step mixes the original broker with Apache Kafka 4. So one image suits all pods.
+    fn set_program(&self, container: &mut Value, setups: &Setups) {
+        let has = |setup: Setup| setups.values().any(|it| *it == setup);
+        if has(Setup::Original) {
+            let command = container.get("command").cloned().unwrap_or_else(|| json!(self.inventory.entrypoint));
+            let words = [items(&command), items(&container["args"])].concat();
+            set(container, "args", words.into());
+        } else {
+            set(container, "args", Value::Null);
+            set(container, "lifecycle", Value::Null);
+            if has(Setup::Apache4) {
+                container["image"] = json!(self.inventory.kafka_4_image);
+            } else {
+                container["image"] = json!(self.inventory.kedge_image);
+                push(&mut container["env"], json!({"name": BINARY_VARIABLE, "value": KEDGE_IN_IMAGE}));
+            }
+        }
+        container["command"] = json!(["/bin/sh", "-c", self.launcher(setups), "sh"]);
+        let own_name = json!({"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.name"}});
+        push(&mut container["env"], json!({"name": POD_VARIABLE, "valueFrom": own_name}));
+    }
+
+    /// The original probes may look for Java, or kill a broker that is recovering its logs or waiting for the quorum.
+    fn set_probes(&self, container: &mut Value) {
+        set(container, "livenessProbe", Value::Null);
+        set(container, "startupProbe", Value::Null);
+        if let Some(probe) = container.get_mut("readinessProbe").filter(|probe| probe["tcpSocket"].is_null()) {
+            ["exec", "httpGet", "grpc"].into_iter().for_each(|handler| set(probe, handler, Value::Null));
+            probe["tcpSocket"] = json!({"port": self.broker_port});
+        }
+    }
+
+    /// Its arguments are the original command.
+    fn launcher(&self, setups: &Setups) -> String {
+        let mut pods: BTreeMap<Setup, Vec<String>> = BTreeMap::new();
+        setups.iter().for_each(|(pod, setup)| pods.entry(*setup).or_default().push(quoted(pod)));
+        let mut launcher = format!("case \"${POD_VARIABLE}\" in\n");
+        for (setup, pods) in pods {
+            let command = match script::name(setup) {
+                None => "exec \"$@\"".to_owned(),
+                Some(_) if setup == Setup::Stopped => WAIT_FOR_SIGNAL.to_owned(),
+                Some(name) => format!("exec /bin/sh {}", quoted(&self.directory.join(name).to_string_lossy())),
+            };
+            launcher += &format!("{}) {command} ;;\n", pods.join("|"));
+        }
+        launcher
+            + "*) echo 'This pod is not in the plan of kedge migrate run. See docs/run-kubernetes.md.'; exit 1 ;;\nesac\n"
+    }
+
+    /// Compares only what a run changes, because admission webhooks may add other fields.
+    pub(super) fn starts_the_same(&self, one: &Value, other: &Value) -> bool {
+        let is_equal = |key: &&str| self.container(one)[key] == self.container(other)[key];
+        is_changed(one) == is_changed(other) && REPLACED_FIELDS.iter().all(is_equal)
+    }
+}

@@ -85,7 +85,8 @@ impl Runbook<'_> {
     }
 
     pub(super) fn hand_over(&mut self) {
-        self.say("Metadata changes pause for one election.");
+        self.say("Metadata changes pause for one election. Preview the change first.");
+        self.kedge_with_controllers("again", &format!("handover start {CONTROLLERS}"));
         self.kedge_with_controllers("", &format!("handover start {CONTROLLERS} {EXECUTE}"));
     }
 

@@ -117,15 +117,16 @@ impl Runbook<'_> {
     }
 
     pub(super) fn finalize(&mut self) {
-        self.say("Back up the metadata. The file contains credentials. `docs/recovery.md` explains how to use it.");
-        let tool = self.command_with_controllers(&format!("metadata-quorum {CONTROLLERS}"));
-        self.run("", &format!("{tool} \\\n    {}", Self::backup_arguments("finalize")));
         self.say("**After this step, you cannot return to an Apache Kafka version older than 3.7.** Preview it first:");
         self.kedge_with_controllers("again", &format!("migrate finalize {CONTROLLERS}"));
         self.say(
             "KM607 means that the migration is on hold, for example because a partition was offline during a restart. When the \
-             reason is gone, release the hold with `kedge migrate resume`. If nothing blocks, finalize:",
+             reason is gone, release the hold with `kedge migrate resume`.",
         );
+        self.say("If nothing blocks, back up the metadata. The file contains credentials. `docs/recovery.md` explains how to use it.");
+        let tool = self.command_with_controllers(&format!("metadata-quorum {CONTROLLERS}"));
+        self.run("", &format!("{tool} \\\n    {}", Self::backup_arguments("finalize")));
+        self.say("Then finalize:");
         self.kedge_with_controllers("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
         self.say("Write the report. To sign it, add `--sign` with an SSH key.");
         self.kedge_with_controllers("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));

@@ -194,3 +194,6 @@ pub(super) fn name(words: &[String]) -> String {
         words.iter().filter(|word| !word.starts_with('-') || ["--execute", "--dry-run"].contains(&word.as_str()));
     format!("kedge {}", shown.cloned().collect::<Vec<_>>().join(" "))
 }
+
+#[cfg(test)]
+mod tests;

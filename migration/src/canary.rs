@@ -18,17 +18,24 @@ const CHART_REPORTS: usize = 300;
 /// Reports that [`CanaryView::recent`] covers.
 const RECENT_REPORTS: usize = 60;
 
-/// The replicas of one new partition for each broker that is not the preferred leader of an existing one.
+/// The replicas of one new partition for each broker that is not the preferred leader of an existing one. They are in
+/// different racks as far as possible, so that the canary does not keep a rack from restarting.
 pub fn missing_partitions(
-    brokers: &BTreeSet<BrokerId>,
+    racks: &BTreeMap<BrokerId, Option<&str>>,
     preferred_leaders: &BTreeSet<BrokerId>,
     replication_factor: usize,
 ) -> Vec<Vec<BrokerId>> {
-    if brokers.len() < replication_factor {
+    if racks.len() < replication_factor {
         return Vec::new();
     }
-    let from = |leader: &BrokerId| brokers.range(leader..).chain(brokers).take(replication_factor).copied().collect();
-    brokers.difference(preferred_leaders).map(from).collect()
+    let replicas = |leader: &BrokerId| {
+        let mut used: BTreeSet<&str> = BTreeSet::new();
+        let in_turn = racks.range(leader..).chain(racks.range(..leader));
+        let (in_new_rack, others): (Vec<_>, Vec<_>) =
+            in_turn.partition(|(_, rack)| rack.is_none_or(|it| used.insert(it)));
+        in_new_rack.into_iter().chain(others).map(|(id, _)| *id).take(replication_factor).collect()
+    };
+    racks.keys().filter(|id| !preferred_leaders.contains(id)).map(replicas).collect()
 }
 
 /// What the canary has written to one partition. Records are numbered in the order in which they are sent, one at a time.
@@ -211,8 +218,15 @@ mod tests {
     }
 
     #[test]
+    fn the_replicas_are_in_different_racks_as_far_as_possible() {
+        let partitions = |racks: [&str; 4]| missing_partitions(&(1..).zip(racks.map(Some)).collect(), &[3].into(), 3);
+        assert_eq!(partitions(["a", "a", "b", "c"]), [[1, 3, 4], [2, 3, 4], [4, 1, 3]]);
+        assert_eq!(partitions(["a", "a", "a", "b"]), [[1, 4, 2], [2, 4, 3], [4, 1, 2]]);
+    }
+
+    #[test]
     fn every_broker_gets_a_partition_that_it_leads() {
-        let brokers = BTreeSet::from([1, 2, 5, 9]);
+        let brokers = BTreeMap::from([1, 2, 5, 9].map(|id| (id, None)));
         assert_eq!(missing_partitions(&brokers, &[1, 2, 7].into(), 3), [[5, 9, 1], [9, 1, 2]]);
         assert_eq!(missing_partitions(&brokers, &BTreeSet::new(), 5), Vec::<Vec<BrokerId>>::new());
     }

@@ -163,10 +163,10 @@ impl Canary {
         let (cluster, topic) = self.describe(address).await?;
         let brokers: BTreeMap<BrokerId, String> =
             cluster.brokers.iter().map(|it| (it.node_id, kedge_config::address(&it.host, it.port))).collect();
-        let broker_ids = brokers.keys().copied().collect();
+        let racks = cluster.brokers.iter().map(|it| (it.node_id, it.rack.as_deref())).collect();
         let controller = brokers.get(&cluster.controller_id).ok_or(CanaryError::Unknown("controller"));
         if topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 {
-            let replicas = missing_partitions(&broker_ids, &BTreeSet::new(), REPLICATION_FACTOR.min(brokers.len()));
+            let replicas = missing_partitions(&racks, &BTreeSet::new(), REPLICATION_FACTOR.min(brokers.len()));
             return self.create_topic(controller?, replicas).await;
         }
         CanaryError::check("Metadata", topic.error_code)?;
@@ -189,7 +189,7 @@ impl Canary {
         let Some(replication_factor) = topic.partitions.iter().map(|it| it.replica_nodes.len()).min() else {
             return Err(CanaryError::InvalidResponse("Metadata"));
         };
-        match missing_partitions(&broker_ids, &preferred_leaders, replication_factor) {
+        match missing_partitions(&racks, &preferred_leaders, replication_factor) {
             missing if missing.is_empty() => Ok(()),
             missing => self.add_partitions(controller?, topic.partitions.len(), missing).await,
         }

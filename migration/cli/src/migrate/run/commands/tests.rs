@@ -27,7 +27,8 @@ fn each_step_on_the_cluster_has_the_same_commands_in_the_runbook() {
     let args = RunArgs::from_arg_matches(&matches).unwrap();
     let cluster = example_clusters::cluster(4, 3, 9);
     for route in [Route::Kedge, Route::Combined, Route::ApacheBrokers] {
-        let voters = route.has_separate_controllers().then(|| (11..=13).map(|id| (id, format!("c{id}:9093"))).collect());
+        let voters =
+            route.has_separate_controllers().then(|| (11..=13).map(|id| (id, format!("c{id}:9093"))).collect());
         let layout = Layout::new(&cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
         let procedure = Procedure::new(&layout, &Files::default(), String::new());
         let commands = Commands::new(&args, &procedure);

@@ -19,6 +19,8 @@ const FAILURES_SHOWN: usize = 5;
 pub type Assignments = BTreeMap<BrokerId, Assignment>;
 
 pub trait Hosts {
+    /// The page that describes them.
+    fn manual(&self) -> &'static str;
     fn assignments(&self) -> &Assignments;
     /// False if another run has the lock.
     fn try_lock(&mut self) -> Result<bool, Failure>;
@@ -29,6 +31,11 @@ pub trait Hosts {
     fn record(&mut self, entry: Entry) -> Result<(), Failure>;
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure>;
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure>;
+
+    /// Repairs what keeps nodes down although no step has to restart them. Returns what it has done, which ends the run.
+    fn repair(&mut self) -> Result<Option<String>, Failure> {
+        Ok(None)
+    }
 
     /// Called when every node has its original setup again. Returns what the operator still has to do.
     fn restore(&mut self) -> Result<Option<String>, Failure> {

@@ -167,6 +167,10 @@ impl StatefulSet {
 }
 
 impl Hosts for StatefulSet {
+    fn manual(&self) -> &'static str {
+        "docs/run-kubernetes.md"
+    }
+
     fn assignments(&self) -> &Assignments {
         &self.assignments
     }
@@ -220,6 +224,10 @@ impl Hosts for StatefulSet {
 
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
         self.perform_in(&self.snapshot(&[id])?, id, task)
+    }
+
+    fn repair(&mut self) -> Result<Option<String>, Failure> {
+        self.repair_template()
     }
 
     fn restore(&mut self) -> Result<Option<String>, Failure> {

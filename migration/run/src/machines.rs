@@ -43,6 +43,10 @@ impl Machines {
 }
 
 impl Hosts for Machines {
+    fn manual(&self) -> &'static str {
+        "docs/run.md"
+    }
+
     fn assignments(&self) -> &Assignments {
         &self.assignments
     }

@@ -123,6 +123,14 @@ pub struct Check {
 pub struct TaskOutput {
     pub text: String,
     pub warnings: Vec<String>,
+    pub java: JavaNeeds,
+}
+
+/// What a broker needs from the image of Apache Kafka 4.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JavaNeeds {
+    pub options: Vec<String>,
+    pub classes: Vec<String>,
 }
 
 /// How a service ran before the migration. For a separate controller, it comes from the inventory.
@@ -173,6 +181,7 @@ pub struct PodFacts {
 /// What becomes of a file when its pod is replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Volume {
+    /// It is on the pod's own volume claim.
     Persistent,
     /// The next pod gets it too, for example from a Secret.
     Provided,

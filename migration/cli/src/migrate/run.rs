@@ -129,11 +129,13 @@ fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exi
     let procedure = args.procedure().map_err(failed)?;
     let options = args.options();
     let mut world = RealWorld::open(args, &procedure, screen)?;
-    let mut engine = Engine::new(&procedure, options, &mut world);
     if args.confirmation.execute {
-        engine.lock()?;
+        Engine::new(&procedure, options, &mut world).lock()?;
+        if let Some(repair) = world.hosts.repair()? {
+            return Ok((Exit::Blocked, repair));
+        }
     }
-    let observed = engine.observe()?;
+    let observed = Engine::new(&procedure, options, &mut world).observe()?;
     world.screen.steps(&observed);
     world.check_hosts(&observed)?;
     if procedure.has_downtime && !args.accept_downtime && !args.back {

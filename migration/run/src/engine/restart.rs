@@ -71,7 +71,7 @@ impl<W: World> Engine<'_, '_, W> {
         intent: Intent,
         batch: &[BrokerId],
     ) -> Result<bool, Failure> {
-        let node = self.wait_for_service(id, "its service is starting or stopping", |_| true)?;
+        let node = self.wait_for_service(id, |_| true)?;
         if node.setup() != intent.setup {
             for operation in operations::before_restart(intent.step, intent.setup) {
                 self.execute(Operation::Host(id, *operation))?;
@@ -125,8 +125,7 @@ impl<W: World> Engine<'_, '_, W> {
     }
 
     fn start(&mut self, id: BrokerId, intent: Intent, was_stopped: bool) -> Result<(), Failure> {
-        let status =
-            self.wait_for_service(id, "its process has not exited yet", |node| !node.needs_stop_for(intent.setup))?;
+        let status = self.wait_for_service(id, |node| !node.needs_stop_for(intent.setup))?;
         let node = &self.procedure.nodes[&id];
         // Kubernetes starts the next pod without being asked.
         if (was_stopped || status.process == Process::None) && node.runs_in(intent.setup) {
@@ -138,14 +137,17 @@ impl<W: World> Engine<'_, '_, W> {
     fn wait_for_service(
         &mut self,
         id: BrokerId,
-        reason: &str,
         is_ready: impl Fn(&NodeStatus) -> bool,
     ) -> Result<NodeStatus, Failure> {
         let name = self.procedure.node_name(id);
         self.wait(self.options.timeout, |world| {
             let node = world.inspect(&[id])?[&id];
-            let is_ready = node.process != Process::Changing && is_ready(&node);
-            if is_ready { Ok(node) } else { Err(Failure::NotYet(format!("{name}: {reason}"))) }
+            let reason = match node.process {
+                Process::Changing => "its service or pod is starting or stopping",
+                _ if !is_ready(&node) => "its process has not exited yet",
+                _ => return Ok(node),
+            };
+            Err(Failure::NotYet(format!("{name}: {reason}")))
         })
     }
 

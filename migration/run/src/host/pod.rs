@@ -5,6 +5,7 @@
 use std::{
     collections::BTreeMap,
     fs,
+    net::Ipv4Addr,
     path::{Path, PathBuf},
 };
 
@@ -28,7 +29,11 @@ use crate::protocol::{Assignment, Job, KRAFT_FILE, Launch, POD_LOG_DIR, PodFacts
 
 const LAUNCH_FILE: &str = "launch.json";
 /// Start scripts add to these. The other variables of the process come from the StatefulSet, or belong to the original image.
-const SAVED_VARIABLES: [&str; 2] = ["KAFKA_OPTS", "KAFKA_HEAP_OPTS"];
+const SAVED_VARIABLES: [&str; 6] =
+    ["JMX_PORT", "KAFKA_HEAP_OPTS", "KAFKA_JMX_OPTS", "KAFKA_OPTS", "KRB5_CONFIG", "SSL_CERT_FILE"];
+/// Where Debian and Red Hat keep the certificate authorities that are trusted without a truststore.
+const CA_FILES: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
+const KERBEROS_FILE: &str = "/etc/krb5.conf";
 const ADDRESS_KEYS: [&str; 4] = ["listeners", "advertised.listeners", "host.name", "advertised.host.name"];
 
 fn find_broker() -> Result<Option<NodeProcess>, HostError> {
@@ -53,7 +58,8 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     let temporary = tempfile::tempdir_in(&dir).map_err(HostError::at(&dir))?;
     let is_check = matches!(task, Task::Check(_));
     let mut saved = SavedFiles::new(&facts, if is_check { temporary.path() } else { &dir }.join("original"));
-    let mut launch = if runs_original { save_settings(&facts, &mut saved)? } else { read_launch(&dir)? };
+    let mut warnings: Vec<String> = Vec::new();
+    let mut launch = if runs_original { save_settings(&facts, &mut saved, &mut warnings)? } else { read_launch(&dir)? };
     if runs_original && !is_check {
         write_scripts(&assignment, &launch)?;
     }
@@ -62,7 +68,7 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     launch.environment = own.chain(launch.environment).collect();
     launch.environment.insert("TMPDIR".to_owned(), temporary.path().display().to_string());
     let mut output = service_user::enter_environment(Box::new(Job { assignment, launch, setup, task }))?;
-    output.warnings.extend(saved.warning());
+    output.warnings.extend(warnings.into_iter().chain(saved.warning()));
     Ok(output)
 }
 
@@ -84,7 +90,11 @@ fn write_scripts(assignment: &Assignment, launch: &Launch) -> Result<(), HostErr
     replace_file(&assignment.node_dir().join(LAUNCH_FILE), json(launch).to_string(), Access::Private)
 }
 
-fn save_settings(facts: &PodFacts, saved: &mut SavedFiles<'_>) -> Result<Launch, HostError> {
+fn save_settings(
+    facts: &PodFacts,
+    saved: &mut SavedFiles<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Launch, HostError> {
     let Some(broker) = find_broker()? else {
         return refuse("its container has no running broker. Wait for it, or check container in the inventory");
     };
@@ -103,16 +113,11 @@ fn save_settings(facts: &PodFacts, saved: &mut SavedFiles<'_>) -> Result<Launch,
     let mut text = String::new();
     for (key, value) in settings {
         check_setting(facts, key, value.trim())?;
+        warnings.extend(address_warning(key, value));
         text += &property_line(key, &saved.redirect(value)?);
     }
     check_log_dirs(facts, &text)?;
-    // Java 17 does not start with Java 8's options for the GC log.
-    let mut environment: BTreeMap<String, String> = [("LOG_DIR", POD_LOG_DIR), ("KAFKA_GC_LOG_OPTS", "")]
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .into();
-    for (name, value) in launch.environment.iter().filter(|(name, _)| SAVED_VARIABLES.contains(&name.as_str())) {
-        environment.insert(name.clone(), saved.redirect(value)?);
-    }
+    let environment = save_environment(facts, &launch, saved)?;
     Ok(Launch {
         working_dir: "/".into(),
         environment,
@@ -121,6 +126,43 @@ fn save_settings(facts: &PodFacts, saved: &mut SavedFiles<'_>) -> Result<Launch,
         libraries_dir: None,
         ..launch
     })
+}
+
+fn save_environment(
+    facts: &PodFacts,
+    launch: &Launch,
+    saved: &mut SavedFiles<'_>,
+) -> Result<BTreeMap<String, String>, HostError> {
+    let mut variables = launch.environment.clone();
+    variables.retain(|name, _| SAVED_VARIABLES.contains(&name.as_str()));
+    // The broker uses these files of its image without naming them.
+    if let Some(file) = CA_FILES.iter().find(|file| Path::new(file).is_file()) {
+        variables.entry("SSL_CERT_FILE".to_owned()).or_insert_with(|| (*file).to_owned());
+    }
+    let options = variables.entry("KAFKA_OPTS".to_owned()).or_default();
+    if Path::new(KERBEROS_FILE).is_file() && !options.contains("-Djava.security.krb5.conf=") {
+        *options += &format!(" -Djava.security.krb5.conf={KERBEROS_FILE}");
+    }
+    for value in variables.values_mut() {
+        // Java's default is the address of the present pod.
+        let is_outdated = |word: &str| {
+            word.strip_prefix("-Djava.rmi.server.hostname=")
+                .is_some_and(|host| facts.changing_addresses.iter().any(|it| it == host))
+        };
+        *value = saved.redirect(&value.split(' ').filter(|word| !is_outdated(word)).collect::<Vec<_>>().join(" "))?;
+    }
+    variables.insert("LOG_DIR".to_owned(), POD_LOG_DIR.to_owned());
+    // Java 17 does not start with Java 8's options for the GC log.
+    variables.insert("KAFKA_GC_LOG_OPTS".to_owned(), String::new());
+    Ok(variables)
+}
+
+/// A node's public address cannot be told from that of a load balancer.
+fn address_warning(key: &str, value: &str) -> Option<String> {
+    let address =
+        value.split(['/', ':']).find_map(|part| part.parse::<Ipv4Addr>().ok().filter(|it| !it.is_loopback()))?;
+    key.starts_with("advertised.")
+        .then(|| format!("It will keep advertising {address}, also on another Kubernetes node."))
 }
 
 fn check_setting(facts: &PodFacts, key: &str, value: &str) -> Result<(), HostError> {
@@ -147,7 +189,7 @@ fn check_log_dirs(facts: &PodFacts, settings: &str) -> Result<(), HostError> {
         |dir: &PathBuf| dir.canonicalize().iter().chain([dir]).all(|path| facts.volume_of(path) == Volume::Persistent);
     match file.log_dirs.iter().chain(&metadata_dir).find(|dir| !is_persistent(dir)) {
         Some(dir) => refuse(format!(
-            "its log directory {} is not on a volume claim, and would be lost with the pod",
+            "its log directory {} is not on the pod's own volume claim, and could be lost with the pod",
             dir.display()
         )),
         None => Ok(()),
@@ -170,7 +212,7 @@ mod tests {
         for dirs in
             ["", "log.dirs=/claim/a,/claim/scratch/b", "log.dir=/claimed", "log.dirs=/claim/a\nmetadata.log.dir=/m"]
         {
-            assert!(check(dirs).unwrap_err().to_string().contains("would be lost"), "{dirs}");
+            assert!(check(dirs).unwrap_err().to_string().contains("could be lost"), "{dirs}");
         }
     }
 

@@ -33,6 +33,13 @@ const NOT_COPIED: [&str; 15] = [
     "WATCHDOG_PID",
     "WATCHDOG_USEC",
 ];
+/// A pod's script is written before it has the new image, and a deployment tool may restore the old one.
+const FIND_KAFKA_4: &str = r#"for jar in "$home"/libs/kafka_*-[0-3].*.jar "$home"/share/java/kafka/kafka_*-[0-7].*.jar; do
+    if [ -e "$jar" ]; then echo "This image has $jar, and not Apache Kafka 4."; exit 1; fi
+done
+script=$home/bin/kafka-server-start
+[ -e "$script" ] || script=$script.sh
+"#;
 
 /// None for the original setup.
 pub fn name(setup: Setup) -> Option<&'static str> {
@@ -122,8 +129,10 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         environment(assignment, launch, setup).iter().map(|(name, value)| format!("export {name}={}\n", quoted(value))),
     );
     let program = match apache_home(assignment, setup) {
-        // The script is written before the pod has that installation, which may be Confluent's.
-        Some(home) if assignment.host.service == Service::Pod => word(&home.join("bin/kafka-server-start")) + "*",
+        Some(home) if assignment.host.service == Service::Pod => {
+            text += &format!("home={}\n{FIND_KAFKA_4}", word(home));
+            "\"$script\"".to_owned()
+        }
         Some(home) => word(&apache_script(home, "kafka-server-start")),
         None => format!("{} server", word(&assignment.host.kedge)),
     };

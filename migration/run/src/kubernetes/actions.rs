@@ -133,8 +133,33 @@ impl StatefulSet {
         let seconds = self.workload.inventory.stop_timeout_seconds.unwrap_or(DEFAULT_STOP_TIMEOUT_SECONDS);
         match lifecycle(pod, &self.workload.container) {
             Lifecycle::Terminating => Ok(()),
-            _ => self.kubectl.delete(pod, json!({"gracePeriodSeconds": seconds})),
+            Lifecycle::Running(_) => self.kubectl.delete(pod, json!({"gracePeriodSeconds": seconds})),
+            // There is no broker to wait for, and an init container may ignore the signal.
+            Lifecycle::Starting | Lifecycle::Failed(_) => self.kubectl.delete(pod, json!({})),
         }
+    }
+
+    /// A pod that has failed with a reverted or a wrong template never gets another one by itself, and the cluster may not answer
+    /// without it.
+    pub(super) fn repair_template(&self) -> Result<Option<String>, Failure> {
+        let mut snapshot = self.snapshot(&self.ids())?;
+        let wanted = snapshot.wanted_template(&self.workload)?;
+        let is_stuck = |(id, pod): &(&BrokerId, &Value)| {
+            matches!(lifecycle(pod, &self.workload.container), Lifecycle::Failed(_))
+                && snapshot.stored.nodes.get(id).is_none_or(|node| !node.is_restarting)
+                && !(is_up_to_date(&snapshot.set, pod) && self.workload.starts_the_same(snapshot.template(), &wanted))
+        };
+        let stuck: Vec<Value> = snapshot.pods.iter().filter(is_stuck).map(|(_, pod)| pod.clone()).collect();
+        if snapshot.stored.nodes.is_empty() || (stuck.is_empty() && snapshot.is_manual()) {
+            return Ok(None);
+        }
+        self.configure(&mut snapshot)?;
+        let mut message = format!("{} has the template and the update strategy of this plan again.", self.name);
+        for pod in &stuck {
+            self.delete(pod)?;
+            message += &format!(" The failed pod {} was replaced.", text(&pod["metadata"]["name"]));
+        }
+        Ok(Some(message + " Pause the tool that deploys it, wait until the pods are ready, and repeat the command."))
     }
 
     /// A rolling update would restart pods with another template without any check, so the strategy stays while there is one.

@@ -1,6 +1,6 @@
 //! Checks the StatefulSet, the operator's rights, the images and every broker before a pod is deleted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::steps::Setup;
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     hosts::in_parallel,
-    protocol::{Check, Task, TaskOutput},
+    protocol::{Check, JavaNeeds, Task, TaskOutput},
     world::Failure,
 };
 
@@ -51,10 +51,21 @@ impl StatefulSet {
             let targets = steady().filter(|(id, _)| is_missing[id]);
             in_parallel(targets, |id| self.in_pod(id, |shell| kedge.write(shell, directory)))?;
         }
-        in_parallel(steady(), |id| {
+        let mut outputs = in_parallel(steady(), |id| {
             self.check_entrypoint(&snapshot, id)?;
             self.perform_in(&snapshot, id, Task::Check(check))
-        })
+        })?;
+        for (_, output) in outputs.iter_mut().filter(|(id, _)| is_missing[id]) {
+            output
+                .warnings
+                .push(format!("For the checks, each pod has got a copy of Kedge in {}.", directory.display()));
+        }
+        let inventory = &self.workload.inventory;
+        if inventory.kafka_4_image.is_some() {
+            let needs: BTreeSet<&JavaNeeds> = outputs.values().map(|output| &output.java).collect();
+            needs.into_iter().try_for_each(|it| trial.check_kafka_4(&inventory.kafka_4_home.to_string_lossy(), it))?;
+        }
+        Ok(outputs)
     }
 
     fn check_requirements(&self, snapshot: &Snapshot) -> Result<(), Failure> {

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use super::{
     kubectl::{Kubectl, Shell},
-    objects::{Lifecycle, items, lifecycle, named, text, volume_kind},
+    objects::{Lifecycle, is_provided, items, lifecycle, named, text},
     template::{KEDGE_IN_IMAGE, User, WAIT_FOR_SIGNAL, Workload},
 };
 use crate::{
     host::script::parse_apache_version,
-    protocol::{VERSION, Volume},
+    protocol::{JavaNeeds, VERSION},
     world::Failure,
 };
 
@@ -34,7 +34,14 @@ const CONTAINER_FIELDS: [&str; 5] = ["env", "envFrom", "imagePullPolicy", "secur
 /// The agents of `KAFKA_OPTS` are not in this pod. The JVM repeats the options from its environment, which may contain passwords.
 const PRINT_KAFKA_VERSION: &str = r#"script=$1/bin/kafka-server-start
 [ -e "$script" ] || script=$script.sh
-KAFKA_OPTS= KAFKA_HEAP_OPTS=-Xmx128m KAFKA_LOG4J_OPTS= KAFKA_GC_LOG_OPTS= LOG_DIR=/dev/shm "$script" --version 2>&1 | sed '/Picked up /d'"#;
+KAFKA_OPTS=$2 KAFKA_HEAP_OPTS=-Xmx128m KAFKA_LOG4J_OPTS= KAFKA_GC_LOG_OPTS= LOG_DIR=/dev/shm "$script" --version 2>&1 | sed '/Picked up /d'"#;
+/// A jar lists the names of its files uncompressed.
+const PRINT_MISSING_CLASSES: &str = r#"home=$1
+shift
+IFS=:
+for class; do
+    grep -qsF "$(echo "$class" | tr . /).class" "$home"/libs/*.jar "$home"/share/java/*/*.jar $CLASSPATH || echo "$class"
+done"#;
 
 pub(super) struct TrialPod<'a> {
     kubectl: &'a Kubectl,
@@ -53,11 +60,15 @@ fn manifest(workload: &Workload, template: &Value, user: User) -> Value {
     common["command"] = json!(["/bin/sh", "-c", WAIT_FOR_SIGNAL]);
     common["resources"] =
         json!({"requests": {"cpu": "50m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "512Mi"}});
+    // Without the init containers, such a file would be missing, and Kubernetes would mount a directory over it.
+    let is_generated = |it: &Value| {
+        it.get("subPath").is_some() && !is_provided(named(&template["spec"]["volumes"], text(&it["name"])))
+    };
+    common["volumeMounts"] = items(&common["volumeMounts"]).iter().filter(|it| !is_generated(it)).cloned().collect();
     let mut volumes: Vec<Value> = Vec::new();
     for name in items(&common["volumeMounts"]).iter().map(|mount| text(&mount["name"])) {
         let own = named(&template["spec"]["volumes"], name);
-        let volume =
-            if volume_kind(own) == Volume::Provided { own.clone() } else { json!({"name": name, "emptyDir": {}}) };
+        let volume = if is_provided(own) { own.clone() } else { json!({"name": name, "emptyDir": {}}) };
         if !volumes.contains(&volume) {
             volumes.push(volume);
         }
@@ -79,7 +90,7 @@ fn manifest(workload: &Workload, template: &Value, user: User) -> Value {
 }
 
 impl<'a> TrialPod<'a> {
-    /// Succeeds if the images start, and have the right versions.
+    /// Succeeds if the images start, and Kedge's has the right version.
     pub(super) fn start(
         kubectl: &'a Kubectl,
         workload: &Workload,
@@ -96,16 +107,26 @@ impl<'a> TrialPod<'a> {
         }
         if workload.inventory.kafka_4_image.is_some() {
             trial.wait_for(KAFKA_4)?;
-            let home = workload.inventory.kafka_4_home.to_string_lossy();
-            let output = trial.shell(KAFKA_4).text(PRINT_KAFKA_VERSION, &[&home])?;
-            if !matches!(parse_apache_version(&output), Some((4.., _))) {
-                return Err(Failure::Failed(format!(
-                    "Check kafka4.image and kafka4.home in the inventory. They must have Apache Kafka 4. With the brokers' \
-                     variables, kafka-server-start --version has printed:\n{output}"
-                )));
-            }
         }
         Ok(trial)
+    }
+
+    pub(super) fn check_kafka_4(&self, home: &str, needs: &JavaNeeds) -> Result<(), Failure> {
+        let shell = self.shell(KAFKA_4);
+        let output = shell.text(PRINT_KAFKA_VERSION, &[home, &needs.options.join(" ")])?;
+        if !matches!(parse_apache_version(&output), Some((4.., _))) {
+            return Err(Failure::Failed(format!(
+                "Check kafka4.image and kafka4.home in the inventory. They must have Apache Kafka 4, and its Java must accept \
+                 the brokers' options. kafka-server-start --version has printed:\n{output}"
+            )));
+        }
+        let arguments: Vec<&str> = [home].into_iter().chain(needs.classes.iter().map(String::as_str)).collect();
+        match shell.text(PRINT_MISSING_CLASSES, &arguments)?.as_str() {
+            "" => Ok(()),
+            missing => Err(Failure::Failed(format!(
+                "kafka4.image lacks these classes. Add their jars to it, or remove them from the brokers' settings:\n{missing}"
+            ))),
+        }
     }
 
     fn shell(&self, container: &'static str) -> Shell<'_> {

@@ -13,7 +13,7 @@ use crate::{protocol::VERSION, world::Failure};
 
 const WRAPPER: &str = "kedge.sh";
 /// Prints `installed`, the log directory that would contain the copy, or nothing.
-const LOOK: &str = r#"if [ -x "$1" ]; then echo installed; exit; fi
+const LOOK: &str = r#"if "$1" --version >/dev/null 2>&1; then echo installed; exit; fi
 dir=$1
 while [ -n "$dir" ]; do
     if [ -e "$dir/meta.properties" ]; then echo "$dir"; exit; fi

@@ -60,20 +60,33 @@ pub(super) fn lifecycle(pod: &Value, container: &str) -> Lifecycle {
     }
 }
 
-pub(super) fn volume_kind(volume: &Value) -> Volume {
-    let is_one_of = |sources: &[&str]| sources.iter().any(|source| volume.get(source).is_some());
-    if is_one_of(&["persistentVolumeClaim"]) {
-        Volume::Persistent
-    } else if is_one_of(&["secret", "configMap", "projected", "downwardAPI", "csi", "hostPath"]) {
-        Volume::Provided
-    } else {
-        Volume::Temporary
+/// Whether Kubernetes gives every pod the content of this volume.
+pub(super) fn is_provided(volume: &Value) -> bool {
+    let sources = ["secret", "configMap", "projected", "downwardAPI", "csi", "hostPath"];
+    sources.iter().any(|source| volume.get(source).is_some())
+}
+
+fn volume_kind(pod: &Value, name: &str) -> Volume {
+    let volume = named(&pod["spec"]["volumes"], name);
+    match volume["persistentVolumeClaim"]["claimName"].as_str() {
+        Some(claim) if claim == format!("{name}-{}", text(&pod["metadata"]["name"])) => Volume::Persistent,
+        // All pods share this claim.
+        Some(_) => Volume::Provided,
+        None if is_provided(volume) => Volume::Provided,
+        None => Volume::Temporary,
     }
+}
+
+/// This includes those that an admission webhook has added.
+pub(super) fn has_sidecars(pod: &Value) -> bool {
+    let spec = &pod["spec"];
+    items(&spec["containers"]).len() > 1
+        || items(&spec["initContainers"]).iter().any(|it| it["restartPolicy"] == "Always")
 }
 
 pub(super) fn pod_facts(pod: &Value, container: &str) -> PodFacts {
     let spec = &pod["spec"];
-    let mount = |it: &Value| (text(&it["mountPath"]).into(), volume_kind(named(&spec["volumes"], text(&it["name"]))));
+    let mount = |it: &Value| (text(&it["mountPath"]).into(), volume_kind(pod, text(&it["name"])));
     let mounts: BTreeMap<PathBuf, Volume> =
         items(&named(&spec["containers"], container)["volumeMounts"]).iter().map(mount).collect();
     let addresses = [&pod["status"]["podIP"], &pod["status"]["hostIP"], &spec["nodeName"]];

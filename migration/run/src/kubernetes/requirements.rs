@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     inventory::Inventory,
-    objects::{is_up_to_date, items, named, pod_facts, text},
+    objects::{has_sidecars, is_up_to_date, items, named, pod_facts, text},
     snapshot::Snapshot,
     template::Workload,
 };
@@ -59,13 +59,13 @@ pub(super) fn obstacles(workload: &Workload, snapshot: &Snapshot, service: &Valu
             "It sets no command. Set entrypoint in the inventory to the command of its image.".to_owned(),
         ),
         (
-            items(&original["spec"]["containers"]).len() > 1 && inventory.stop_timeout_seconds.is_none(),
+            snapshot.pods.values().any(has_sidecars) && inventory.stop_timeout_seconds.is_none(),
             "A sidecar that ignores SIGTERM would keep its pod from restarting. Set stop.timeout.seconds in the inventory to more \
              than a broker needs to shut down.".to_owned(),
         ),
         (
             !snapshot.pods.values().all(is_persistent),
-            format!("{} is not on a volume claim. Set directory in the inventory.", directory.display()),
+            format!("{} is not on a volume claim of the pod's own. Set directory in the inventory.", directory.display()),
         ),
         (
             is_untouched && !snapshot.pods.values().all(|pod| is_up_to_date(&snapshot.set, pod)),

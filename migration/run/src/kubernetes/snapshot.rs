@@ -34,9 +34,14 @@ impl Snapshot {
         }
     }
 
+    /// Whether Kubernetes leaves the restarts to the run.
+    pub(super) fn is_manual(&self) -> bool {
+        self.set["spec"]["updateStrategy"]["type"] == "OnDelete"
+    }
+
     /// Whether every pod would start its intended setup, and Kubernetes restarts none by itself.
     pub(super) fn is_configured(&self, workload: &Workload) -> Result<bool, Failure> {
-        let is_manual = self.stored.nodes.is_empty() || self.set["spec"]["updateStrategy"]["type"] == "OnDelete";
+        let is_manual = self.stored.nodes.is_empty() || self.is_manual();
         Ok(is_manual && workload.starts_the_same(self.template(), &self.wanted_template(workload)?))
     }
 

@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{host::script, protocol::POD_LOG_DIR, world::Failure};
 
-const ANNOTATION: &str = "kedge-run";
+/// The original command may contain a password, and log collectors copy annotations.
+const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";
 const POD_VARIABLE: &str = "KEDGE_RUN_POD";
 /// Set where the image has Kedge, which then takes the place of the copy on the volume.
 pub(super) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
@@ -40,7 +41,7 @@ pub(super) struct User {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Annotation {
+struct Record {
     setups: Setups,
     original_container: Map<String, Value>,
     original_grace_period: Value,
@@ -54,14 +55,31 @@ pub(super) struct Workload {
     pub broker_port: u16,
 }
 
-fn annotation(template: &Value) -> Result<Option<Annotation>, Failure> {
-    let parsed = template["metadata"]["annotations"][ANNOTATION].as_str().map(serde_json::from_str).transpose();
-    parsed.map_err(|_| Failure::Failed(format!("The annotation {ANNOTATION} of the brokers' pods is damaged.")))
+fn record_text(template: &Value) -> Option<&str> {
+    items(&template["spec"]["containers"]).iter().find_map(|it| named(&it["env"], RECORD_VARIABLE)["value"].as_str())
+}
+
+fn record(template: &Value) -> Result<Option<Record>, Failure> {
+    let parsed = record_text(template).map(serde_json::from_str).transpose();
+    parsed.map_err(|_| Failure::Failed(format!("The variable {RECORD_VARIABLE} of the brokers' pods is damaged.")))
 }
 
 /// Whether a run has changed this template, or the template of this pod.
 pub(super) fn is_changed(template: &Value) -> bool {
-    !template["metadata"]["annotations"][ANNOTATION].is_null()
+    record_text(template).is_some()
+}
+
+/// The lifecycle hooks are written for the original broker, and may wait for its Java process or its port.
+fn limit_hooks_to_original(container: &mut Value, setups: &Setups) {
+    let pods: Vec<String> =
+        setups.iter().filter(|(_, it)| **it == Setup::Original).map(|(pod, _)| quoted(pod)).collect();
+    let guard =
+        json!(["/bin/sh", "-c", format!("case \"${POD_VARIABLE}\" in {}) exec \"$@\" ;; esac", pods.join("|")), "sh"]);
+    for hook in ["postStart", "preStop"] {
+        if let Some(command) = container.pointer_mut(&format!("/lifecycle/{hook}/exec/command")) {
+            *command = [items(&guard), items(command)].concat().into();
+        }
+    }
 }
 
 /// Kubernetes stores neither null nor an empty list.
@@ -101,12 +119,12 @@ impl Workload {
             .ok_or_else(|| Failure::Failed(format!("The StatefulSet no longer has the container {}.", self.container)))
     }
 
-    /// What a pod runs. A deployment tool may have restored the command and left the annotation.
+    /// What a pod runs. A deployment tool may have restored the command and left the record.
     pub(super) fn setup_of(&self, pod: &Value) -> Result<Setup, Failure> {
         let name = text(&pod["metadata"]["name"]);
         let has_launcher = text(&self.container(pod)["command"][2]).contains(POD_VARIABLE);
-        Ok(match annotation(pod)? {
-            Some(annotation) if has_launcher => annotation.setups.get(name).copied().unwrap_or(Setup::Stopped),
+        Ok(match record(pod)? {
+            Some(record) if has_launcher => record.setups.get(name).copied().unwrap_or(Setup::Stopped),
             _ => Setup::Original,
         })
     }
@@ -114,27 +132,22 @@ impl Workload {
     /// The template without the changes of a run. The operator's changes of other fields stay.
     pub(super) fn original(&self, template: &Value) -> Result<Value, Failure> {
         let mut template = template.clone();
-        let Some(annotation) = annotation(&template)? else { return Ok(template) };
+        let Some(record) = record(&template)? else { return Ok(template) };
         let container = self.container_mut(&mut template)?;
-        for (key, value) in annotation.original_container {
+        for (key, value) in record.original_container {
             set(container, &key, value);
         }
-        remove_named(container, "env", &[POD_VARIABLE, BINARY_VARIABLE]);
+        remove_named(container, "env", &[POD_VARIABLE, BINARY_VARIABLE, RECORD_VARIABLE]);
         remove_named(container, "volumeMounts", &[LOG_VOLUME]);
         remove_named(&mut template["spec"], "volumes", &[LOG_VOLUME]);
-        set(&mut template["spec"], GRACE_PERIOD, annotation.original_grace_period);
-        let metadata = &mut template["metadata"];
-        set(&mut metadata["annotations"], ANNOTATION, Value::Null);
-        if metadata["annotations"] == json!({}) {
-            set(metadata, "annotations", Value::Null);
-        }
+        set(&mut template["spec"], GRACE_PERIOD, record.original_grace_period);
         Ok(template)
     }
 
     pub(super) fn with_setups(&self, template: &Value, setups: &Setups, user: User) -> Result<Value, Failure> {
         let mut template = self.original(template)?;
         let original = self.container(&template);
-        let annotation = Annotation {
+        let record = Record {
             setups: setups.clone(),
             original_container: REPLACED_FIELDS.iter().map(|key| ((*key).to_owned(), original[key].clone())).collect(),
             original_grace_period: template["spec"][GRACE_PERIOD].clone(),
@@ -143,10 +156,10 @@ impl Workload {
         self.set_program(container, setups);
         self.set_probes(container);
         user.apply_to(container);
+        push(&mut container["env"], json!({"name": RECORD_VARIABLE, "value": json!(record).to_string()}));
         push(&mut container["volumeMounts"], json!({"name": LOG_VOLUME, "mountPath": POD_LOG_DIR}));
         push(&mut template["spec"]["volumes"], json!({"name": LOG_VOLUME, "emptyDir": {}}));
-        template["spec"][GRACE_PERIOD] = annotation.original_grace_period.as_u64().max(Some(GRACE_SECONDS_MIN)).into();
-        template["metadata"]["annotations"][ANNOTATION] = json!(annotation).to_string().into();
+        template["spec"][GRACE_PERIOD] = record.original_grace_period.as_u64().max(Some(GRACE_SECONDS_MIN)).into();
         Ok(template)
     }
 
@@ -157,6 +170,7 @@ impl Workload {
             let command = container.get("command").cloned().unwrap_or_else(|| json!(self.inventory.entrypoint));
             let words = [items(&command), items(&container["args"])].concat();
             set(container, "args", words.into());
+            limit_hooks_to_original(container, setups);
         } else {
             set(container, "args", Value::Null);
             set(container, "lifecycle", Value::Null);

@@ -37,6 +37,7 @@ fn example(lines: &str) -> (Workload, Snapshot) {
         "name": "kafka",
         "image": "kafka:2",
         "args": ["two words", "$(POD)"],
+        "lifecycle": {"preStop": {"exec": {"command": ["printf", "stop"]}}},
         "livenessProbe": {"exec": {"command": ["pgrep", "java"]}},
         "readinessProbe": {"exec": {"command": ["jps"]}, "periodSeconds": 7},
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
@@ -115,6 +116,10 @@ fn each_pod_starts_its_own_program() {
     assert_eq!(start("my-kafka-1").stdout, b"kedge");
     assert_eq!(start("my-kafka-2").stdout, b"[two words][$(POD)]");
     assert!(!start("my-kafka-11").status.success());
+
+    let hook: Vec<&str> = items(&container["lifecycle"]["preStop"]["exec"]["command"]).iter().map(text).collect();
+    let stop = |pod| Command::new(hook[0]).args(&hook[1..]).env("KEDGE_RUN_POD", pod).output().unwrap().stdout;
+    assert_eq!(["my-kafka-1", "my-kafka-2"].map(stop), [&b""[..], b"stop"]);
 }
 
 #[test]
@@ -143,5 +148,18 @@ fn all_obstacles_are_reported_at_once() {
     assert_eq!(obstacles.len(), 3, "{obstacles:?}");
     for (obstacle, words) in obstacles.iter().zip(["Parallel", "publishNotReadyAddresses", "entrypoint"]) {
         assert!(obstacle.contains(words), "{obstacle}");
+    }
+}
+
+#[test]
+fn a_claim_that_all_pods_share_and_an_injected_sidecar_are_obstacles() {
+    let (workload, mut snapshot) = example("");
+    for (claim, policy, count) in [("data-my-kafka-1", "", 3), ("data", "", 4), ("data", "Always", 5)] {
+        let mut pod = snapshot.template().clone();
+        pod["metadata"]["name"] = "my-kafka-1".into();
+        pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]);
+        pod["spec"]["initContainers"] = json!([{"restartPolicy": policy}]);
+        snapshot.pods.insert(1, pod);
+        assert_eq!(requirements::obstacles(&workload, &snapshot, &json!({})).unwrap().len(), count);
     }
 }

@@ -87,15 +87,24 @@ impl Cluster {
         PODS.into_iter().filter(|pod| processes(pod).replace('\0', " ").contains(words)).collect()
     }
 
-    fn replace_pods(&self, pods: &[&str]) {
-        self.kubectl(&format!("delete pod {}", pods.join(" ")));
-        self.page.succeed(&format!("kubectl wait --for=condition=Ready --timeout=150s pod {}", pods.join(" ")));
+    fn wait_until_in_sync(&self) {
+        self.page.succeed(&format!("kubectl wait --for=condition=Ready --timeout=150s pod {}", PODS.join(" ")));
         all_in_sync(BOOTSTRAP);
+    }
+
+    fn restart(&self, pod: &str) {
+        self.kubectl(&format!("delete pod {pod}"));
+        self.wait_until_in_sync();
+    }
+
+    fn restart_into_failure(&self, pod: &str) {
+        self.kubectl(&format!("delete pod {pod}"));
+        self.page.succeed(&format!("kubectl get pod {pod} | grep CrashLoopBackOff"));
     }
 
     fn assert_works_without_zookeeper(&self, program: &str) {
         self.kubectl("delete statefulset zookeeper --cascade=foreground");
-        self.replace_pods(&PODS[..1]);
+        self.restart(PODS[0]);
         assert_eq!(self.pods_running(program), PODS);
         create_in_sync(BOOTSTRAP, "afterwards", (3, 3), &[]);
         self.script(
@@ -147,9 +156,17 @@ fn a_stateful_set_goes_back_and_then_to_apache_4() {
         assert_eq!(cluster.kubectl("get events --field-selector reason=Killing -o name").matches("/kafka-").count(), 1);
 
         // Each pod returns with its own program.
-        cluster.replace_pods(&[first]);
-        cluster.replace_pods(&[PODS.into_iter().find(|pod| *pod != first).unwrap()]);
+        cluster.restart(first);
+        let other = PODS.into_iter().find(|pod| *pod != first).unwrap();
+        cluster.restart(other);
         assert_eq!(cluster.pods_running("kedge server"), [first]);
+
+        // A pod that has failed with someone else's template gets the plan's again.
+        let change = r#"[{"op": "add", "path": "/spec/template/spec/containers/0/args", "value": ["false"]}]"#;
+        cluster.kubectl(&format!("patch statefulset kafka --type json -p '{change}'"));
+        cluster.restart_into_failure(other);
+        cluster.script("run", 3, &format!("The failed pod {other} was replaced"));
+        cluster.wait_until_in_sync();
 
         cluster.script("run --approve other-brokers", 5, "--approve finalize");
         cluster.script("run --back", 0, "original program");
@@ -178,8 +195,7 @@ fn a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start() {
 
         let [first] = cluster.pods_running("kedge server")[..] else { panic!("one broker runs Kedge") };
         cluster.kubectl(&format!("exec {first} -- rm /data/kedge-run/files/migration.properties"));
-        cluster.kubectl(&format!("delete pod {first}"));
-        cluster.page.succeed(&format!("kubectl get pod {first} | grep CrashLoopBackOff"));
+        cluster.restart_into_failure(first);
         cluster.script("run --back", 0, "original program");
 
         cluster.script("run --approve other-brokers,finalize", 0, COMPLETE);

@@ -40,7 +40,7 @@ pub(super) struct RealWorld<'a> {
     args: &'a RunArgs,
     procedure: &'a Procedure,
     pub screen: &'a mut Screen,
-    hosts: Box<dyn Hosts>,
+    pub hosts: Box<dyn Hosts>,
     commands: Commands<'a>,
     cluster: Cluster<'a>,
     runtime: Runtime,
@@ -133,9 +133,11 @@ impl<'a> RealWorld<'a> {
         if self.procedure.route == Route::Offline {
             ids.iter().try_for_each(|id| self.task(*id, Task::DeleteBundle).map(drop))?;
         }
-        let mut text = "The migration is complete, and the cluster no longer uses ZooKeeper. Your configuration management must keep \
-            these start commands, or adopt them (\"After the migration\" in docs/run.md):"
-            .to_owned();
+        let mut text = format!(
+            "The migration is complete, and the cluster no longer uses ZooKeeper. Your configuration management must keep \
+             these start commands, or adopt them (\"After the migration\" in {}):",
+            self.hosts.manual()
+        );
         for (id, node) in self.inspect(&ids)? {
             let assignment = &self.hosts.assignments()[&id];
             let command = script::path(assignment, node.setup())

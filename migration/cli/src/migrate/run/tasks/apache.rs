@@ -9,17 +9,25 @@ use kedge_tools::ToolError;
 
 const JVM_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// Whether a JVM option claims a port, a file or memory that the running broker has.
+fn is_taken(option: &str) -> bool {
+    let starts = ["-javaagent", "-agentlib", "-Dcom.sun.management", "-Xms", "-Xlog", "-XX:+AlwaysPreTouch"];
+    starts.iter().any(|start| option.starts_with(start))
+}
+
+/// The options that a later Java may reject. Unlike system properties, they contain no password.
+pub(super) fn tuning_options(job: &Job) -> Vec<String> {
+    let values = ["KAFKA_HEAP_OPTS", "KAFKA_OPTS"].into_iter().filter_map(|name| job.launch.environment.get(name));
+    let options = values.flat_map(|value| value.split_whitespace());
+    options.filter(|option| option.starts_with("-X") && !is_taken(option)).map(str::to_owned).collect()
+}
+
 fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) -> Result<String, ToolError> {
     let mut variables = script::environment(&job.assignment, &job.launch, setup);
     // The running broker has the ports of JMX and of the agents, the log files, and most of the memory.
     for name in ["JMX_PORT", "KAFKA_JMX_OPTS", "KAFKA_DEBUG", "KAFKA_LOG4J_OPTS", "KAFKA_GC_LOG_OPTS"] {
         variables.remove(name);
     }
-    let is_taken = |word: &&str| {
-        ["-javaagent", "-agentlib", "-Dcom.sun.management", "-Xms", "-Xlog", "-XX:+AlwaysPreTouch"]
-            .iter()
-            .any(|it| word.starts_with(it))
-    };
     for (_, options) in variables.iter_mut().filter(|(name, _)| name.ends_with("_OPTS") || name.ends_with("_OPTIONS")) {
         *options = options.split_whitespace().filter(|word| !is_taken(word)).collect::<Vec<_>>().join(" ");
     }

@@ -38,8 +38,10 @@ pub(super) fn check(
     }
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
         match (script::apache_home(assignment, setup), &file) {
-            // The driver has tried the image.
-            (Some(_), _) if assignment.host.service == Service::Pod => {}
+            // Only the driver can try the image.
+            (Some(_), _) if assignment.host.service == Service::Pod => {
+                output.java.options = apache::tuning_options(job)
+            }
             (Some(home), _) => apache::check_installation(job, setup, home)?,
             (None, Some(file)) => check_with_kedge(job, file)?,
             (None, None) => {}
@@ -73,7 +75,13 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
         }
     }
     if assignment.setups.contains(&Setup::Apache4) {
-        let problems = converted_file::problems(file.review(&kraft_properties::own_jaas_sections()));
+        let review = file.review(&kraft_properties::own_jaas_sections());
+        // Each class is followed by its place.
+        output
+            .java
+            .classes
+            .extend(review.plugin_classes.iter().filter_map(|it| Some(it.split_once(" (")?.0.to_owned())));
+        let problems = converted_file::problems(review);
         report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)?;
     }
     // A broker that ran Kedge from the start is still untouched when ZooKeeper has been retired.

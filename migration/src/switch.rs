@@ -3,7 +3,7 @@
 //! `kedge_metadata_store::membership` says when a change is due. If it has problems, the broker keeps the source that it has.
 
 use kedge_metadata_state::{
-    BrokerId, Image, TopicId,
+    BrokerId, Image, PartitionId, TopicId,
     image::{ConfigResourceType, ZkMigrationState},
 };
 use kedge_metadata_store::{
@@ -123,8 +123,15 @@ fn choose_source(evidence: BootEvidence) -> Boot {
 /// and directories may well differ.
 ///
 /// `copied` is the log's image at the end of the copy, if the broker saw it. What the copy had and `after` lacks was deleted under the
-/// quorum since, which a broker that switches late has to follow.
-pub fn problems(broker_id: BrokerId, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<Problem> {
+/// quorum since, which a broker that switches late has to follow. `is_unwritten` says whether the broker has a log for a partition
+/// that has never had a record.
+pub fn problems(
+    broker_id: BrokerId,
+    before: &Image,
+    copied: Option<&Image>,
+    after: &Image,
+    is_unwritten: impl Fn(&str, PartitionId) -> bool,
+) -> Vec<Problem> {
     let mut replicas = Vec::new();
     let mut leader_epochs = Vec::new();
     let is_deleted = |topic_id: &TopicId| {
@@ -132,9 +139,13 @@ pub fn problems(broker_id: BrokerId, before: &Image, copied: Option<&Image>, aft
             && !after.topics.by_id.contains_key(topic_id)
     };
     for topic in before.topics.by_id.values().filter(|topic| !is_deleted(&topic.topic_id)) {
+        let is_hidden = before.sidecar.topic_deletions.contains(&topic.topic_id);
         for (partition_id, partition) in &topic.partitions {
             let name = format!("{}-{partition_id}", topic.name);
             match after.topics.partition(&topic.topic_id, *partition_id) {
+                // When a broker returns during a topic's deletion, Apache Kafka's controller can create the replicas again that the
+                // others have already deleted.
+                None if is_hidden && is_unwritten(&topic.name, *partition_id) => {}
                 None if partition.replicas.contains(&broker_id) => match after.topics.by_name.get(&topic.name) {
                     Some(other) if *other != topic.topic_id => {
                         replicas.push(format!("{name} (topic ID {} becomes {other})", topic.topic_id));
@@ -180,7 +191,7 @@ pub fn problems(broker_id: BrokerId, before: &Image, copied: Option<&Image>, aft
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{
-        Dialect, Record,
+        Dialect, Record, SidecarRecord,
         records::{MetadataRecord, PartitionRecord},
     };
 
@@ -190,7 +201,8 @@ mod tests {
     #[track_caller]
     fn check(before: &[Record], after: &[Record], expected: &[&str]) {
         let (before, after) = (image(Dialect::ZOOKEEPER, before), image(Dialect::ZOOKEEPER, after));
-        let problems: Vec<String> = problems(2, &before, None, &after).iter().map(ToString::to_string).collect();
+        let problems: Vec<String> =
+            problems(2, &before, None, &after, |_, _| false).iter().map(ToString::to_string).collect();
         assert_eq!(problems, expected);
     }
 
@@ -292,9 +304,20 @@ mod tests {
         let recreated = [&kept[..], &[topic("b", 3), partition(3, 0, 0, 0)]].concat();
         let [kept, all, recreated] = [&kept[..], &all, &recreated].map(|records| image(Dialect::ZOOKEEPER, records));
         for after in [&kept, &recreated] {
-            assert_eq!(problems(2, &all, Some(&all), after), []);
-            let lost_in_copy: Vec<_> = problems(2, &all, Some(&kept), after).iter().map(|it| it.code).collect();
+            assert_eq!(problems(2, &all, Some(&all), after, |_, _| false), []);
+            let lost_in_copy: Vec<_> =
+                problems(2, &all, Some(&kept), after, |_, _| false).iter().map(|it| it.code).collect();
             assert_eq!(lost_in_copy, [codes::SWITCH_REPLICA, codes::SWITCH_CONFIG]);
+        }
+    }
+
+    #[test]
+    fn only_an_unwritten_replica_of_a_topic_that_the_controller_no_longer_lists_may_go() {
+        let listed = [topic("a", 1), partition(1, 0, 3, 9)];
+        let hidden = [&listed[..], &[SidecarRecord::TopicDeletionQueued { topic_id: topic_id(1) }.into()]].concat();
+        let [listed, hidden, after] = [&listed[..], &hidden, &[]].map(|records| image(Dialect::ZOOKEEPER, records));
+        for (before, is_unwritten, count) in [(&hidden, true, 0), (&hidden, false, 1), (&listed, true, 1)] {
+            assert_eq!(problems(2, before, None, &after, |_, _| is_unwritten).len(), count);
         }
     }
 

@@ -39,7 +39,7 @@ use kedge_controller_shell::{
     push::{BrokerPush, DeletionFeedback},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_log::{LogManager, MetaProperties, OsFileSystem};
+use kedge_log::{LogManager, MetaProperties, OsFileSystem, TopicPartition};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
     image::{ConfigResource, SecurityImage},
@@ -139,11 +139,15 @@ impl TopicsInTree for MemberTopics {
 /// The checks of `kedge_migration` that must pass before the broker switches its metadata source.
 struct Rules {
     broker_id: BrokerId,
+    logs: Arc<LogManager>,
 }
 
 impl SwitchRules for Rules {
     fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
-        switch::problems(self.broker_id, before, copied, after).iter().map(ToString::to_string).collect()
+        let is_unwritten = |topic: &str, partition: i32| {
+            self.logs.get(&TopicPartition::new(topic, partition)).is_some_and(|log| log.log_end_offset() == 0)
+        };
+        switch::problems(self.broker_id, before, copied, after, is_unwritten).iter().map(ToString::to_string).collect()
     }
 }
 
@@ -397,7 +401,7 @@ impl Found {
             inlet: inlet.clone(),
             tree: tree.clone(),
             quorum: self.arming.quorum.subscribe(),
-            rules: Arc::new(Rules { broker_id }),
+            rules: Arc::new(Rules { broker_id, logs: self.logs.clone() }),
             remember: Arc::new(move |authority| files.remember_authority(&cluster_id, authority)),
             progress: progress.clone(),
         };

@@ -129,3 +129,36 @@ fn external_writes_to_a_topic_znode_delete_no_records() {
         assert_eq!(load.judge_log(&bootstrap, SOON).faults, [], "{topic}");
     }
 }
+
+/// Removing the znode leaves the brokers as an Apache Kafka controller does that creates a deleted topic's replica again.
+#[test]
+fn only_a_leftover_replica_with_records_keeps_a_broker_on_zookeeper() {
+    let site = TestSite::new("leftover_replicas").unwrap();
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
+    let bootstrap = subject.cluster.bootstrap();
+    for (topic, replicas) in [(TOPIC, &[1, 2, 3][..]), ("written", &[1])] {
+        create_on_brokers(&bootstrap, topic, replicas, &[]);
+        wait_for_full_isr(&bootstrap, topic, SOON);
+    }
+    drop(produce(&subject.cluster, &Host::loopback(), "written"));
+    let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
+    for path in [&format!("brokers/topics/{TOPIC}"), "brokers/topics/written", "controller"] {
+        zookeeper.shell(&["deleteall", &format!("{CHROOT}/{path}")]).unwrap().success().unwrap();
+    }
+    for broker in &subject.cluster.brokers {
+        let is_hidden = || {
+            all_topics(&broker.bootstrap())
+                .is_ok_and(|it| it.topics.iter().all(|topic| topic.name.as_deref() != Some(TOPIC)))
+        };
+        wait_for("the new controller's metadata", is_hidden);
+    }
+
+    subject.order("start");
+    subject.cluster.brokers[0].process.wait_for_log_line(&["(1): written-0"], SOON).unwrap();
+    wait_for("the other brokers", || subject.status().is_ok_and(|it| it.brokers_on_the_log() == (2, 3)));
+    assert!(segment(&subject.cluster.brokers[0].config, "written", 0).is_some());
+    subject.cluster.brokers[0].stop();
+    subject.cluster.brokers[0].restart();
+    subject.wait_until_brokers_are(true, SOON);
+    create_and_use(&subject.cluster);
+}

@@ -304,7 +304,7 @@ impl Model {
             }),
         };
         if source == Authority::KRaft
-            && let Some(problem) = switch::problems(broker.id, &process.image, None, &image).first()
+            && let Some(problem) = switch::problems(broker.id, &process.image, None, &image, |_, _| false).first()
         {
             return Err(Violation::SwitchRefused { broker_id: broker.id, problem: problem.to_string() });
         }

@@ -254,7 +254,9 @@ impl World {
             }
             (Authority::ZooKeeper, true) => {
                 let copied = log.rules().then_some(&log.image_at_copy_end);
-                if let Some(problem) = switch::problems(broker_id, &process.image, copied, &log.image).first() {
+                if let Some(problem) =
+                    switch::problems(broker_id, &process.image, copied, &log.image, |_, _| false).first()
+                {
                     return Err(format!("broker {broker_id} cannot switch: {problem}"));
                 }
                 process.image = log.image;

@@ -30,7 +30,7 @@ use super::{
 /// How a cluster gets to KRaft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// It stays on ZooKeeper.
+    /// It stays on ZooKeeper, or is left to `kedge migrate run`.
     None,
     /// It is created in KRaft mode.
     KRaft,

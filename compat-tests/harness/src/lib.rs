@@ -3,6 +3,7 @@
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`conductor`] runs one with crashes. [`load`] runs clients whose records the oracle of `kedge_compat_tests` checks. [`chaos`] and
 //! [`matrix`] run the fault schedules and the compatibility matrix, and [`apache_tests`] runs Apache Kafka's own tests.
+//! [`hooked`] lets `kedge migrate run` manage the nodes.
 //! A test acts on a cluster with [`tools`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are
 //! started by `kedge_real_parts`.
 
@@ -18,6 +19,7 @@ pub mod disk;
 pub mod dynamic_quorum;
 pub mod guard;
 pub mod handover;
+pub mod hooked;
 pub mod large_walk;
 pub mod link;
 pub mod load;
@@ -35,6 +37,7 @@ pub mod partitions;
 pub mod recorder;
 pub mod recovery;
 pub mod requests;
+pub mod restart_watch;
 pub mod secured;
 pub mod shares;
 pub mod shown;

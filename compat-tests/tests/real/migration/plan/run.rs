@@ -1,20 +1,25 @@
 //! `kedge migrate run` with the hook driver. `long_systemd` tests the other driver.
 
-mod hooked;
+mod apache_cluster;
 #[cfg(feature = "long")]
 mod long;
 
 use std::fs;
 
-use kedge_harness::{SOON, load::Load, topics::create_on_the_wire};
-use kedge_real_parts::{ClassPath, KedgeProcess};
+use kedge_harness::{
+    SOON,
+    hooked::{self, APPROVE_ALL, Hooked},
+    load::Load,
+    topics::create_on_the_wire,
+};
+use kedge_real_parts::{ClassPath, KedgeProcess, ZooKeeperEnsemble};
 use serde_json::Value;
 
-use self::hooked::{APPROVE_ALL, Hooked, OVERRIDE};
+use self::apache_cluster::OVERRIDE;
 
 /// Stops ZooKeeper, and uses the cluster.
-fn assert_migrated(cluster: &mut Hooked) {
-    cluster.zookeeper.stop_all().unwrap();
+fn assert_migrated(cluster: &Hooked, mut zookeeper: ZooKeeperEnsemble) {
+    zookeeper.stop_all().unwrap();
     create_on_the_wire(&cluster.bootstrap, "afterwards", (1, 1), &[]).unwrap().unwrap();
     let configs = cluster.tool("configs --describe --all --broker 1").success().unwrap();
     assert!(configs.contains(OVERRIDE), "{configs}");
@@ -50,7 +55,7 @@ fn assert_mistakes_change_nothing(cluster: &Hooked) {
 
 #[test]
 fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
-    let mut cluster = Hooked::start(ClassPath::Kafka2_0_0, 2, &[1], "--to kedge");
+    let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka2_0_0, 2, &[1], "--to kedge");
     let original = fs::read(cluster.path("server 1.properties")).unwrap();
     KedgeProcess::run(&cluster.site, ["migrate", "run", "plan"], SOON).unwrap().success().unwrap();
     assert!(!cluster.path("run state").exists());
@@ -66,6 +71,6 @@ fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     cluster.run("--back", 3, "ends at the step finalize");
     assert_eq!(cluster.starts(1) + cluster.starts(2), 4);
     assert_eq!(fs::read(cluster.path("server 1.properties")).unwrap(), original);
-    assert_migrated(&mut cluster);
+    assert_migrated(&cluster, zookeeper);
     assert_nothing_is_lost(&cluster, load);
 }

@@ -6,28 +6,22 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::wait_for;
-use kedge_real_parts::ManagedProcess;
+use kedge_harness::{
+    builder::{ClusterBuilder, Route},
+    cluster::{Shape, node_id},
+    hooked::RUN_TIME,
+    topics::{create_in_sync, create_on_brokers},
+    wait_for,
+};
+use kedge_real_parts::{Properties, TestSite};
 
-use super::{hooked::RUN_TIME, *};
-
-fn start_run(cluster: &Hooked, options: &str) -> ManagedProcess {
-    // Each process appends to this log.
-    fs::write(cluster.site.log_file("run"), "").unwrap();
-    KedgeProcess::start(
-        &cluster.site,
-        "run",
-        cluster.run_arguments(&format!("--json {options}")),
-        cluster.site.directory(),
-    )
-    .unwrap()
-}
+use super::*;
 
 /// Kills the run at each event that no earlier run has reached, and repeats it. An event precedes and follows every action.
 fn run_with_kills(cluster: &Hooked, options: &str, exit_code: i32) {
     let mut seen = BTreeSet::new();
     loop {
-        let mut run = start_run(cluster, options);
+        let mut run = cluster.start_run(options);
         let began = Instant::now();
         loop {
             let status = run.exit_status();
@@ -56,11 +50,6 @@ fn run_with_kills(cluster: &Hooked, options: &str, exit_code: i32) {
     }
 }
 
-fn assert_on_apache_4(cluster: &mut Hooked, ids: &[i32]) {
-    assert!(ids.iter().all(|id| cluster.command_line(*id).contains("4.4.0")));
-    assert_migrated(cluster);
-}
-
 fn assert_original(cluster: &Hooked, brokers: &[i32], controllers: &[i32]) {
     assert!(brokers.iter().all(|id| cluster.command_line(*id).contains("kafka.Kafka\0server ")));
     assert!(controllers.iter().all(|id| cluster.pid(*id).is_none()));
@@ -68,7 +57,7 @@ fn assert_original(cluster: &Hooked, brokers: &[i32], controllers: &[i32]) {
 
 #[test]
 fn the_route_combined_survives_a_kill_at_every_event() {
-    let mut cluster = Hooked::start(ClassPath::Kafka3_9_2, 3, &[1, 2, 3], "--route combined");
+    let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka3_9_2, 3, &[1, 2, 3], "--route combined");
     let load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 20);
     run_with_kills(&cluster, "--approve other-brokers --until migrate", 0);
     run_with_kills(&cluster, "--back", 0);
@@ -88,26 +77,28 @@ fn the_route_combined_survives_a_kill_at_every_event() {
         features.lines().any(|line| line.contains("transaction.version") && line.contains("FinalizedVersionLevel: 2")),
         "{features}"
     );
-    assert_on_apache_4(&mut cluster, &[1, 2, 3]);
+    cluster.assert_on_apache_4();
+    assert_migrated(&cluster, zookeeper);
     assert_nothing_is_lost(&cluster, load);
 }
 
 #[test]
 fn the_route_apache_brokers_goes_back_from_kraft_mode() {
     let controllers = [3001, 3002, 3003];
-    let mut cluster = Hooked::start(ClassPath::Kafka3_9_2, 2, &controllers, "");
+    let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka3_9_2, 2, &controllers, "");
     let load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 20);
     cluster.run("--approve other-brokers,kraft-brokers", 5, "--approve finalize");
     cluster.run("--back", 0, "original program");
     assert_original(&cluster, &[1, 2], &controllers);
     cluster.run(APPROVE_ALL, 0, "The migration is complete");
-    assert_on_apache_4(&mut cluster, &[1, 2, 3001, 3002, 3003]);
+    cluster.assert_on_apache_4();
+    assert_migrated(&cluster, zookeeper);
     assert_nothing_is_lost(&cluster, load);
 }
 
 #[test]
 fn the_route_kedge_meets_a_second_run_a_slow_stop_and_a_failed_broker() {
-    let mut cluster = Hooked::start(ClassPath::Kafka0_11_0_3, 2, &[3001], "--route kedge");
+    let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka0_11_0_3, 2, &[3001], "--route kedge");
     let load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 20);
     cluster.run("", 3, "--accept-downtime");
 
@@ -116,7 +107,7 @@ fn the_route_kedge_meets_a_second_run_a_slow_stop_and_a_failed_broker() {
     hooked::write_script(&slow_hook, r#"[ "$1" = stop ] || exec "$(dirname "$0")/hook" "$@""#);
     let inventory = cluster.append("plan/inventory.properties", &format!("hook={}", slow_hook.display()));
     let pids = [1, 2].map(|id| cluster.pid(id));
-    let mut first = start_run(&cluster, "--accept-downtime --wait-timeout 20");
+    let mut first = cluster.start_run("--accept-downtime --wait-timeout 20");
     first.wait_for_log_line(&["has not exited yet"], RUN_TIME).unwrap();
     cluster.run("--back --wait-timeout 2", 3, "another run");
     assert_eq!(first.wait_for_exit(SOON).unwrap().code(), Some(3));
@@ -133,13 +124,14 @@ fn the_route_kedge_meets_a_second_run_a_slow_stop_and_a_failed_broker() {
     cluster.run("--back", 0, "original program");
     assert_original(&cluster, &[1, 2], &[3001]);
     cluster.run(&format!("--accept-downtime {APPROVE_ALL}"), 0, "The migration is complete");
-    assert_on_apache_4(&mut cluster, &[1, 2, 3001]);
+    cluster.assert_on_apache_4();
+    assert_migrated(&cluster, zookeeper);
     assert_nothing_is_lost(&cluster, load);
 }
 
 #[test]
 fn the_offline_route_survives_a_kill_at_every_event() {
-    let mut cluster = Hooked::start(ClassPath::Kafka2_0_0, 2, &[1, 2, 3001], "--route offline");
+    let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka2_0_0, 2, &[1, 2, 3001], "--route offline");
     let mut load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 100);
     load.wait_for_more(200, SOON);
     load.stop_producers(SOON);
@@ -154,6 +146,55 @@ fn the_offline_route_survives_a_kill_at_every_event() {
     run_with_kills(&cluster, APPROVE_ALL, 0);
     cluster.run("--back", 3, "ends at the step start-kraft");
     assert_eq!([1, 2, 3001].map(|id| cluster.starts(id)), [2, 2, 1]);
-    assert_on_apache_4(&mut cluster, &[1, 2, 3001]);
+    cluster.assert_on_apache_4();
+    assert_migrated(&cluster, zookeeper);
     assert_eq!(load.judge_log(&cluster.bootstrap, SOON).faults, []);
+}
+
+/// The nodes that a run has stopped before it waited for any of them to be in sync.
+fn restart_batches(cluster: &Hooked, options: &str) -> Vec<Vec<i64>> {
+    let events: Vec<Value> = cluster.events(options).inspect(|event| println!("{event}")).collect();
+    let stopped = |events: &[Value]| -> Vec<i64> {
+        events.iter().filter(|it| it["event"] == "stopping").map(|it| it["node_id"].as_i64().unwrap()).collect()
+    };
+    events.split(|event| event["event"] == "ready").map(stopped).filter(|batch| !batch.is_empty()).collect()
+}
+
+/// Brokers 1 and 2 are in one rack. They restart twice, and share a partition only the second time.
+fn restart_by_rack(options: &str) {
+    let site = TestSite::new("by_rack").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 4 };
+    let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
+    let builder =
+        ClusterBuilder::new(&site, Route::None, shape).properties(&properties).unarmed().each_broker(|config| {
+            let rack = ["a", "a", "b", "c"][node_id(&config) as usize - 1];
+            config.with("broker.rack", rack)
+        });
+    let subject = builder.prepare();
+    let mut cluster = Hooked::new(&site, &subject.cluster.bootstrap());
+    cluster.install_apache(ClassPath::Kafka3_9_2);
+    (1..).zip(&subject.cluster.brokers).for_each(|(id, broker)| cluster.adopt(id, &broker.process));
+    // Each partition gets one replica in each rack.
+    create_in_sync(&cluster.bootstrap, "orders", (8, 3), &[]);
+    let mut load = Load::start(&site, &cluster.bootstrap, "orders", 1, 20);
+    load.wait_for_more(20, SOON);
+    cluster.plan(&subject.connect, (3001..).zip(subject.controllers.split(',')), "--route kedge");
+
+    let options = format!("--by-rack --approve finalize --until replace-brokers {options}");
+    assert_eq!(restart_batches(&cluster, &options), [vec![1, 2], vec![3], vec![4]]);
+    create_on_brokers(&cluster.bootstrap, "shared", &[1, 2, 3], &[]);
+    assert_eq!(restart_batches(&cluster, &format!("--back {options}")), [[1], [2], [3], [4]]);
+    assert_eq!([1, 2, 3, 4].map(|id| cluster.starts(id)), [2; 4]);
+    load.wait_for_more(20, SOON);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+}
+
+#[test]
+fn brokers_of_a_rack_restart_together_unless_they_share_a_partition() {
+    restart_by_rack("--no-canary");
+}
+
+#[test]
+fn the_canary_does_not_keep_a_rack_from_restarting_together() {
+    restart_by_rack("");
 }

@@ -10,6 +10,9 @@
 #   scripts/demo.sh --apache-brokers migrates Apache Kafka 3.9 brokers under Kedge controllers, and ends on Apache Kafka 4.4 too
 #   scripts/demo.sh --offline        stops Apache Kafka 2.0, converts it in place, and starts Apache Kafka 4.4; it writes no report
 #
+# The migrations use kedge migrate plan and kedge migrate run, with the example hook. Only the undo and the rollback after it are single
+# commands. --to-apache and --apache-brokers also print how much time the runs have added to the restarts.
+#
 # The demo writes a report as HTML and JSON. KEDGE_REPORT sets its path, without the extension. The exit code is 0 only if no record was
 # lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
 # connection unexpectedly.

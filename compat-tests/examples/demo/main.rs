@@ -1,9 +1,9 @@
 //! The demos, which `scripts/demo.sh` sets up and runs. Each runs one scenario on a real cluster, and exits with 0 only if nothing was
 //! lost. Begin with `migration`, the default.
 
-mod apache_brokers;
 mod migration;
 mod offline;
+mod overhead;
 mod spread;
 mod to_apache;
 
@@ -45,8 +45,8 @@ fn main() -> ExitCode {
     let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
     match Arguments::parse() {
         Arguments { spread: true, .. } => spread::run(say),
-        Arguments { to_apache: true, .. } => to_apache::run(say),
-        Arguments { apache_brokers: true, .. } => apache_brokers::run(say),
+        Arguments { to_apache: true, .. } => to_apache::run(&to_apache::KEDGE_BROKERS, say),
+        Arguments { apache_brokers: true, .. } => to_apache::run(&to_apache::APACHE_BROKERS, say),
         Arguments { offline: true, .. } => offline::run(say),
         Arguments { partitions, combined, .. } => migration::run(partitions, combined, say),
     }

@@ -2,7 +2,7 @@
 //! restart, roll back, migrate again and finalize. ZooKeeper is then stopped, and the cluster returns to a new, empty ensemble. The exit
 //! code is 0 only if the report's checks pass.
 //!
-//! `scripts/demo.sh` runs it.
+//! `scripts/demo.sh` runs it. `kedge migrate run` takes every step up to the finalization.
 
 use std::{process::ExitCode, time::Instant};
 
@@ -10,13 +10,14 @@ use kedge_compat_tests::report::Scenario;
 use kedge_harness::{
     SOON,
     builder::{ClusterBuilder, Route},
-    cluster::Shape,
+    cluster::{FIRST_CONTROLLER_ID, Shape},
+    hooked::{Hooked, show_event},
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
     partitions::{Producer, Topics, metadata, poll},
     recorder::Recorder,
     shown::{self, RECORDS_PER_PHASE, show},
-    topics::{create_on_the_wire, wait_for_full_isr},
+    topics::wait_for_full_isr,
     walk::walk,
 };
 use kedge_real_parts::{Properties, TestSite};
@@ -32,23 +33,23 @@ const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::Say) -> ExitCode {
     let n_partitions = partitions.map_or(TOPICS * PARTITIONS_PER_TOPIC, |count| count as usize);
     let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), is_combined, &say);
+    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), &say);
     let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
     let bootstrap = subject.cluster.bootstrap();
-    // The canary would create it later, after the recorder has listed the topics.
-    create_on_the_wire(&bootstrap, "__kedge_canary", (SHAPE.n_brokers as i32, 3), &[]).unwrap().unwrap();
+    shown::create_canary_topic(&bootstrap);
     let load = shown::load(&site, &bootstrap, &topics, &say);
+    let (plan, admin_address) = write_plan(&subject, is_combined, &say);
 
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
-    if is_combined {
-        recorder.phase("the brokers become the voters");
-        subject.add_voters().success().unwrap();
-        recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");
-    }
+    recorder.phase(if is_combined { "the brokers become the voters" } else { "the controllers start" });
+    let options = if is_combined { "--until prepare" } else { "--until start-controllers" };
+    say(&format!("kedge migrate run {options}"));
+    plan.events(options).for_each(|event| show_event(&event, say));
+    recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");
+    // The run would do this only when it migrates, and the dashboard should show the time before that too.
     subject.command("monitor", &["--canary", "on", "--guard-rails", "on"]).success().unwrap();
-    let node = subject.cluster.controllers.first().unwrap_or(&subject.cluster.brokers[0]);
-    say(&format!("Dashboard: http://{}/ui", node.admin_address()));
-    walk(&mut recorder, &mut subject, RECORDS_PER_PHASE);
+    say(&format!("Dashboard: http://{admin_address}/ui"));
+    walk(&mut recorder, &mut subject, Some(&plan), RECORDS_PER_PHASE);
     let name = format!("{}-migration", shown::report_name(REPORT).display());
     subject.command("report", &["--out", &name]).success().unwrap();
     say("Stopping the clients, and checking that every acknowledged record can be read");
@@ -60,24 +61,33 @@ pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::S
     exit_code
 }
 
-/// Starts ZooKeeper, the brokers and any separate controllers, and creates the topics for the load.
-fn prepare(
-    site: &TestSite,
-    n_topics: usize,
-    is_combined: bool,
-    say: &impl Fn(&str),
-) -> (MigrationCluster, Vec<String>) {
-    let extra = Properties::new().with("min.insync.replicas", 2);
-    let subject = match is_combined {
-        true => ClusterBuilder::new(site, Route::Combined, SHAPE)
-            .properties(&extra.with("zookeeper.session.timeout.ms", 18_000))
-            .prepare(),
-        false => MigrationCluster::prepare_unarmed(site, SHAPE, &extra),
-    };
-    say(match is_combined {
-        true => "Started 3 ZooKeeper servers and 3 Kedge brokers in ZooKeeper mode",
-        false => "Started 3 ZooKeeper servers, 3 Kedge brokers in ZooKeeper mode and 3 Kedge controllers",
-    });
+/// Returns the plan, and the admin address of a voter.
+fn write_plan(subject: &MigrationCluster, is_combined: bool, say: &impl Fn(&str)) -> (Hooked, String) {
+    let cluster = &subject.cluster;
+    let mut plan = Hooked::new(&cluster.site, &cluster.bootstrap());
+    (1..).zip(&cluster.brokers).for_each(|(id, broker)| plan.adopt(id, &broker.process));
+    let first_voter = if is_combined { 1 } else { FIRST_CONTROLLER_ID };
+    let options = if is_combined { "--route combined --to kedge" } else { "--route kedge --to kedge" };
+    say(&format!("kedge migrate plan {options}"));
+    plan.plan(&subject.connect, (first_voter..).zip(subject.controllers.split(',')), options);
+    if is_combined {
+        return (plan, cluster.brokers[0].admin_address().to_owned());
+    }
+    let mut admin_address = String::new();
+    for id in plan.voters.keys() {
+        admin_address = format!("127.0.0.1:{}", cluster.site.next_port());
+        // On a busy machine, a shorter session could expire.
+        let lines = format!("kedge.admin.listen={admin_address}\nbroker.session.timeout.ms=30000");
+        plan.append(&format!("plan/controller-{id}.properties"), &lines);
+    }
+    (plan, admin_address)
+}
+
+/// Starts ZooKeeper and the brokers, and creates the topics for the load.
+fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (MigrationCluster, Vec<String>) {
+    let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
+    let subject = ClusterBuilder::new(site, Route::None, SHAPE).properties(&properties).unarmed().prepare();
+    say("Started 3 ZooKeeper servers and 3 Kedge brokers in ZooKeeper mode");
     let bootstrap = subject.cluster.bootstrap();
     let began = Instant::now();
     let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);

@@ -1,12 +1,19 @@
-//! Three Apache Kafka 2.0 brokers on ZooKeeper are stopped, converted, and started as Apache Kafka 4.4 on the same directories. It
-//! prints the commands' output, and fails if a record or a committed offset is missing afterwards.
+//! `kedge migrate run` stops three Apache Kafka 2.0 brokers on ZooKeeper, converts them, and starts Apache Kafka 4.4 on the same
+//! directories. The demo fails if a record or a committed offset is missing afterwards.
 //!
 //! `scripts/demo.sh --offline` runs it.
 
-use std::{process::ExitCode, time::Instant};
+use std::{process::ExitCode, time::Duration};
 
-use kedge_harness::{offline::OfflineCluster, topics::all_in_sync};
+use kedge_harness::{
+    cluster::CHROOT,
+    hooked::{APPROVE_ALL, Hooked, show_event},
+    offline::OfflineCluster,
+    recorder::now_ms,
+    topics::all_in_sync,
+};
 use kedge_real_parts::{ClassPath, TestSite};
+use serde_json::Value;
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 
@@ -18,27 +25,23 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let (records, offsets) = cluster.counts();
     say(&format!("Wrote {records} records in the formats v0, v1 and v2, and committed {offsets} offsets"));
 
-    say("== kedge migrate offline plan, on broker 1");
-    let plan = cluster.run("plan", 1, &[]);
-    assert_eq!(plan.exit_code(), Some(2), "{plan:?}");
-    print!("{}", plan.stdout);
+    say("== kedge migrate plan --route offline");
+    let mut plan = Hooked::new(&site, &cluster.bootstrap());
+    plan.install_apache(ClassPath::Kafka2_0_0);
+    (1..).zip(&mut cluster.brokers).for_each(|(id, broker)| plan.adopt(id, broker.process()));
+    let addresses = cluster.voters.split(',').map(|voter| voter.split_once('@').unwrap().1);
+    plan.plan(&cluster.zookeeper.connect_string(CHROOT), BROKERS.into_iter().zip(addresses), "--route offline");
 
-    say("== Stopping the brokers");
-    let stopped = Instant::now();
-    cluster.stop_brokers();
-    let converting = Instant::now();
-    for (verb, id) in [("export", 1)].into_iter().chain(BROKERS.map(|id| ("adopt", id))) {
-        say(&format!("== kedge migrate offline {verb} --execute, on broker {id}"));
-        let output = cluster.run(verb, id, &[]).success().unwrap();
-        // The rest of the output repeats the plan, which was printed above.
-        output.lines().skip_while(|line| !line.starts_with("done")).for_each(|line| println!("{line}"));
-    }
-    let conversion = converting.elapsed();
-
-    say("== Starting Apache Kafka 4.4 on the same directories");
-    let _nodes = cluster.start_apache(ClassPath::Kafka4_4_0, &BROKERS);
+    say("== kedge migrate run");
+    let events: Vec<Value> = plan.events(APPROVE_ALL).inspect(|event| show_event(event, say)).collect();
     all_in_sync(&cluster.bootstrap());
-    let downtime = stopped.elapsed();
+    let began_ms = |step: &str| events.iter().find(|event| event["step"] == step).unwrap()["at_ms"].as_u64().unwrap();
+    let downtime = Duration::from_millis(now_ms() - began_ms("stop-brokers"));
+    let conversion = Duration::from_millis(began_ms("start-kraft") - began_ms("export"));
+    let from_check = events.iter().skip_while(|event| event["step"] != "check-brokers");
+    let mut check = from_check.take_while(|event| event["step"] != "stop-brokers");
+    assert!(check.any(|event| event["event"] == "warning"), "the check must warn about the old topics");
+    plan.assert_on_apache_4();
     cluster.zookeeper.stop_all().unwrap();
     say("All replicas are in sync, and ZooKeeper is stopped");
     cluster.assert_nothing_is_lost();

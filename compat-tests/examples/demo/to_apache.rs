@@ -1,108 +1,202 @@
-//! Under load, three Apache Kafka 2.0 brokers on ZooKeeper are replaced with Kedge, migrate to KRaft, and end as Apache Kafka 4 with its
-//! features upgraded. Each broker restarts twice. The exit code is 0 only if the report's checks pass.
+//! Under load, `kedge migrate run` takes three Apache Kafka brokers from ZooKeeper to Apache Kafka 4.4, and leaves no Kedge process.
+//! The exit code is 0 only if the report's checks pass.
 //!
-//! `scripts/demo.sh --to-apache` runs it.
+//! One run could do it all. The demo stops it with `--until`, to measure each phase and to make its own checks in between.
 
 use std::process::ExitCode;
 
 use kedge_harness::{
-    Kedge, SOON,
+    SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{CHROOT, Shape},
-    handover::Handover,
+    cluster::{FIRST_CONTROLLER_ID, Shape},
+    hooked::{APPROVE_ALL, Hooked, show_event},
     many_topics::create_topics,
-    migration::{MigrationCluster, unarmed},
-    node::Node,
-    recorder::Recorder,
-    shown::{self, RECORDS_PER_STEP, show},
+    metadata_watch::MetadataWatch,
+    migration::MigrationCluster,
+    node::{Node, Program},
+    recorder::{Recorder, now_ms},
+    restart_watch::RestartWatch,
+    shown::{self, show},
     tools::run_tool,
     topics::all_in_sync,
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use kedge_real_parts::{ClassPath, Properties, TestSite};
+use serde_json::json;
+
+use crate::overhead::RunTimes;
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
+/// The records that each producer writes after each run.
+const RECORDS_PER_RUN: usize = 500;
 
-pub(crate) fn run(say: impl crate::Say) -> ExitCode {
-    let site = TestSite::new("to_apache").unwrap();
-    let zookeeper = ZooKeeperEnsemble::start(&site, SHAPE.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
-    say(&format!("Started ZooKeeper at {}", zookeeper.connect_string(CHROOT)));
-    // Kafka's default session timeout, so that a broker is fenced here only if it would be in production.
-    let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
-    let unstarted =
-        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).properties(&properties).configure();
-    let (mut recorder, old) = start_on_kafka_2_0(&site, &unstarted.brokers, say);
-    let brokers = replace_with_kedge(&mut recorder, &site, old);
-    let mut subject = unstarted.start_controllers(brokers).into();
-    migrate(&mut recorder, &mut subject);
-
-    let mut handover = Handover::of_cluster(subject.cluster, &subject.cluster_id, ClassPath::Kafka4_4_0);
-    delete_old_version_configs(&handover);
-    replace_with_kafka_4(&mut recorder, &mut handover);
-    shown::end_on_apache_kafka(&mut recorder, &mut handover, &say);
-    let scenario = shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
-    let recorded = recorder.end(scenario, &handover.cluster_id, &handover.bootstrap(), &[]);
-    show(&recorded, "to-apache-report", &site, &say)
+/// What differs between the demos.
+pub(crate) struct Variant {
+    name: &'static str,
+    version: ClassPath,
+    program: &'static str,
+    route: &'static str,
+    /// Each phase before the controllers are replaced, with the options of its run.
+    phases: &'static [(&'static str, &'static str, Then)],
 }
 
-fn start_on_kafka_2_0(
-    site: &TestSite,
-    configs: &[KafkaConfig],
-    say: impl Fn(&str) + 'static,
-) -> (Recorder, Vec<KafkaNode>) {
-    let start = |config| unarmed(config).with_version(ClassPath::Kafka2_0_0).start_without_waiting().unwrap();
-    let mut old: Vec<KafkaNode> = configs.iter().map(start).collect();
-    old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
-    let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
-    let topics = create_topics(site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
-    say(&format!("Started 3 Apache Kafka 2.0 brokers, and created {} partitions", TOPICS * PARTITIONS_PER_TOPIC));
-    let load = shown::load(site, &bootstrap, &topics, &say);
-    let mut recorder = Recorder::begin(site, load, &bootstrap, &[], Box::new(say));
+/// What the demo does after a run.
+enum Then {
+    Continue,
+    Verify,
+    StopZooKeeper,
+}
+
+/// `scripts/demo.sh --to-apache`: Kedge replaces the old brokers for the migration.
+pub(crate) const KEDGE_BROKERS: Variant = Variant {
+    name: "to-apache",
+    version: ClassPath::Kafka2_0_0,
+    program: "Apache Kafka 2.0",
+    route: "kedge",
+    phases: &[
+        ("Kedge replaces the brokers", "--until other-brokers", Then::Continue),
+        ("migration to KRaft", "--until migrate", Then::Verify),
+        ("finalization", "--until finalize", Then::StopZooKeeper),
+        ("Apache Kafka 4.4 replaces the brokers", "--until replace-brokers", Then::Continue),
+    ],
+};
+
+/// `scripts/demo.sh --apache-brokers`: Kedge stores no partition.
+pub(crate) const APACHE_BROKERS: Variant = Variant {
+    name: "apache-brokers",
+    version: ClassPath::Kafka3_9_2,
+    program: "Apache Kafka 3.9",
+    route: "apache-brokers",
+    phases: &[
+        ("first restart: migration mode", "--until other-brokers", Then::Continue),
+        ("migration", "--until migrate", Then::Verify),
+        ("rollback", "--back --until migrate", Then::Continue),
+        ("second migration", "--until migrate", Then::Verify),
+        ("second restart: Apache Kafka 4.4 in KRaft mode", "--until finalize", Then::StopZooKeeper),
+    ],
+};
+
+struct Demo {
+    cluster: Hooked,
+    recorder: Recorder,
+    times: RunTimes,
+}
+
+pub(crate) fn run(variant: &Variant, say: impl crate::Say) -> ExitCode {
+    let site = TestSite::new(variant.name).unwrap();
+    let (mut operator, mut brokers) = start_cluster(&site, variant.version);
+    let bootstrap = brokers.iter().map(Node::bootstrap).collect::<Vec<_>>().join(",");
+    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
+    shown::create_canary_topic(&bootstrap);
+    say(&format!("Started ZooKeeper and 3 {} brokers, and created {TOPICS} topics", variant.program));
+    let load = shown::load(&site, &bootstrap, &topics, &say);
+
+    let mut cluster = Hooked::new(&site, &bootstrap);
+    cluster.install_apache(variant.version);
+    (1..).zip(&mut brokers).for_each(|(id, broker)| cluster.adopt(id, broker.process()));
+    let options = format!("--route {} --to apache-4", variant.route);
+    say(&format!("kedge migrate plan {options}"));
+    cluster.plan(&operator.connect, (FIRST_CONTROLLER_ID..).zip(operator.controllers.split(',')), &options);
+
+    let watch = RestartWatch::start(&cluster);
+    let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], Box::new(say));
     recorder.brokers_restart();
-    recorder.phase("Apache Kafka 2.0 on ZooKeeper");
-    recorder.steady(RECORDS_PER_STEP, SOON, "");
-    (recorder, old)
+    recorder.phase(&format!("{} on ZooKeeper", variant.program));
+    recorder.steady(RECORDS_PER_RUN, SOON, "");
+    let mut demo = Demo { cluster, recorder, times: RunTimes::default() };
+    demo.migrate(variant, &mut operator);
+    demo.replace_controllers();
+    demo.upgrade_features();
+    demo.times.print(&watch.stop(), say);
+
+    say("Stopping the clients, and checking that every acknowledged record can be read");
+    let scenario = shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
+    let recorded = demo.recorder.end(scenario, &operator.cluster_id, &bootstrap, &[]);
+    show(&recorded, &format!("{}-report", variant.name), &site, &say)
 }
 
-fn replace_with_kedge(recorder: &mut Recorder, site: &TestSite, old: Vec<KafkaNode>) -> Vec<Node> {
-    recorder.phase("Kedge replaces the brokers");
-    let replace = |(number, mut node): (i32, KafkaNode)| {
-        node.stop().unwrap();
-        let kedge = Kedge::start(site, node.config().clone());
-        all_in_sync(&kedge.bootstrap());
-        recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {number} runs Kedge"));
-        Node::Kedge(kedge)
-    };
-    (1..).zip(old).map(replace).collect()
+/// Returns ZooKeeper with the operator's commands, and the brokers.
+fn start_cluster(site: &TestSite, version: ClassPath) -> (MigrationCluster, Vec<Node>) {
+    // Kafka's default session timeouts, so that a broker is fenced here only if it would be in production.
+    let properties = Properties::new()
+        .with("broker.session.timeout.ms", 9_000)
+        .with("zookeeper.session.timeout.ms", 18_000)
+        .with("min.insync.replicas", 2)
+        .with("kedge.admin.listen", "");
+    let builder = ClusterBuilder::new(site, Route::None, SHAPE).properties(&properties);
+    let mut nodes = builder.program(1..=SHAPE.n_brokers as i32, Program::Apache(version)).start_nodes();
+    let brokers = std::mem::take(&mut nodes.brokers);
+    (nodes.into(), brokers)
 }
 
-fn migrate(recorder: &mut Recorder, subject: &mut MigrationCluster) {
-    recorder.phase("migration to KRaft");
-    subject.forward();
-    recorder.steady(RECORDS_PER_STEP, SOON, "state dual");
-    let (exit_code, proof) = subject.verify();
-    recorder.verified(exit_code, proof);
-    subject.finalize();
-    subject.stop_zookeeper();
-    recorder.steady(RECORDS_PER_STEP, SOON, "state final, ZooKeeper stopped");
-}
-
-/// Kedge noted in these configs that the brokers ran Kafka 2.0. They have no effect after the migration is finalized.
-fn delete_old_version_configs(handover: &Handover) {
-    let bootstrap = handover.bootstrap();
-    for id in &handover.broker_ids {
-        let line = format!("configs --alter --broker {id} --delete-config kedge.apache.release");
-        run_tool(&handover.site, &bootstrap, &line);
+impl Demo {
+    fn run(&mut self, options: &str) {
+        self.recorder.say(&format!("kedge migrate run {options}"));
+        let began_ms = now_ms();
+        let mut events = Vec::new();
+        for event in self.cluster.events(&format!("{APPROVE_ALL} {options}")) {
+            show_event(&event, |line| self.recorder.say(line));
+            if event["event"] == "ready" {
+                // The run does not wait for the demo, so one record of each producer has to show that it has got past this restart.
+                self.recorder.steady(1, SOON, "");
+            }
+            events.push(event);
+        }
+        self.times.add(began_ms, &events);
     }
-}
 
-fn replace_with_kafka_4(recorder: &mut Recorder, handover: &mut Handover) {
-    recorder.phase("Apache Kafka 4.4 replaces the brokers");
-    handover.write_files();
-    for id in handover.broker_ids.clone() {
-        handover.replace_with_apache(id);
-        all_in_sync(&handover.config(id).bootstrap());
-        recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {id} runs Apache Kafka 4.4"));
+    fn migrate(&mut self, variant: &Variant, operator: &mut MigrationCluster) {
+        for (phase, options, then) in variant.phases {
+            self.recorder.phase(phase);
+            self.run(options);
+            all_in_sync(&self.cluster.bootstrap);
+            match then {
+                Then::Continue => {}
+                Then::Verify => {
+                    let (exit_code, proof) = operator.verify();
+                    self.recorder.verified(exit_code, proof);
+                }
+                Then::StopZooKeeper => {
+                    operator.stop_zookeeper();
+                    self.recorder.say("Stopped ZooKeeper");
+                    if variant.version == ClassPath::Kafka2_0_0 {
+                        self.delete_old_version_configs();
+                    }
+                }
+            }
+            self.recorder.steady(RECORDS_PER_RUN, SOON, "");
+        }
+    }
+
+    /// Kedge noted in these configs that the brokers ran Kafka 2.0. They have no effect after the migration is finalized.
+    fn delete_old_version_configs(&self) {
+        for id in 1..=SHAPE.n_brokers {
+            let line = format!("configs --alter --broker {id} --delete-config kedge.apache.release");
+            run_tool(&self.cluster.site, &self.cluster.bootstrap, &line);
+        }
+    }
+
+    fn replace_controllers(&mut self) {
+        self.recorder.phase("Apache Kafka 4.4 replaces the controllers");
+        let whole_watch = MetadataWatch::start(&self.cluster.bootstrap);
+        self.run("--until first-voter");
+        let handover_watch = MetadataWatch::start(&self.cluster.bootstrap);
+        self.run("--until handover");
+        let pause_ms = handover_watch.stop().longest_gap.as_millis() as u64;
+        self.recorder.figure("longest pause of metadata changes at the handover, ms", json!(pause_ms));
+        self.recorder.steady(RECORDS_PER_RUN, SOON, "Apache Kafka leads the quorum");
+        self.run("--until other-voters");
+        let watched = whole_watch.stop();
+        watched.assert_nothing_is_lost(&self.cluster.bootstrap);
+        self.recorder.handed_over(watched.fenced_brokers);
+    }
+
+    fn upgrade_features(&mut self) {
+        self.recorder.phase("Apache Kafka 4.4 with its features upgraded");
+        self.run("");
+        self.cluster.assert_on_apache_4();
+        self.cluster.assert_kedge_has_stopped_cleanly();
+        self.recorder.steady(RECORDS_PER_RUN * 4, SOON, "no Kedge process is left");
     }
 }

@@ -5,7 +5,6 @@ use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEn
 use super::{
     Kedge,
     cluster::{Shape, node_id},
-    handover::Handover,
     migration::{MigrationCluster, unarmed},
     node::{Node, Program},
     topics::all_in_sync,
@@ -127,13 +126,6 @@ impl ApacheMove {
     pub fn active_controller(&mut self) -> &mut Kedge {
         let id = wait_for("an active controller", || self.operator.status()).node_id();
         self.operator.cluster.controllers.iter_mut().find(|node| i64::from(node_id(&node.config)) == id).unwrap()
-    }
-
-    /// The finalized cluster, for the handover of its quorum.
-    pub fn into_handover(self, version: ClassPath) -> Handover {
-        let cluster = self.operator.cluster;
-        let nodes = cluster.controllers.into_iter().map(Node::Kedge).chain(self.brokers).collect();
-        Handover::of_nodes(&cluster.site, nodes, &self.operator.cluster_id, version)
     }
 }
 

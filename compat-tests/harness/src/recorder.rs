@@ -63,10 +63,15 @@ impl Recorder {
         self.began.elapsed()
     }
 
+    /// Prints a progress line.
+    pub fn say(&self, line: &str) {
+        (self.say)(line);
+    }
+
     /// Ends the present phase, if there is one, and begins another.
     pub fn phase(&mut self, name: &str) {
         self.end_phase();
-        (self.say)(&format!("== {name}"));
+        self.say(&format!("== {name}"));
         self.evidence.phases.push(Phase { name: name.to_owned(), began_ms: now_ms(), ended_ms: TimestampMs::MAX });
     }
 
@@ -116,7 +121,7 @@ impl Recorder {
 
     /// Records the result of `kedge migrate verify`.
     pub fn verified(&mut self, exit_code: i32, proof: Value) {
-        (self.say)(&format!("kedge migrate verify: exit code {exit_code}"));
+        self.say(&format!("kedge migrate verify: exit code {exit_code}"));
         self.evidence.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
     }
 
@@ -135,7 +140,7 @@ impl Recorder {
             format!("{producer} {:>3}/s, max {slowest_ms} ms", last.len())
         });
         let line = producers.chain((!more.is_empty()).then(|| more.to_owned())).collect::<Vec<_>>().join("  |  ");
-        (self.say)(&format!("   {line}"));
+        self.say(&format!("   {line}"));
     }
 
     /// Waits until every producer has `records` more acknowledged records, and prints a progress line every second.

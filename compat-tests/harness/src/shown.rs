@@ -7,15 +7,14 @@ use std::{
 
 use kedge_compat_tests::report::{Report, Scenario, figure_label, to_html};
 use kedge_real_parts::TestSite;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     SOON,
     cluster::Shape,
-    handover::Handover,
     load::{Library, Load},
-    metadata_watch::MetadataWatch,
-    recorder::{Recorded, Recorder},
+    recorder::Recorded,
+    topics::create_on_the_wire,
 };
 
 /// The rate that the report requires of each producer. The producers run a little faster.
@@ -23,8 +22,6 @@ pub const RECORDS_PER_SECOND: u32 = 200;
 const PRODUCER_RATE: u32 = 240;
 /// The records that each producer writes in each steady phase.
 pub const RECORDS_PER_PHASE: usize = 2_000;
-/// The records that each producer writes after each restart of a node.
-pub const RECORDS_PER_STEP: usize = 500;
 
 /// A scenario in which every topic is under load, and every broker has a replica of each partition.
 pub fn scenario(shape: Shape, n_topics: usize, partitions_per_topic: usize) -> Scenario {
@@ -52,25 +49,9 @@ pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&
     load
 }
 
-/// Replaces the controllers of a finalized cluster with Apache Kafka 4.4, and upgrades its features.
-pub fn end_on_apache_kafka(recorder: &mut Recorder, handover: &mut Handover, say: &impl Fn(&str)) {
-    recorder.phase("Apache Kafka 4.4 replaces the controllers");
-    let watch = MetadataWatch::start(&handover.bootstrap());
-    let (leader_id, at_start) = handover.hand_quorum_over();
-    recorder.figure(
-        "longest pause of metadata changes at the handover, ms",
-        json!(at_start.longest_gap.as_millis() as u64),
-    );
-    recorder.steady(RECORDS_PER_STEP, SOON, &format!("controller {leader_id} runs Apache Kafka and leads the quorum"));
-    handover.replace_passive_voters();
-    let watched = watch.stop();
-    watched.assert_nothing_is_lost(&handover.bootstrap());
-    recorder.handed_over(watched.fenced_brokers);
-    recorder.phase("Apache Kafka 4.4 with its features upgraded");
-    handover.upgrade_features().lines().for_each(say);
-    recorder.steady(RECORDS_PER_STEP * 4, SOON, "no Kedge process is left");
-
-    say("Stopping the clients, and checking that every acknowledged record can be read");
+/// The canary would create its topic later, after the recorder has listed the topics. The cluster must have three brokers.
+pub fn create_canary_topic(bootstrap: &str) {
+    create_on_the_wire(bootstrap, "__kedge_canary", (3, 3), &[]).unwrap().unwrap();
 }
 
 /// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether its checks passed.

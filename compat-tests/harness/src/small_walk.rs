@@ -35,7 +35,7 @@ pub fn small_walk(shape: Shape, version: ZooKeeperVersion) {
 
     let say = Box::new(|line: &str| println!("{line}"));
     let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, say);
-    walk(&mut recorder, &mut subject, RECORDS_A_PHASE);
+    walk(&mut recorder, &mut subject, None, RECORDS_A_PHASE);
     // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
     let scenario = Scenario { records_per_second: 1, ..super::shown::scenario(shape, N_TOPICS, PARTITIONS) };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);

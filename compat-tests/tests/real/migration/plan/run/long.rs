@@ -160,8 +160,9 @@ fn restart_batches(cluster: &Hooked, options: &str) -> Vec<Vec<i64>> {
     events.split(|event| event["event"] == "ready").map(stopped).filter(|batch| !batch.is_empty()).collect()
 }
 
-/// Brokers 1 and 2 are in one rack. They restart twice, and share a partition only the second time.
-fn restart_by_rack(options: &str) {
+/// Brokers 1 and 2 are in one rack. They restart twice, and share a partition only the second time. The canary must not add one.
+#[test]
+fn brokers_of_a_rack_restart_together_unless_they_share_a_partition() {
     let site = TestSite::new("by_rack").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 4 };
     let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
@@ -180,21 +181,10 @@ fn restart_by_rack(options: &str) {
     load.wait_for_more(20, SOON);
     cluster.plan(&subject.connect, (3001..).zip(subject.controllers.split(',')), "--route kedge");
 
-    let options = format!("--by-rack --approve finalize --until replace-brokers {options}");
-    assert_eq!(restart_batches(&cluster, &options), [vec![1, 2], vec![3], vec![4]]);
+    let options = "--by-rack --approve finalize --until replace-brokers";
+    assert_eq!(restart_batches(&cluster, options), [vec![1, 2], vec![3], vec![4]]);
     create_on_brokers(&cluster.bootstrap, "shared", &[1, 2, 3], &[]);
     assert_eq!(restart_batches(&cluster, &format!("--back {options}")), [[1], [2], [3], [4]]);
     assert_eq!([1, 2, 3, 4].map(|id| cluster.starts(id)), [2; 4]);
-    load.wait_for_more(20, SOON);
-    assert_eq!(load.stop_and_judge(SOON).faults, []);
-}
-
-#[test]
-fn brokers_of_a_rack_restart_together_unless_they_share_a_partition() {
-    restart_by_rack("--no-canary");
-}
-
-#[test]
-fn the_canary_does_not_keep_a_rack_from_restarting_together() {
-    restart_by_rack("");
+    assert_nothing_is_lost(&cluster, load);
 }

@@ -3,13 +3,22 @@
 use std::{
     fs::File,
     io::{self, Read as _, Seek as _, Write as _},
-    process::{self, Command},
+    process::{self, Command, Stdio},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use rustix::fs::{MemfdFlags, memfd_create};
 
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(50);
+
+/// What a program reads from its standard input.
+#[derive(Clone, Copy)]
+pub(crate) enum Input<'a> {
+    Closed(&'a [u8]),
+    /// The input does not end before the program has exited.
+    KeptOpen(&'a [u8]),
+}
 
 pub struct Output {
     /// None after a signal.
@@ -42,7 +51,7 @@ fn name(command: &Command) -> String {
 }
 
 pub fn run(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Output, ChildError> {
-    let output = run_to_end(command, input, timeout)?;
+    let output = run_to_end(command, Input::Closed(input), timeout)?;
     Ok(Output { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) })
 }
 
@@ -53,7 +62,7 @@ pub fn stdout(command: &mut Command, timeout: Duration) -> Result<String, ChildE
 }
 
 /// As [`stdout`], for output that may be binary or secret, and never becomes part of an error.
-pub(crate) fn stdout_bytes(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Vec<u8>, ChildError> {
+pub(crate) fn stdout_bytes(command: &mut Command, input: Input<'_>, timeout: Duration) -> Result<Vec<u8>, ChildError> {
     let output = run_to_end(command, input, timeout)?;
     match output.status.success() {
         true => Ok(output.stdout),
@@ -61,20 +70,24 @@ pub(crate) fn stdout_bytes(command: &mut Command, input: &[u8], timeout: Duratio
     }
 }
 
-fn run_to_end(command: &mut Command, input: &[u8], timeout: Duration) -> Result<process::Output, ChildError> {
+fn run_to_end(command: &mut Command, input: Input<'_>, timeout: Duration) -> Result<process::Output, ChildError> {
     let output = try_run(command, input, timeout).map_err(|error| ChildError::Io(name(command), error))?;
     output.ok_or_else(|| ChildError::TimedOut(name(command), timeout))
 }
 
-fn try_run(command: &mut Command, input: &[u8], timeout: Duration) -> io::Result<Option<process::Output>> {
+fn try_run(command: &mut Command, input: Input<'_>, timeout: Duration) -> io::Result<Option<process::Output>> {
     // A pipe would stay open in a server that the program has started, and a container may have no writable directory.
     let in_memory = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
     let stdout = in_memory()?;
     let stderr = in_memory()?;
-    let mut stdin = in_memory()?;
-    stdin.write_all(input)?;
-    stdin.rewind()?;
-    let mut child = command.stdin(stdin).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+    let mut child = command.stdin(Stdio::piped()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
+    let stdin = Arc::new(child.stdin.take().expect("it is piped"));
+    let (bytes, _kept_open) = match input {
+        Input::Closed(bytes) => (bytes.to_vec(), None),
+        Input::KeptOpen(bytes) => (bytes.to_vec(), Some(stdin.clone())),
+    };
+    // The timeout has to cover a program that does not read. If it has failed before that, its own message says more.
+    std::thread::spawn(move || stdin.as_ref().write_all(&bytes));
     let began = Instant::now();
     loop {
         if let Some(status) = child.try_wait()? {

@@ -134,7 +134,9 @@ impl StatefulSet {
     fn call<T: DeserializeOwned>(&self, id: BrokerId, request: &Request) -> Result<T, Failure> {
         self.in_pod(id, |shell| {
             let kedge = self.assignments[&id].host.kedge.to_string_lossy();
-            let output = shell.bytes(r#"exec "$1" migrate host"#, &[&kedge], json!(request).to_string().as_bytes())?;
+            let line = json!(request).to_string();
+            let arguments = [&*kedge, &line.len().to_string()];
+            let output = shell.bytes(r#"head -c "$2" | "$1" migrate host"#, &arguments, line.as_bytes())?;
             match String::from_utf8_lossy(&output).lines().find_map(parse_response) {
                 Some(response) => response.map_err(Failure::Failed),
                 None => Err(Failure::Unknown("the connection was lost".to_owned())),

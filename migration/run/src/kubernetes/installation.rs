@@ -22,7 +22,7 @@ done"#;
 /// A stream of `kubectl exec` can end early without an error.
 const WRITE: &str = r#"mkdir -p "${1%/*}"
 trap 'rm -f "$1.$$"' EXIT
-cat >"$1.$$"
+head -c "$2" >"$1.$$"
 [ $(wc -c <"$1.$$") -eq "$2" ]
 chmod 755 "$1.$$"
 sync "$1.$$"

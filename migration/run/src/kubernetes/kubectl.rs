@@ -9,7 +9,7 @@ use super::{
     objects::{items, text},
 };
 use crate::{
-    child::{self, ChildError},
+    child::{self, ChildError, Input},
     world::Failure,
 };
 
@@ -45,7 +45,7 @@ impl Kubectl {
         Kubectl { context: inventory.context.clone(), namespace: inventory.namespace.clone(), exec_timeout }
     }
 
-    fn call(&self, verb: &str, arguments: &[&str], input: &[u8], timeout: Duration) -> Result<Vec<u8>, Failure> {
+    fn call(&self, verb: &str, arguments: &[&str], input: Input<'_>, timeout: Duration) -> Result<Vec<u8>, Failure> {
         // With --request-timeout, kubectl would ignore the service account of its pod.
         let mut command = Command::new("kubectl");
         command.arg(verb).arg(format!("--namespace={}", self.namespace));
@@ -57,13 +57,13 @@ impl Kubectl {
     }
 
     fn send(&self, verb: &str, arguments: &[&str], body: &Value) -> Result<Value, Failure> {
-        parse(&self.call(verb, arguments, body.to_string().as_bytes(), REQUEST_TIMEOUT)?)
+        parse(&self.call(verb, arguments, Input::Closed(body.to_string().as_bytes()), REQUEST_TIMEOUT)?)
     }
 
     /// The objects that exist, by names such as `pod/kafka-0`.
     pub(super) fn get_all(&self, names: &[&str]) -> Result<BTreeMap<String, Value>, Failure> {
         let arguments = [&["--ignore-not-found", "--output=json"], names].concat();
-        let output = self.call("get", &arguments, &[], REQUEST_TIMEOUT)?;
+        let output = self.call("get", &arguments, Input::Closed(&[]), REQUEST_TIMEOUT)?;
         if output.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -111,12 +111,13 @@ impl Kubectl {
 }
 
 impl Shell<'_> {
-    /// The script is a constant, and gets every value as an argument.
+    /// The script is a constant, and gets every value as an argument. It has to know the length of its input, which stays open:
+    /// containerd can silently lose input that ends before the process has started.
     pub(super) fn bytes(&self, script: &'static str, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>, Failure> {
         let container = format!("--container={}", self.container);
         let stdin = format!("--stdin={}", !input.is_empty());
         let words = [&[self.pod, &container, &stdin, "--", "/bin/sh", "-ec", script, "sh"], arguments].concat();
-        self.kubectl.call("exec", &words, input, self.kubectl.exec_timeout)
+        self.kubectl.call("exec", &words, Input::KeptOpen(input), self.kubectl.exec_timeout)
     }
 
     pub(super) fn text(&self, script: &'static str, arguments: &[&str]) -> Result<String, Failure> {

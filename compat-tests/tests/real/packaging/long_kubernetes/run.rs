@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     fn append(&self, file: &str, lines: &str) {
-        self.kubectl(&format!("exec -i kedge-migrate -- sh -c 'cat >> {file}' <<'END'\n{lines}\nEND"));
+        self.script(&format!("cat >> {file} <<'END'\n{lines}\nEND"), 0, "");
     }
 
     /// Runs a script in the pod of the commands. Its function `run` executes the plan.

@@ -1,5 +1,8 @@
 //! The tasks of a run, as a function of its scenario, seed and duration.
 //!
+//! The engine of `kedge migrate run` chooses the route's commands and restarts: `plan` runs it on a `model` of the cluster. So the whole
+//! schedule is known before a process starts. `tasks` adds the rest, with the faults from `draw`.
+//!
 //! Each task begins on a healthy cluster. Most are rounds, which run one command under up to three overlapping faults, and end them all.
 //! Kills, pauses and partitions are combined freely, because `docs/durability.md` promises no loss under any of them. While Kedge runs
 //! several brokers and all voters, one broker may also lose or damage its records under any of these, and disks may be full or hang.
@@ -7,7 +10,9 @@
 
 mod draw;
 mod log_loss;
-mod procedure;
+mod model;
+mod plan;
+mod tasks;
 #[cfg(test)]
 mod tests;
 
@@ -18,12 +23,13 @@ use super::{
     damage::DamageKind,
     scenario::{self, Mistake, Scenario},
 };
+pub use kedge_plan::steps::Setup;
 pub use log_loss::{LogLoss, LogLosses};
 
 /// Less than the average round and its recovery take, so that the spare rounds do not run out early.
 const ROUND_TIME: Duration = Duration::from_secs(10);
 
-/// A node by its role when the round starts, so that a replay hits the same roles whoever has won the elections.
+/// A node by its role when the task starts, so that a replay hits the same roles whoever has won the elections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
     /// Broker 0 leads the quorum if the voters run on the brokers. Otherwise it is the controller of a cluster on ZooKeeper.
@@ -98,22 +104,14 @@ pub struct Step {
 }
 
 /// What a planned restart changes. Each node is stopped when `kedge migrate safe-to-restart` approves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Restart {
-    /// Kedge replaces Apache Kafka on the brokers, with the same files.
-    BrokersToKedge,
-    /// The Apache Kafka brokers get the migration settings.
-    MigrationMode,
-    /// The brokers get their files from `kedge migrate config`. Apache Kafka brokers also go to version 4.4.
-    KRaftMode,
-    /// The brokers return to the program and the file that they had before [`Self::KRaftMode`].
-    BeforeKRaftMode,
+    /// These brokers get this setup, in this order.
+    Brokers(Setup, Vec<Node>),
+    /// The released voter, or the only one, gets this setup.
+    Voter(Setup),
     /// The nodes that run the last release get the binary under test.
     NewRelease,
-    /// The released voter, or the only one, goes to Apache Kafka 4.4.
-    VoterToApache,
-    /// That voter returns to Kedge.
-    VoterToKedge,
     /// Nothing changes, and a voter whose restart is refused is left alone.
     ApprovedVoters,
 }
@@ -213,7 +211,7 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// The scenario's procedure, with further rounds if its own take less than `duration`.
+    /// The scenario's tasks, with further rounds if its own take less than `duration`.
     pub fn new(scenario: Scenario, seed: u64, duration: Duration) -> Schedule {
         Schedule::draw(scenario, seed, duration, false)
     }
@@ -226,10 +224,20 @@ impl Schedule {
     }
 
     fn draw(scenario: Scenario, seed: u64, duration: Duration, favors_data_loss: bool) -> Schedule {
-        let tasks = |n_spare_rounds| procedure::tasks(scenario, seed, n_spare_rounds, duration, favors_data_loss);
-        let n_needed = tasks(0).iter().filter(|task| matches!(task.work, Work::Round(_))).count();
+        let tasks = |n_spare_rounds| tasks::of_run(scenario, seed, n_spare_rounds, duration, favors_data_loss);
+        let needed = tasks(0);
+        let n_needed = needed.iter().filter(|task| matches!(task.work, Work::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
-        Schedule { scenario, seed, duration, favors_data_loss, tasks: tasks(n_wanted.saturating_sub(n_needed)) }
+        let tasks = if n_wanted > n_needed { tasks(n_wanted - n_needed) } else { needed };
+        Schedule { scenario, seed, duration, favors_data_loss, tasks }
+    }
+}
+
+impl Work {
+    /// The command of a round.
+    fn command(&self) -> Option<Command> {
+        let Work::Round(steps) = self else { return None };
+        steps.iter().find_map(|step| if let Action::Run(command, _) = step.action { Some(command) } else { None })
     }
 }
 
@@ -341,13 +349,11 @@ impl fmt::Display for Work {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Work::Round(_) => write!(f, "round"),
-            Work::Restart(Restart::BrokersToKedge) => write!(f, "restart the brokers on Kedge"),
-            Work::Restart(Restart::MigrationMode) => write!(f, "restart the brokers in migration mode"),
-            Work::Restart(Restart::KRaftMode) => write!(f, "restart the brokers in KRaft mode"),
-            Work::Restart(Restart::BeforeKRaftMode) => write!(f, "restart the brokers with their ZooKeeper-mode files"),
+            Work::Restart(Restart::Brokers(setup, brokers)) => {
+                write!(f, "restart {} with the setup {setup:?}", list(brokers))
+            }
+            Work::Restart(Restart::Voter(setup)) => write!(f, "restart a voter with the setup {setup:?}"),
             Work::Restart(Restart::NewRelease) => write!(f, "upgrade the Kedge nodes"),
-            Work::Restart(Restart::VoterToApache) => write!(f, "restart a voter on Apache Kafka"),
-            Work::Restart(Restart::VoterToKedge) => write!(f, "restart that voter on Kedge"),
             Work::Restart(Restart::ApprovedVoters) => write!(f, "restart each voter that safe-to-restart approves"),
             Work::RotateController => write!(f, "make each node the active controller"),
             Work::OutOfOrder(commands) => write!(f, "run out of order: {}", list(commands)),
@@ -365,7 +371,7 @@ impl fmt::Display for Work {
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "--seed={} {}", self.seed, self.scenario)?;
-        writeln!(f, "At the start of a round, the node A of each role is its active controller or leader.")?;
+        writeln!(f, "At the start of a task, the node A of each role is its active controller or leader.")?;
         for (number, Task { work, state, spare }) in (1..).zip(&self.tasks) {
             let limit = spare.map(|it| format!(" (spare, until {} s)", it.until.as_secs())).unwrap_or_default();
             writeln!(f, "{number}. {work}{limit}; then {state:?}")?;

@@ -142,7 +142,7 @@ impl<'a> Run<'a> {
         match work {
             Work::Round(steps) => return self.run_round(steps, state_before, seed),
             Work::RotateController => return self.rotate_controller(),
-            Work::Restart(restart) => self.restart(*restart)?,
+            Work::Restart(restart) => self.restart(restart)?,
             Work::OutOfOrder(commands) => commands.iter().try_for_each(|command| self.run_out_of_order(*command))?,
             Work::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
             Work::BackUp => self.back_up()?,

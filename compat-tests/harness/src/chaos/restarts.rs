@@ -9,7 +9,7 @@ use std::{
 use kedge_compat_tests::chaos::{
     checks::Anomaly,
     scenario::Mistake,
-    schedule::{Restart, State},
+    schedule::{Restart, Setup as Planned, State},
 };
 use kedge_real_parts::ClassPath;
 
@@ -28,16 +28,19 @@ const WRONG_START_LIMIT: Duration = Duration::from_secs(20);
 const WRONG_RUN_TIME: Duration = Duration::from_secs(3);
 
 impl Run<'_> {
-    pub(super) fn restart(&mut self, restart: Restart) -> Checked<()> {
+    pub(super) fn restart(&mut self, restart: &Restart) -> Checked<()> {
         match restart {
-            Restart::BrokersToKedge | Restart::MigrationMode | Restart::KRaftMode | Restart::BeforeKRaftMode => {
-                self.nodes.broker_ids().into_iter().try_for_each(|id| {
-                    let setup = self.next_broker_setup(id, restart)?;
+            Restart::Brokers(planned, brokers) => {
+                let roles = self.nodes.assign_roles(self.state);
+                self.say(&format!("  {roles}"));
+                brokers.iter().try_for_each(|broker| {
+                    let id = self.nodes.roles[broker];
+                    let setup = self.broker_setup(id, *planned)?;
                     self.restart_safely(id, setup)
                 })
             }
             Restart::NewRelease => self.upgrade(),
-            Restart::VoterToApache => {
+            Restart::Voter(Planned::Apache4) => {
                 let id = self.moved_voter("role", "released")?;
                 let file = self.nodes.server(id).file("apache-4.properties");
                 // After a recovery, the voter may still run with its file from the first handover.
@@ -48,7 +51,7 @@ impl Run<'_> {
                 };
                 self.restart_safely(id, setup)
             }
-            Restart::VoterToKedge => {
+            Restart::Voter(_) => {
                 let id = self.moved_voter("runs", "apache-kafka")?;
                 let setup = Setup { program: Program::Kedge, ..self.nodes.server(id).setup.clone() };
                 self.restart_safely(id, setup)
@@ -57,18 +60,19 @@ impl Run<'_> {
         }
     }
 
-    fn next_broker_setup(&mut self, id: i32, restart: Restart) -> Checked<Setup> {
+    fn broker_setup(&mut self, id: i32, planned: Planned) -> Checked<Setup> {
         let config = self.nodes.migration_configs[id as usize - 1].clone();
+        let replaces_old_brokers = self.nodes.scenario.replaces_old_brokers();
         let server = self.nodes.server(id);
-        let program = server.setup.program;
-        match restart {
-            Restart::BrokersToKedge => Ok(Setup { program: Program::Kedge, ..server.setup.clone() }),
-            Restart::MigrationMode => Ok(Setup { program, config }),
-            Restart::BeforeKRaftMode => Ok(server.former.last().unwrap().clone()),
-            _ => {
-                let file = server.file("kraft.properties");
-                self.convert_file(id, "migrate config", &file, if program.is_kedge() { program } else { APACHE_4 })
-            }
+        let file = server.file("kraft.properties");
+        match planned {
+            // The finalization was undone.
+            Planned::Migration if self.state == State::Dual => Ok(server.former.last().unwrap().clone()),
+            Planned::Migration if replaces_old_brokers => Ok(Setup { program: Program::Kedge, ..server.setup.clone() }),
+            Planned::Migration => Ok(Setup { config, ..server.setup }),
+            Planned::KedgeKraft => self.convert_file(id, "migrate config", &file, Program::Kedge),
+            Planned::Apache4 => self.convert_file(id, "migrate config", &file, APACHE_4),
+            Planned::Original | Planned::Stopped => unreachable!("no rolling restart of a schedule ends there"),
         }
     }
 

@@ -73,7 +73,7 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    fn brokers(self) -> Vec<Node> {
+    pub(super) fn brokers(self) -> Vec<Node> {
         (0..self.n_brokers).map(Node::Broker).collect()
     }
 

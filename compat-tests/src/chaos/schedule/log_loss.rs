@@ -2,9 +2,10 @@
 
 use std::{fmt, time::Duration};
 
+use kedge_plan::steps::StepName;
 use kedge_protocol::split_mix::Random;
 
-use super::{Action, Restart, Schedule, State, Step, Task, Work};
+use super::{Restart, Schedule, State, Task, Work, plan::Plan};
 use crate::chaos::{command::Command, scenario::LaterStep};
 
 const SPARE_TASKS_PER_LOSS: usize = 8;
@@ -76,19 +77,14 @@ impl Schedule {
         let state_before = self.tasks[release - 1].state;
         let quorum_size = self.scenario.n_voters();
         let task = |work, state| Task { work, state, spare: None };
-        let run = |command| Work::Round(vec![Step { at: Duration::ZERO, action: Action::Run(command, None) }]);
         let mut added = Vec::new();
         for loss in draw_losses(&mut Random::new(self.seed.reverse_bits()), quorum_size, amount) {
             if loss.is_minority_of(quorum_size) {
                 added.push(task(Work::LoseLogs(loss), State::ApacheLeads));
             } else {
                 // Kedge runs the recovered quorum, so the operator repeats the handover.
-                added.extend([
-                    task(Work::LoseLogs(loss), state_before),
-                    task(run(Command::Release), State::Released),
-                    task(Work::Restart(Restart::VoterToApache), State::ApacheFollows),
-                    task(run(Command::HandOver), State::ApacheLeads),
-                ]);
+                added.push(task(Work::LoseLogs(loss), state_before));
+                added.extend(Plan::of_handover(&self.scenario, state_before).forward(StepName::Handover));
             }
         }
         self.tasks.splice(handover + 1..handover + 1, added);
@@ -101,12 +97,8 @@ impl Schedule {
 
 /// After these, the cluster is in `dual`, is in `final`, runs without ZooKeeper, or has its dynamic voters.
 fn is_milestone(work: &Work) -> bool {
-    match work {
-        Work::Round(steps) => steps
-            .iter()
-            .any(|step| matches!(step.action, Action::Run(Command::Finalize | Command::RemoveController, _))),
-        _ => matches!(work, Work::RotateController | Work::StopZooKeeper),
-    }
+    matches!(work, Work::RotateController | Work::StopZooKeeper)
+        || matches!(work.command(), Some(Command::Finalize | Command::RemoveController))
 }
 
 /// Each complication goes to one of the recoveries. A single voter has only one, which gets it half of the time.

@@ -42,6 +42,22 @@ fn a_seed_always_gives_the_same_schedule() {
     assert_ne!(schedule.tasks, Schedule::new(schedule.scenario, 2, Duration::ZERO).tasks);
 }
 
+/// A change of the engine or of a plan must not take a command or a restart out of the runs unnoticed.
+#[test]
+fn the_engine_takes_each_route_forward_and_back() {
+    let line = |task: &Task| {
+        let work = task.work.command().map_or(task.work.to_string(), |command| command.to_string());
+        format!("  {work}; then {:?}\n", task.state)
+    };
+    let outline = |number| {
+        let scenario =
+            Scenario { faults: Faults::Random, mistake: Mistake::Repeated, ..set::run(number).unwrap().scenario };
+        let lines: String = Schedule::new(scenario, number, Duration::ZERO).tasks.iter().map(line).collect();
+        format!("{:?}, {:?}\n{lines}", scenario.route, scenario.later_step)
+    };
+    insta::assert_snapshot!([5, 13, 26, 32].map(outline).concat());
+}
+
 #[test]
 fn the_duration_adds_rounds() {
     let scenario = set::run(1).unwrap().scenario;

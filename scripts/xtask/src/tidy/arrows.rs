@@ -147,7 +147,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     // The tests of the first use the second, which uses the library of the first.
-    (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),
+    (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, PLAN, RUN, HARNESS]),
     (HARNESS, &[COMPAT_TESTS, PROTOCOL, SECURITY, NET, REAL_PARTS]),
     ("kedge-codec-differential", &[PROTOCOL]),
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),

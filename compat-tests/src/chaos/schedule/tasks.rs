@@ -1,47 +1,51 @@
-//! The manual's procedure for a route and its later step, with the scenario's faults and mistakes at each step.
+//! Decides how far a run follows its [`Plan`] in each direction. Adds the faults, the mistakes, and the work that is no step of a plan.
 
 use std::time::Duration;
+
+use kedge_plan::steps::{Setup, StepName};
 
 use super::{
     Action, Node, Restart, Spare, State, Step, Task, Work,
     draw::{Draw, Targets},
+    plan::Plan,
 };
 use crate::chaos::{
     command::{Command, ELECTED},
     scenario::{Faults, LaterStep, Mistake, Route, Scenario},
 };
 
-/// The tasks of a run with `n_spare_rounds` more rounds than its procedure needs, to fill `duration`.
-pub(super) fn tasks(
+/// The tasks of a run with `n_spare_rounds` more rounds than its scenario needs, to fill `duration`.
+pub(super) fn of_run(
     scenario: Scenario,
     seed: u64,
     n_spare_rounds: usize,
     duration: Duration,
     favors_data_loss: bool,
 ) -> Vec<Task> {
-    let mut procedure = Procedure::new(scenario, seed, n_spare_rounds, duration, favors_data_loss);
+    let mut builder = Builder::new(scenario, seed, n_spare_rounds, duration, favors_data_loss);
     match scenario.route {
-        Route::Offline => procedure.convert(),
-        _ => procedure.migrate(),
+        Route::Offline => builder.convert(),
+        _ => builder.migrate(),
     }
     if scenario.later_step == LaterStep::Undo {
-        procedure.undo();
+        builder.undo();
     } else {
-        procedure.targets.n_zookeeper_servers = 0;
-        procedure.add(Work::StopZooKeeper);
+        builder.targets.n_zookeeper_servers = 0;
+        builder.add(Work::StopZooKeeper);
     }
     match scenario.later_step {
-        LaterStep::Handover => procedure.hand_over(),
-        LaterStep::DynamicVoters => procedure.replace_voter(),
+        LaterStep::Handover => builder.hand_over(),
+        LaterStep::DynamicVoters => builder.replace_voter(),
         _ => {}
     }
-    procedure.round(None);
-    procedure.fill(duration, procedure.n_spare_rounds, |it| it.round(None));
-    procedure.tasks
+    builder.round(None);
+    builder.fill(duration, builder.n_spare_rounds, |it| it.round(None));
+    builder.tasks
 }
 
-struct Procedure {
+struct Builder {
     scenario: Scenario,
+    plan: Plan,
     draw: Draw,
     tasks: Vec<Task>,
     state: State,
@@ -54,14 +58,14 @@ struct Procedure {
     has_previous_program: bool,
 }
 
-impl Procedure {
+impl Builder {
     fn new(
         scenario: Scenario,
         seed: u64,
         n_spare_rounds: usize,
         duration: Duration,
         favors_data_loss: bool,
-    ) -> Procedure {
+    ) -> Builder {
         let targets = Targets {
             n_brokers: scenario.brokers,
             n_controllers: if scenario.has_separate_controllers() { scenario.n_voters() } else { 0 },
@@ -69,8 +73,9 @@ impl Procedure {
             has_apache_brokers: scenario.begins_on_apache(),
             may_lose_data: false,
         };
-        Procedure {
+        Builder {
             scenario,
+            plan: Plan::of_route(&scenario),
             draw: Draw::new(seed, favors_data_loss),
             tasks: Vec::new(),
             state: State::first(&scenario),
@@ -86,44 +91,30 @@ impl Procedure {
     /// The three routes without downtime, up to `final` with brokers in KRaft mode.
     fn migrate(&mut self) {
         let route = self.scenario.route;
-        if self.scenario.replaces_old_brokers() {
-            self.targets.has_apache_brokers = false;
-            self.restart(Restart::BrokersToKedge);
-        }
-        if route == Route::ApacheBrokers {
-            self.restart(Restart::MigrationMode);
-        } else {
+        self.forward(StepName::OtherBrokers);
+        if route != Route::ApacheBrokers {
             self.add(Work::RotateController);
         }
         if route == Route::Combined {
-            self.command(Command::Prepare, State::Prepared);
+            self.forward(StepName::Prepare);
             // In `dual`, the last release crashes when a topic is created on this route.
             self.upgrade();
         }
-        self.command(Command::Start, State::Dual);
+        self.forward(StepName::Migrate);
         self.upgrade();
         let n_rounds_in_dual = self.n_spare_rounds * 2 / 3;
         self.n_spare_rounds -= n_rounds_in_dual;
         let end_of_dual = self.duration * 2 / 3;
         if self.scenario.later_step == LaterStep::Rollback {
-            self.roll_back_and_start();
-            self.fill(end_of_dual, n_rounds_in_dual / 2, Self::roll_back_and_start);
+            let back_and_forth = [self.plan.back(StepName::Migrate), self.plan.forward(StepName::Migrate)].concat();
+            self.follow(&back_and_forth);
+            self.fill(end_of_dual, n_rounds_in_dual / 2, |it| it.follow(&back_and_forth));
         } else {
             self.fill(end_of_dual, n_rounds_in_dual, |it| it.round(None));
         }
         self.add(Work::RotateController);
-        if route == Route::ApacheBrokers {
-            self.restart(Restart::KRaftMode);
-            self.command(Command::Finalize, State::Final);
-        } else {
-            self.command(Command::Finalize, State::Final);
-            self.restart(Restart::KRaftMode);
-        }
-    }
-
-    fn roll_back_and_start(&mut self) {
-        self.command(Command::Rollback, State::Prepared);
-        self.command(Command::Start, State::Dual);
+        self.forward(StepName::Finalize);
+        self.restart_kedge_brokers(Setup::KedgeKraft);
     }
 
     /// Adds a series of spare tasks. Each call of `add` has to return to the present state.
@@ -137,30 +128,19 @@ impl Procedure {
     /// The offline route.
     fn convert(&mut self) {
         if self.scenario.later_step == LaterStep::Rollback {
-            self.stop_and_adopt();
-            self.command(Command::Cancel, State::Stopped);
-            self.state = State::ZooKeeper;
-            self.add(Work::StartOldBrokers);
+            self.forward(StepName::Adopt);
+            self.back(StepName::StopBrokers);
         }
-        self.stop_and_adopt();
-        self.targets.has_apache_brokers = false;
-        self.targets.n_brokers = self.scenario.brokers;
-        self.state = State::Converted;
-        let mut steps = self.faults(&[ELECTED]);
-        steps.insert(0, Step { at: Default::default(), action: Action::StartBrokers });
-        self.add(Work::Round(steps));
-        self.after_change();
+        self.forward(StepName::StartKraft);
         self.upgrade();
         self.add(Work::RotateController);
     }
 
-    fn stop_and_adopt(&mut self) {
-        self.run_out_of_order();
-        self.state = State::Stopped;
-        self.targets.n_brokers = 0;
-        self.add(Work::StopBrokers);
-        self.command(Command::Export, State::Stopped);
-        self.command(Command::Adopt, State::Stopped);
+    /// A plan leaves them with their ZooKeeper-mode files. Unlike in a plan, a broker that leads the quorum restarts first.
+    fn restart_kedge_brokers(&mut self, setup: Setup) {
+        if !self.targets.has_apache_brokers {
+            self.restart(Restart::Brokers(setup, self.targets.brokers()));
+        }
     }
 
     fn upgrade(&mut self) {
@@ -172,31 +152,22 @@ impl Procedure {
 
     fn undo(&mut self) {
         self.command(Command::Undo, State::Dual);
-        self.restart(Restart::BeforeKRaftMode);
-        self.command(Command::Rollback, State::Prepared);
+        self.plan.set_state(self.state);
+        self.restart_kedge_brokers(Setup::Migration);
+        self.back(StepName::Migrate);
     }
 
     fn hand_over(&mut self) {
-        let state_before = self.state;
-        let had_apache_brokers = self.targets.has_apache_brokers;
-        let is_alone = self.scenario.n_voters() == 1;
-        if !is_alone {
-            self.command(Command::Release, State::Released);
-        }
-        self.state = if is_alone { State::ApacheAlone } else { State::ApacheFollows };
-        self.targets.has_apache_brokers |= !self.scenario.has_separate_controllers();
-        self.restart(Restart::VoterToApache);
-        if is_alone {
+        self.plan = Plan::of_handover(&self.scenario, self.state);
+        self.forward(StepName::FirstVoter);
+        if self.state == State::ApacheAlone {
             self.round(None);
         } else {
             self.add(Work::Restart(Restart::ApprovedVoters));
-            self.command(Command::HandOver, State::ApacheLeads);
+            self.forward(StepName::Handover);
             self.add(Work::Restart(Restart::ApprovedVoters));
-            self.command(Command::Take, State::ApacheFollows);
         }
-        self.state = state_before;
-        self.targets.has_apache_brokers = had_apache_brokers;
-        self.restart(Restart::VoterToKedge);
+        self.back(StepName::ConvertFiles);
     }
 
     fn replace_voter(&mut self) {
@@ -207,14 +178,60 @@ impl Procedure {
         self.command(Command::RemoveController, self.state);
     }
 
+    fn forward(&mut self, until: StepName) {
+        let planned = self.plan.forward(until);
+        self.follow(&planned);
+    }
+
+    fn back(&mut self, until: StepName) {
+        let planned = self.plan.back(until);
+        self.follow(&planned);
+    }
+
+    /// Adds the engine's tasks, with the scenario's faults and mistakes.
+    fn follow(&mut self, planned: &[Task]) {
+        for Task { work, state, .. } in planned.iter().cloned() {
+            if let Some(command) = work.command() {
+                self.command(command, state);
+                continue;
+            }
+            if work == Work::StopBrokers {
+                self.run_out_of_order();
+            }
+            self.state = state;
+            self.targets.n_brokers = if state == State::Stopped { 0 } else { self.scenario.brokers };
+            match work {
+                Work::Round(steps) => self.start_converted_brokers(steps),
+                Work::Restart(restart) => self.restart(restart),
+                _ => self.add(work),
+            }
+        }
+    }
+
+    fn start_converted_brokers(&mut self, mut steps: Vec<Step>) {
+        self.targets.has_apache_brokers = false;
+        steps.extend(self.faults(&[ELECTED]));
+        self.add(Work::Round(steps));
+        self.after_change();
+    }
+
     fn add(&mut self, work: Work) {
         self.tasks.push(Task { work, state: self.state, spare: None });
     }
 
     fn restart(&mut self, restart: Restart) {
+        let keeps_apache_brokers = self.scenario.route == Route::ApacheBrokers;
+        match restart {
+            Restart::Brokers(Setup::Migration, _) if keeps_apache_brokers => self.has_previous_file = true,
+            Restart::Brokers(Setup::Migration, _) | Restart::NewRelease => self.has_previous_program = true,
+            _ => {
+                self.has_previous_file = true;
+                self.has_previous_program = true;
+            }
+        }
+        let replaces_a_broker = restart == Restart::Voter(Setup::Apache4) && !self.scenario.has_separate_controllers();
+        self.targets.has_apache_brokers = keeps_apache_brokers || replaces_a_broker;
         self.add(Work::Restart(restart));
-        self.has_previous_file |= !matches!(restart, Restart::BrokersToKedge | Restart::NewRelease);
-        self.has_previous_program |= restart != Restart::MigrationMode;
         self.after_change();
     }
 

@@ -133,7 +133,7 @@ impl Metadata {
         self.log_id.as_ref().is_some_and(|id| id.is_just_recovered(self.end_offset))
     }
 
-    /// False if this is known to lack records of `earlier`, or if one of its topics is missing, which need not be due to a deletion.
+    /// False if this is known to lack records of `earlier`.
     pub(crate) fn may_include(&self, earlier: &Metadata) -> bool {
         let recovery = self.log_id.as_ref().filter(|_| self.log_id != earlier.log_id).and_then(MetadataLogId::recovery);
         let shared_end = recovery.map_or(self.end_offset, |recovery| recovery.recovered_offset);
@@ -141,7 +141,6 @@ impl Metadata {
         shared_end >= earlier.end_offset
             && epoch_there.is_none_or(|(epoch, _)| *epoch == earlier.leader_epoch)
             && self.fingerprint.may_follow(&earlier.fingerprint)
-            && self.fingerprint.has_topics_of(&earlier.fingerprint)
     }
 }
 

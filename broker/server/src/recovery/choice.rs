@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, Image, SidecarRecord, TimestampMs, image::ZkMigrationState, sidecar::MigrationFacts,
+    BrokerId, Image, SidecarRecord, TimestampMs, TopicId,
+    image::{TopicImage, ZkMigrationState},
+    sidecar::MigrationFacts,
 };
 use kedge_migration::reconcile::assigned_brokers;
 
@@ -111,6 +113,8 @@ pub(crate) struct Choice<'a> {
     pub(crate) source: &'a Source,
     pub(crate) metadata: &'a Metadata,
     pub(crate) image: Image,
+    /// These are newer, but lack something that the brokers have.
+    pub(crate) passed_over: Vec<&'a Source>,
     /// From the newest source that has them. A broker has none.
     pub(crate) migration: Option<&'a MigrationFacts>,
     /// The brokers that were heard from.
@@ -135,10 +139,16 @@ pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Cho
     // A controller that was started on an old copy of its directory can have a later epoch, and still lack what brokers have applied.
     let of_brokers = copies.iter().filter(|(source, _)| source.backup.broker.is_some()).map(|(_, metadata)| *metadata);
     let applied = of_brokers.max_by_key(|metadata| metadata.position());
-    let complete = copies.iter().filter(|(_, metadata)| applied.is_none_or(|applied| metadata.may_include(applied)));
-    let &(source, metadata) = complete
-        .max_by_key(|(source, metadata)| (metadata.position(), source.backup.broker.is_none(), metadata.sidecar.len()))
-        .ok_or(Refusal::NoMetadata)?;
+    let mut candidates = copies.clone();
+    candidates.sort_by_key(|(source, it)| (it.position(), source.backup.broker.is_none(), it.sidecar.len()));
+    let mut passed_over: Vec<&Source> = Vec::new();
+    let (source, metadata) = loop {
+        let (source, metadata) = candidates.pop().ok_or(Refusal::NoMetadata)?;
+        if applied.map_or(Ok(true), |applied| continues(metadata, applied, &brokers, request))? {
+            break (source, metadata);
+        }
+        passed_over.push(source);
+    };
 
     let with_facts = copies.iter().filter_map(|(_, metadata)| Some((metadata.position(), migration_facts(metadata)?)));
     let with_replicas = || brokers.values().filter(|broker| broker.has_replicas());
@@ -146,12 +156,38 @@ pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Cho
         source,
         metadata,
         image: metadata.image()?,
+        passed_over,
         migration: with_facts.max_by_key(|(position, _)| *position).map(|(_, facts)| facts),
         is_confirmed: with_replicas().any(|broker| broker.metadata().is_some())
             && (with_replicas().all(|broker| broker.metadata().is_some())
                 || with_replicas().any(|broker| broker.place == Place::RunningNode)),
         brokers: brokers.iter().filter_map(|(id, source)| Some((*id, source.backup.broker.as_ref()?))).collect(),
     })
+}
+
+/// Whether `later` has everything that the brokers have applied. It may lack a topic only if they have deleted that topic's replicas,
+/// which they can do before they have updated their copies of the metadata.
+fn continues(
+    later: &Metadata,
+    applied: &Metadata,
+    brokers: &BTreeMap<BrokerId, &Source>,
+    request: &Request,
+) -> Result<bool, Refusal> {
+    if !later.may_include(applied) {
+        return Ok(false);
+    }
+    if later.fingerprint.has_topics_of(&applied.fingerprint) {
+        return Ok(true);
+    }
+    let replicas = brokers.values().flat_map(|source| &source.backup.broker).flat_map(|broker| &broker.replicas);
+    let stored: BTreeSet<(&str, Option<TopicId>)> = replicas.map(|it| (it.topic.as_str(), it.topic_id())).collect();
+    let is_accounted_for = |id: &BrokerId| brokers.contains_key(id) || request.without_brokers.contains(id);
+    let is_deleted = |topic: &TopicImage| {
+        [Some(topic.topic_id), None].iter().all(|id| !stored.contains(&(&*topic.name, *id)))
+            && topic.partitions.values().flat_map(|partition| &partition.replicas).all(is_accounted_for)
+    };
+    let kept = later.image()?.topics;
+    Ok(applied.image()?.topics.by_id.iter().all(|(id, topic)| kept.by_id.contains_key(id) || is_deleted(topic)))
 }
 
 fn migration_facts(metadata: &Metadata) -> Option<&MigrationFacts> {

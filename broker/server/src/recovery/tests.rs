@@ -153,6 +153,33 @@ fn a_later_log_is_chosen_only_if_it_has_what_the_brokers_have_applied() {
 }
 
 #[test]
+fn a_later_log_may_lack_a_topic_only_if_its_brokers_have_deleted_it() {
+    let image = image(&[1]);
+    let without_topic = Image { topics: Default::default(), ..image.clone() };
+    let own = replica("orders", ORDERS, (5, 10));
+    for (case, of_broker_3, lost, chosen) in [
+        ("deleted", Some(vec![]), &[][..], "controller"),
+        ("created again", Some(vec![replica("orders", Uuid::ONE, (0, 0))]), &[], "controller"),
+        ("lost with its broker", None, &[3], "controller"),
+        ("still stored", Some(vec![own.clone()]), &[], "broker"),
+        ("stored without an ID", Some(vec![Replica { topic_id: None, ..own }]), &[], "broker"),
+        ("unknown", None, &[], "broker"),
+    ] {
+        let mut sources = vec![controller(&without_topic, 2, 200)];
+        for (mut source, replicas) in brokers(&image).into_iter().zip([vec![], vec![]].into_iter().chain(of_broker_3)) {
+            state(&mut source).replicas = replicas;
+            sources.push(source);
+        }
+        let choice = choose(&sources, &request(lost)).unwrap();
+        assert_eq!(
+            (&*choice.source.name, choice.passed_over.len()),
+            (chosen, usize::from(chosen == "broker")),
+            "{case}"
+        );
+    }
+}
+
+#[test]
 fn a_new_quorum_of_formatted_controllers_is_passed_over() {
     let mut other = image(&[1]);
     other.features.metadata_log_id = Some("2-formatted".into());

@@ -42,6 +42,13 @@ pub(super) fn print_plan(
         "\nThe newest metadata is that of {}, at offset {}.",
         choice.source.name, choice.metadata.end_offset
     )?;
+    for source in &choice.passed_over {
+        writeln!(
+            out,
+            "That of {} is not used, because it lacks changes or topics that the brokers have.",
+            source.name
+        )?;
+    }
     if !choice.is_authoritative() {
         return writeln!(out, "ZooKeeper has the cluster's metadata, so only the state of the migration is recovered.");
     }

@@ -1,6 +1,6 @@
 //! What a run needs from the machines or the pods of its nodes.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
 use parking_lot::Mutex;
@@ -31,6 +31,11 @@ pub trait Hosts {
     fn record(&mut self, entry: Entry) -> Result<(), Failure>;
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure>;
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure>;
+
+    /// How long after its start others may look for a node at its former IP address.
+    fn dns_cache_time(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Repairs what keeps nodes down although no step has to restart them. Returns what it has done, which ends the run.
     fn repair(&mut self) -> Result<Option<String>, Failure> {

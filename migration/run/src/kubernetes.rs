@@ -228,6 +228,10 @@ impl Hosts for StatefulSet {
         self.perform_in(&self.snapshot(&[id])?, id, task)
     }
 
+    fn dns_cache_time(&self) -> Duration {
+        self.workload.inventory.dns_cache_time
+    }
+
     fn repair(&mut self) -> Result<Option<String>, Failure> {
         self.repair_template()
     }

@@ -1,6 +1,6 @@
 //! The form of `inventory.properties` for brokers in a StatefulSet. Pure.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use kedge_config::{Properties, kraft::property_line};
 use kedge_metadata_state::BrokerId;
@@ -8,7 +8,7 @@ use kedge_plan::{procedure::Procedure, steps::Target};
 
 use crate::inventory::{InventoryError, Key, NodeKeys};
 
-const KEYS: [Key; 11] = [
+const KEYS: [Key; 12] = [
     ("connection", "kubectl", "kubectl, for brokers in a StatefulSet."),
     ("kubectl.context", "", "By default, kubectl uses its current context."),
     ("namespace", "", "The namespace of the brokers."),
@@ -23,6 +23,7 @@ const KEYS: [Key; 11] = [
         "",
         "When Kubernetes kills a stopping pod. The default is one day. Required with sidecars.",
     ),
+    ("dns.cache.seconds", "40", "How long brokers and clients may keep the old IP address of a pod."),
     ("pod", "", "The pod of each broker. These names come from the cluster, so check them."),
 ];
 
@@ -38,6 +39,7 @@ pub struct Inventory {
     pub kafka_4_home: PathBuf,
     pub directory: Option<PathBuf>,
     pub stop_timeout_seconds: Option<u32>,
+    pub dns_cache_time: Duration,
     pub pods: BTreeMap<BrokerId, String>,
 }
 
@@ -93,6 +95,7 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory
     let optional = |key: &str| Some(keys.get(key).to_owned()).filter(|value| !value.is_empty());
     let image = |key| keys.checked(key, "the name of an image", |it| it.split_whitespace().count() == 1);
     let is_timeout = |value: &str| value.is_empty() || value.parse::<u32>().is_ok_and(|seconds| seconds > 0);
+    let dns_seconds = keys.checked("dns.cache.seconds", "a number", |value| value.parse::<u32>().is_ok())?;
     Ok(Some(Inventory {
         context: optional("kubectl.context"),
         namespace: keys.checked("namespace", "the name of a namespace", is_dns_label)?,
@@ -104,6 +107,7 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory
         kafka_4_home: keys.path("kafka4.home")?.into(),
         directory: keys.optional_path("directory")?.map(PathBuf::from),
         stop_timeout_seconds: keys.checked("stop.timeout.seconds", "a positive number", is_timeout)?.parse().ok(),
+        dns_cache_time: Duration::from_secs(dns_seconds.parse().expect("it was checked")),
         pods,
     }))
 }

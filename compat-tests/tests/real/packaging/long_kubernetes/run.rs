@@ -216,6 +216,7 @@ fn a_stateful_set_is_converted_offline_at_the_second_attempt() {
         load.stop_producers(SOON);
         load.stop_groups(SOON);
         cluster.plan("--route offline");
+        cluster.append("plan/inventory.properties", "dns.cache.seconds=0");
         let original = cluster.spec();
         cluster.script("run --approve stop-brokers,export", 5, "--approve start-kraft");
         cluster.script("run --back", 0, "original program");

@@ -32,6 +32,11 @@ pub trait Hosts {
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure>;
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure>;
 
+    /// Succeeds if clients are directed to a node that is in sync.
+    fn check_ready(&mut self, _id: BrokerId) -> Result<(), Failure> {
+        Ok(())
+    }
+
     /// How long after its start others may look for a node at its former IP address.
     fn dns_cache_time(&self) -> Duration {
         Duration::ZERO

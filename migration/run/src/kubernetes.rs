@@ -27,12 +27,12 @@ use kedge_config::host_and_port;
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{procedure::Procedure, steps::Setup};
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::{
     inventory::Inventory,
     kubectl::{Kubectl, Shell},
-    objects::{Lifecycle, lifecycle, pod_facts},
+    objects::{Lifecycle, lifecycle, pod_facts, reason_not_ready},
     snapshot::Snapshot,
     store::Store,
     template::{User, Workload},
@@ -226,6 +226,14 @@ impl Hosts for StatefulSet {
 
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
         self.perform_in(&self.snapshot(&[id])?, id, task)
+    }
+
+    /// A bootstrap Service leaves out a pod that is not ready, even if that is due to a sidecar.
+    fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {
+        match reason_not_ready(self.snapshot(&[id])?.pods.get(&id).unwrap_or(&Value::Null)) {
+            Some(reason) => Err(Failure::NotYet(format!("broker {id}: its pod is not ready: {reason}"))),
+            None => Ok(()),
+        }
     }
 
     fn dns_cache_time(&self) -> Duration {

@@ -29,8 +29,15 @@ use crate::protocol::{Assignment, Job, KRAFT_FILE, Launch, POD_LOG_DIR, PodFacts
 
 const LAUNCH_FILE: &str = "launch.json";
 /// Start scripts add to these. The other variables of the process come from the StatefulSet, or belong to the original image.
-const SAVED_VARIABLES: [&str; 6] =
-    ["JMX_PORT", "KAFKA_HEAP_OPTS", "KAFKA_JMX_OPTS", "KAFKA_OPTS", "KRB5_CONFIG", "SSL_CERT_FILE"];
+const SAVED_VARIABLES: [&str; 7] = [
+    "JMX_PORT",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JMX_OPTS",
+    "KAFKA_JVM_PERFORMANCE_OPTS",
+    "KAFKA_OPTS",
+    "KRB5_CONFIG",
+    "SSL_CERT_FILE",
+];
 /// Where Debian and Red Hat keep the certificate authorities that are trusted without a truststore.
 const CA_FILES: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
 const KERBEROS_FILE: &str = "/etc/krb5.conf";

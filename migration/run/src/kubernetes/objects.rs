@@ -60,6 +60,13 @@ pub(super) fn lifecycle(pod: &Value, container: &str) -> Lifecycle {
     }
 }
 
+pub(super) fn reason_not_ready(pod: &Value) -> Option<&str> {
+    match items(&pod["status"]["conditions"]).iter().find(|condition| condition["type"] == "Ready") {
+        Some(ready) => (ready["status"] != "True").then(|| text(&ready["message"])),
+        None => Some("it has not started"),
+    }
+}
+
 /// Whether Kubernetes gives every pod the content of this volume.
 pub(super) fn is_provided(volume: &Value) -> bool {
     let sources = ["secret", "configMap", "projected", "downwardAPI", "csi", "hostPath"];

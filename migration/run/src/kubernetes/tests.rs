@@ -10,7 +10,6 @@ use kedge_plan::{
     routes::Route,
     steps::{StepName, Target},
 };
-use serde_json::Value;
 
 use super::{
     objects::{items, text},
@@ -162,4 +161,13 @@ fn a_claim_that_all_pods_share_and_an_injected_sidecar_are_obstacles() {
         snapshot.pods.insert(1, pod);
         assert_eq!(requirements::obstacles(&workload, &snapshot, &json!({})).unwrap().len(), count);
     }
+}
+
+#[test]
+fn only_the_condition_ready_makes_a_pod_ready() {
+    let pod = |status| json!({"status": {"conditions": [{"type": "Initialized", "status": "True"}, {"type": "Ready", "status": status, "message": "jmx"}]}});
+    assert_eq!(
+        [&pod("True"), &pod("False"), &Value::Null].map(reason_not_ready),
+        [None, Some("jmx"), Some("it has not started")]
+    );
 }

@@ -348,7 +348,9 @@ impl World for RealWorld<'_> {
     }
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
-        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))
+        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))?;
+        // The way back must not wait for a fault that it is meant to end.
+        if self.args.back { Ok(()) } else { self.hosts.check_ready(id) }
     }
 
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {

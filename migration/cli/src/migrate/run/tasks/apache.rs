@@ -17,7 +17,9 @@ fn is_taken(option: &str) -> bool {
 
 /// The options that a later Java may reject. Unlike system properties, they contain no password.
 pub(super) fn tuning_options(job: &Job) -> Vec<String> {
-    let values = ["KAFKA_HEAP_OPTS", "KAFKA_OPTS"].into_iter().filter_map(|name| job.launch.environment.get(name));
+    let values = ["KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS"]
+        .into_iter()
+        .filter_map(|name| job.launch.environment.get(name));
     let options = values.flat_map(|value| value.split_whitespace());
     options.filter(|option| option.starts_with("-X") && !is_taken(option)).map(str::to_owned).collect()
 }

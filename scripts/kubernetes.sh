@@ -6,7 +6,8 @@
 #   scripts/kubernetes.sh --setup        only downloads the components (230 MB, into KEDGE_CACHE) from conda-forge and Debian
 #
 # It requires root, micromamba, apt-get and nft. If this machine cannot run the cluster, the script prints the reason and exits with 3.
-# Set KEDGE_IMAGE to use an existing image, and KEDGE_KUBERNETES_DIR to keep the logs and volumes in that directory.
+# Set KEDGE_IMAGE to use an existing image, and KEDGE_KUBERNETES_DIR to keep the logs and volumes in that directory. Each
+# directory images/NAME there becomes a further image, NAME:1.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 cache="${KEDGE_CACHE:-$HOME/.cache/kedge}/kubernetes"

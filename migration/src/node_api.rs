@@ -486,9 +486,14 @@ impl MigrationStatus {
         issuers.for_each(|issuer| issuer.principal = None);
     }
 
+    /// The phase that the history has last recorded. A hold or a block hides it in [`Self::state`].
+    pub fn recorded_phase(&self) -> Option<MigrationPhase> {
+        self.history.entries.last().map(|entry| entry.state)
+    }
+
     /// The state, or during a hold the one that it has interrupted.
     pub fn state_without_hold(&self) -> MigrationState {
-        match (&self.state, self.history.entries.last().map(|entry| entry.state)) {
+        match (&self.state, self.recorded_phase()) {
             (MigrationState::Holding(_), Some(MigrationPhase::Prepared)) => MigrationState::Prepared,
             (MigrationState::Holding(_), Some(MigrationPhase::Joining)) => MigrationState::Joining,
             (MigrationState::Holding(_), Some(MigrationPhase::Dual)) => MigrationState::Dual,

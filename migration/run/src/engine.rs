@@ -93,7 +93,15 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
                 Err(Failure::NotYet(_)) => None,
                 answer => Some(answer?),
             },
-            None => Some(self.wait(CHECK_TIMEOUT, |world| world.cluster(has_quorum))?),
+            None => {
+                let down =
+                    observed.down_nodes().first().map(|id| format!("{} is not running", procedure.node_name(*id)));
+                let explain = |failure: Failure| match &down {
+                    Some(down) => failure.about(down),
+                    None => failure,
+                };
+                Some(self.wait(CHECK_TIMEOUT, |world| world.cluster(has_quorum).map_err(explain))?)
+            }
         };
         Ok(observed)
     }

@@ -1,4 +1,5 @@
 //! Runs `docs/kubernetes.md` as it is written, under load, in a real Kubernetes cluster. `scripts/kubernetes.sh` creates it and runs this.
+//! `run` does the same for `kedge migrate run`.
 
 mod images;
 mod run;

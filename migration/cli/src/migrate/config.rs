@@ -45,7 +45,7 @@ fn next_step(status: &MigrationStatus, cluster: &ClusterFacts, node_id: Option<B
     let is_before_dual = match status.state {
         // These two hide the state that they have interrupted.
         MigrationState::Holding(_) | MigrationState::Blocked(_) => {
-            let phase = status.history.entries.last().map(|entry| entry.state);
+            let phase = status.recorded_phase();
             !matches!(phase, None | Some(MigrationPhase::Dual | MigrationPhase::Final))
         }
         MigrationState::Dual | MigrationState::Undoing => false,

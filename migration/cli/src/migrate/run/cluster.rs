@@ -32,7 +32,7 @@ pub(super) struct Cluster<'a> {
 }
 
 fn phase_of(status: &MigrationStatus) -> Phase {
-    let last_recorded = status.history.entries.last().map(|entry| entry.state);
+    let last_recorded = status.recorded_phase();
     match status.state_without_hold() {
         MigrationState::Final => Phase::Final,
         MigrationState::Dual => Phase::Dual,

@@ -2,7 +2,7 @@
 //!
 //! `node` has the actions and `store` the files that record them. `service` is what `systemd` and `hook` implement. `process` reads
 //! what runs, [`script`] writes what will run, and `service_user` performs tasks with the service's rights. In a container, `pod`
-//! performs them, with the broker's `saved_files`.
+//! performs them, with the broker's `saved_settings` and `saved_files`.
 
 pub mod files;
 mod hook;
@@ -10,6 +10,7 @@ mod node;
 mod pod;
 mod process;
 mod saved_files;
+mod saved_settings;
 pub mod script;
 mod service;
 mod service_user;

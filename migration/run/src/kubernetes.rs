@@ -1,6 +1,6 @@
 //! The driver for brokers in a StatefulSet. A restart changes the pod template, and deletes one pod.
 //!
-//! [`inventory`] names the StatefulSet. `template` is the change, `store` has the intents and the lock, and `snapshot` derives each
+//! [`inventory`] names the StatefulSet. `template` is the change, `store` has the lock and the `stored` intents, and `snapshot` derives each
 //! node's status from the `objects` that `kubectl` returns. `actions` restarts a pod. Before that, `checks` applies the `requirements`,
 //! tries the `images`, and puts an `installation` of Kedge on each volume, which performs the tasks in the broker's own container.
 
@@ -14,6 +14,7 @@ mod objects;
 mod requirements;
 mod snapshot;
 mod store;
+mod stored;
 mod template;
 #[cfg(test)]
 mod tests;

@@ -32,6 +32,19 @@ pub const BUNDLE_FILE: &str = "cluster.bundle";
 /// An empty volume in each pod, for the log files of Apache Kafka 4.
 pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
 
+pub(crate) const STOPPED_SCRIPT: &str = "start-nothing.sh";
+
+/// The file that starts a setup. None for the original setup.
+pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
+    Some(match setup {
+        Setup::Original => return None,
+        Setup::Stopped => STOPPED_SCRIPT,
+        Setup::Migration => "start-migration.sh",
+        Setup::KedgeKraft => "start-kedge.sh",
+        Setup::Apache4 => "start-apache-4.sh",
+    })
+}
+
 /// What a host is told about its node.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Assignment {

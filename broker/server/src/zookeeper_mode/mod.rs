@@ -1,7 +1,7 @@
 //! A node without `process.roles`: a broker in ZooKeeper mode, which may have the migration settings, or may already follow the quorum.
 //! Begin with [`start`].
 //!
-//! - `boot` chooses its metadata source, and `source_file` stores that choice.
+//! - `boot` chooses its metadata source, and `source_file` stores that choice. `switch_rules` checks a change of source.
 //! - `address` knows which ZooKeeper it uses, and `tree` opens and closes that connection.
 //! - `admission` performs its first registration. `session` manages its ZooKeeper sessions, and decides when it may campaign.
 //! - `first_topics` keeps clients waiting until the controller has listed the topics.
@@ -26,6 +26,7 @@ mod role_commands;
 mod session;
 mod source_file;
 mod stored_roles;
+mod switch_rules;
 mod tree;
 mod voter_directory;
 
@@ -39,7 +40,7 @@ use kedge_controller_shell::{
     push::{BrokerPush, DeletionFeedback},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_log::{LogManager, MetaProperties, OsFileSystem, TopicPartition};
+use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
     image::{ConfigResource, SecurityImage},
@@ -49,7 +50,6 @@ use kedge_metadata_store::{
     membership::{Membership, Process},
     planted::{PlantedBug, has_bug},
 };
-use kedge_migration::switch;
 use kedge_protocol::Uuid;
 use kedge_replica::{
     ImageCell, LinkCell, Linked, Published, SourceStamp,
@@ -72,6 +72,7 @@ use self::{
     node::NodeServices,
     session::{CandidateStore, Sessions},
     source_file::SourceFiles,
+    switch_rules::Rules,
     tree::Tree,
 };
 pub(crate) use self::{added_controller::adopt_added_controller, stored_roles::stored_roles};
@@ -86,7 +87,7 @@ use crate::{
         MetadataSource,
         join::Joiner,
         rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
-        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide as _},
+        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchingSource, TreeSide as _},
     },
     migration::{
         announcements::Announcer,
@@ -133,21 +134,6 @@ impl TopicsInTree for MemberTopics {
 
     async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
         self.0.original_topic_ids(topic_names).await
-    }
-}
-
-/// The checks of `kedge_migration` that must pass before the broker switches its metadata source.
-struct Rules {
-    broker_id: BrokerId,
-    logs: Arc<LogManager>,
-}
-
-impl SwitchRules for Rules {
-    fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
-        let is_unwritten = |topic: &str, partition: i32| {
-            self.logs.get(&TopicPartition::new(topic, partition)).is_some_and(|log| log.log_end_offset() == 0)
-        };
-        switch::problems(self.broker_id, before, copied, after, is_unwritten).iter().map(ToString::to_string).collect()
     }
 }
 

@@ -11,10 +11,9 @@ use kedge_report::view::quoted;
 
 use crate::{
     inventory::Service,
-    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE},
+    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE, script_name},
 };
 
-pub(super) const STOPPED_SCRIPT: &str = "start-nothing.sh";
 /// The variables that belong to one process. Apache Kafka's scripts add `-daemon` to `EXTRA_ARGS`.
 const NOT_COPIED: [&str; 15] = [
     "_",
@@ -42,18 +41,8 @@ script=$home/bin/kafka-server-start
 "#;
 
 /// None for the original setup.
-pub fn name(setup: Setup) -> Option<&'static str> {
-    Some(match setup {
-        Setup::Original => return None,
-        Setup::Stopped => STOPPED_SCRIPT,
-        Setup::Migration => "start-migration.sh",
-        Setup::KedgeKraft => "start-kedge.sh",
-        Setup::Apache4 => "start-apache-4.sh",
-    })
-}
-
 pub fn path(assignment: &Assignment, setup: Setup) -> Option<PathBuf> {
-    Some(assignment.node_dir().join(name(setup)?))
+    Some(assignment.node_dir().join(script_name(setup)?))
 }
 
 /// A script of an Apache Kafka installation. Confluent's have no extension.

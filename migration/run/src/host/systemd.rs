@@ -11,10 +11,12 @@ use super::{
     HostError,
     files::{Access, read_optional, remove_file, replace_file, sync_parent},
     process, refuse,
-    script::STOPPED_SCRIPT,
     service::{CALL_TIMEOUT, Driver, ServiceStatus},
 };
-use crate::{child, protocol::Launch};
+use crate::{
+    child,
+    protocol::{Launch, STOPPED_SCRIPT},
+};
 
 const UNITS: &str = "/etc/systemd/system";
 const RUNTIME_UNITS: &str = "/run/systemd/system";

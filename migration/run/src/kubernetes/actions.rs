@@ -11,7 +11,7 @@ use super::{
     kubectl::Mode,
     objects::{Lifecycle, is_observed, is_up_to_date, lifecycle, text},
     snapshot::Snapshot,
-    store::{Original, StoredNode},
+    stored::{Original, StoredNode},
 };
 use crate::{
     protocol::{Request, Task},

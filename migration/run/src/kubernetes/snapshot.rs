@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     objects::{Lifecycle, lifecycle, text},
-    store::Stored,
+    stored::Stored,
     template::{Setups, Workload},
 };
 use crate::{state::Process, world::Failure};

@@ -3,68 +3,26 @@
 //! Every write is conditional on the lock, so a run that has lost it changes nothing.
 
 use std::{
-    collections::BTreeMap,
     sync::mpsc::{self, RecvTimeoutError, SyncSender},
     thread::JoinHandle,
     time::Instant,
 };
 
-use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::Setup;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
     kubectl::{Kubectl, Mode},
     objects::text,
-    template::User,
+    stored::Stored,
 };
 use crate::{
     protocol::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
-    state::{Entry, Intent, is_taken_back},
+    state::is_taken_back,
     world::Failure,
 };
 
 const FORMAT: u32 = 1;
 const HOLDER: &str = "/data/holder";
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct StoredNode {
-    pub intent: Intent,
-    pub is_restarting: bool,
-    /// The UID of the pod that a run has decided to delete.
-    pub stopping: Option<String>,
-}
-
-/// What is known only before the first restart.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Original {
-    pub user: User,
-    pub update_strategy: Value,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Stored {
-    format: u32,
-    plan_id: String,
-    pub original: Option<Original>,
-    pub nodes: BTreeMap<BrokerId, StoredNode>,
-    pub journal: Vec<Entry>,
-}
-
-impl Stored {
-    pub(super) fn setup(&self, id: BrokerId) -> Setup {
-        self.nodes.get(&id).map_or(Setup::Original, |node| node.intent.setup)
-    }
-
-    /// A broker that goes back gets the original template, so that the way back depends on nothing that a run has added. All later
-    /// steps have been taken back by then, so another pod that restarts at that time can run its original program too.
-    pub(super) fn needs_original_template(&self) -> bool {
-        let is_any_restarting = self.nodes.values().any(|node| node.is_restarting);
-        let mut deciding = self.nodes.values().filter(|node| node.is_restarting || !is_any_restarting);
-        deciding.all(|node| node.intent.setup == Setup::Original)
-    }
-}
 
 struct Lock {
     /// Dropping it ends the heartbeats.

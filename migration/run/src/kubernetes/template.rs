@@ -13,7 +13,10 @@ use super::{
     inventory::Inventory,
     objects::{items, named, text},
 };
-use crate::{host::script, protocol::POD_LOG_DIR, world::Failure};
+use crate::{
+    protocol::{POD_LOG_DIR, script_name},
+    world::Failure,
+};
 
 /// The original command may contain a password, and log collectors copy annotations.
 const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";
@@ -202,7 +205,7 @@ impl Workload {
         setups.iter().for_each(|(pod, setup)| pods.entry(*setup).or_default().push(quoted(pod)));
         let mut launcher = format!("case \"${POD_VARIABLE}\" in\n");
         for (setup, pods) in pods {
-            let command = match script::name(setup) {
+            let command = match script_name(setup) {
                 None => "exec \"$@\"".to_owned(),
                 Some(_) if setup == Setup::Stopped => WAIT_FOR_SIGNAL.to_owned(),
                 Some(name) => format!("exec /bin/sh {}", quoted(&self.directory.join(name).to_string_lossy())),

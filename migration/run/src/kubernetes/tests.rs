@@ -13,7 +13,7 @@ use kedge_plan::{
 
 use super::{
     objects::{items, text},
-    store::{Original, Stored, StoredNode},
+    stored::{Original, Stored, StoredNode},
     *,
 };
 use crate::state::{Intent, Process};
@@ -49,8 +49,7 @@ fn example(lines: &str) -> (Workload, Snapshot) {
         "template": {"metadata": {}, "spec": {"containers": [container], "terminationGracePeriodSeconds": 30}},
     }});
     let workload = requirements::workload(read_inventory(Route::Combined, lines).unwrap(), &set, 9092).unwrap();
-    let mut stored = Stored::default();
-    stored.original = Some(Original { user: USER, update_strategy: Value::Null });
+    let stored = Stored { original: Some(Original { user: USER, update_strategy: Value::Null }), ..Stored::default() };
     (workload, Snapshot { set, stored, pods: BTreeMap::new() })
 }
 

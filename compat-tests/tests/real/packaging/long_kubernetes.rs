@@ -107,6 +107,29 @@ fn a_cluster_grows_shrinks_and_is_upgraded() {
     });
 }
 
+#[test]
+fn a_voter_is_replaced_after_a_backup() {
+    in_kubernetes("a_voter_is_replaced_after_a_backup", |site| {
+        let mut page = follow(site);
+        run(&page, "start");
+        let mut load = Load::start(site, "kedge-bootstrap.kafka.svc:9092", TOPIC, 1, 20);
+        load.wait_for_more(20, SOON);
+        run(&page, "back-up");
+        page.succeed("grep -q orders metadata.backup");
+
+        let features = "kubectl exec kedge-broker-0 -- kedge features --bootstrap-server kedge-bootstrap:9092";
+        page.succeed(&format!("{features} upgrade --feature kraft.version=1"));
+        let read_id = "kubectl exec kedge-controller-2 -- sed -n s/^directory.id=//p data/log/meta.properties";
+        let old_id = String::from_utf8(page.shell(read_id).stdout).unwrap();
+        run(&page, "replace-controller");
+        page.succeed(read_id);
+        page.run_phase_with("replace-voter", &[("OLD_DIRECTORY_ID", old_id.trim().to_owned())]);
+        page.succeed("kubectl wait --for=condition=Ready pod/kedge-controller-2 --timeout=60s");
+        load.wait_for_more(20, SOON);
+        assert_eq!(load.stop_and_judge(SOON).faults, []);
+    });
+}
+
 /// Three brokers of Apache Kafka on ZooKeeper, in pods that run Java and the jars of this machine.
 fn start_old_cluster(page: &Page, site: &TestSite, brokers: &str) {
     let parts = Parts::locate().unwrap();

@@ -17,6 +17,7 @@ mod check;
 mod descriptions;
 mod directories;
 mod effective;
+pub mod java_agents;
 mod kafka_config;
 mod key_spec;
 mod keys;

@@ -13,6 +13,7 @@ use std::{
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_metrics::Sensor;
 use kedge_net::{blocking::elsewhere, clock::SharedClock};
 use kedge_protocol::{
     ErrorCode,
@@ -55,6 +56,8 @@ pub(crate) struct ShardContext<M: Machine> {
     pub(crate) run_errand: Box<RunErrand<M>>,
     /// Milliseconds that sessions are measured in: the time of day at startup, then monotonic.
     pub(crate) anchor: (i64, Instant),
+    /// How long each partition took to load, in milliseconds.
+    pub(crate) load_times: Sensor,
 }
 
 type RunErrand<M> = dyn Fn(<M as Machine>::Errand, ShardTerm) -> BoxFuture<'static, Event<M>> + Send + Sync;
@@ -212,7 +215,9 @@ impl<M: Machine> Shard<M> {
 
     /// Loads and then serves until the shard is closed.
     pub(crate) async fn run(self: Arc<Self>) {
+        let began = Instant::now();
         let Some(loader) = self.load().await else { return };
+        self.context.load_times.record_time(began.elapsed());
         if M::GIVES_ORDERS {
             self.wait_for_replicas(loader.next_offset()).await;
         }

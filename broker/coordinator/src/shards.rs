@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{TopicId, TopicIdPartition};
+use kedge_metrics::Sensor;
 use kedge_protocol::ErrorCode;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
@@ -55,6 +56,10 @@ impl<M: Machine> Shards<M> {
     /// The settings of the machines that start from now on.
     pub(crate) fn settings(&self) -> MutexGuard<'_, M::Settings> {
         self.context.settings()
+    }
+
+    pub(crate) fn load_times(&self) -> &Sensor {
+        &self.context.load_times
     }
 
     pub(crate) fn elected(&self, partition: i32, leader_epoch: i32) {

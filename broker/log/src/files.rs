@@ -253,6 +253,8 @@ pub struct FileCache {
     pub(crate) deletions: Deletions,
     /// A log has a sealed segment to flush, or a `flush.ms` to keep. Most brokers have neither most of the time, and look at no log.
     pub(crate) awaits_flush: AtomicBool,
+    /// The syncs of log segments.
+    pub(crate) flush_times: kedge_metrics::Timer,
 }
 
 struct Slot {
@@ -285,6 +287,7 @@ impl FileCache {
             open: Mutex::default(),
             deletions: Deletions::default(),
             awaits_flush: AtomicBool::new(true),
+            flush_times: Default::default(),
         })
     }
 

@@ -267,11 +267,19 @@ impl NodeConnection {
     ) -> Result<Decoder, ClientError> {
         self.reopen_if_closed(deadline).await?;
         let header = self.next_header(key, api_version);
+        if let Some(metrics) = self.connector.metrics() {
+            metrics.requests.record(1.0);
+            metrics.outgoing_bytes.record(body.len() as f64);
+        }
         let answer = timeout(deadline, exchange(&mut self.stream, &header, &body)).await;
         let input = match answer.map_err(|_| ClientError::TimedOut(deadline))? {
             Err(ClientError::Io(error)) => return Err(self.connector.explain(&self.address, error).await.into()),
             answer => answer?,
         };
+        if let Some(metrics) = self.connector.metrics() {
+            metrics.responses.record(1.0);
+            metrics.incoming_bytes.record(input.remaining() as f64);
+        }
         self.last_used = Instant::now();
         Ok(input)
     }

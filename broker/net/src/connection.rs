@@ -8,11 +8,18 @@ mod log_in;
 mod pipeline;
 mod send;
 
-use std::{future::ready, io, net::SocketAddr, pin::pin, sync::Arc, task::Poll};
+use std::{
+    future::ready,
+    io,
+    net::SocketAddr,
+    pin::pin,
+    sync::{Arc, atomic::Ordering},
+    task::Poll,
+};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kedge_metadata_state::TopicIdPartition;
-use kedge_protocol::{ApiKey, AtomicMonotonicTime};
+use kedge_protocol::{ApiKey, AtomicMonotonicTime, Message, messages::ApiVersionsRequest, wire::Decoder};
 use tokio::{
     io::AsyncWriteExt,
     sync::watch,
@@ -34,9 +41,11 @@ use crate::{
     dispatch::{Handled, client_software, read_header},
     handshake,
     limits::{FAREWELL_MAX, KERNEL_TLS_FROM_BYTES, REQUEST_HEADER_MIN_BYTES, TRUSTED_FRAME_BYTES},
+    old_clients::is_deprecated,
     progress::{Later, Progress},
     quotas::Payer,
-    request_metrics::RequestTimes,
+    request_log::LogEntry,
+    request_metrics::{Buffer, Connected, ListenerMetrics, Phase, RequestTimer, SentBytes},
     wrong_node::WrongNodeDetector,
 };
 
@@ -74,8 +83,7 @@ struct Begun {
     response: Response,
     /// The partitions for which later requests wait until this one is answered.
     partitions: Vec<TopicIdPartition>,
-    /// Where its API is counted.
-    times: Option<Arc<RequestTimes>>,
+    timer: RequestTimer,
 }
 
 enum Response {
@@ -101,6 +109,9 @@ pub(super) struct Connection {
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
     pub(super) read_ahead: BytesMut,
     pub(super) pipeline: Pipeline,
+    pub(super) counted: Connected,
+    /// Takes the measurements of its requests.
+    pub(super) samples: Arc<Buffer>,
 }
 
 impl Connection {
@@ -108,6 +119,7 @@ impl Connection {
     pub(super) async fn enter(
         stream: Stream,
         shared: &ListenerShared,
+        metrics: &ListenerMetrics,
         mut shutdown: watch::Receiver<bool>,
     ) -> Result<(Stream, Principal), Ended> {
         let entered = tokio::select! {
@@ -116,11 +128,14 @@ impl Connection {
             entered = handshake::enter(stream, shared.tls.as_ref()) => entered,
         };
         entered.map_err(|error| {
-            shared.requests.handshake_failed(&shared.listener_name);
+            metrics.handshakes_failed.fetch_add(1, Ordering::Relaxed);
             match error.kind() {
                 // Whoever looks whether the port is open.
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => Ended::Io(error),
-                _ => Ended::Refused(error.to_string()),
+                _ => {
+                    metrics.rejected.record(1.0);
+                    Ended::Refused(error.to_string())
+                }
             }
         })
     }
@@ -143,10 +158,12 @@ impl Connection {
             && let Err(ended) = self.log_in(sasl, None).await
         {
             if let Ended::Refused(_) = ended {
-                shared.requests.handshake_failed(&shared.listener_name);
+                self.counted.listener.handshakes_failed.fetch_add(1, Ordering::Relaxed);
+                self.counted.listener.rejected.record(1.0);
             }
             return ended;
         }
+        self.counted.listener.authenticated.record(1.0);
         let bounds = FrameBounds {
             least: REQUEST_HEADER_MIN_BYTES,
             most: (shared.limits.frame_max_bytes, "socket.request.max.bytes"),
@@ -191,18 +208,27 @@ impl Connection {
     /// Returns when the next request may be read, with whether the response only names another node.
     async fn serve_request(&mut self, frame: Bytes) -> Result<bool, Ended> {
         let size_bytes = frame.len();
-        let Begun { response, partitions, times } = self.begin(frame).await?;
+        let Begun { response, partitions, mut timer } = self.begin(frame).await?;
         let is_elsewhere = matches!(&response, Response::Ready(Handled::Reply(reply)) if reply.is_elsewhere);
-        let mut answered_at = Instant::now();
-        match response {
-            Response::Ready(Handled::Nothing) => {}
-            Response::Ready(Handled::Close(reason)) => return Err(Ended::Refused(reason)),
-            Response::Ready(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, times).await?,
-            Response::Ready(reply) => self.pipeline.push(Box::pin(ready(reply)), size_bytes, partitions, times),
-            Response::Waiting(later) => self.pipeline.push(later, size_bytes, partitions, times),
-        }
         let rest = self.payer.take_rest();
-        if !rest.is_zero() {
+        let throttled_from = (!rest.is_zero()).then(Instant::now);
+        match response {
+            Response::Ready(Handled::Nothing) => timer.finish(SentBytes::default()),
+            Response::Ready(Handled::Close(reason)) => {
+                timer.closed();
+                return Err(Ended::Refused(reason));
+            }
+            Response::Ready(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, timer).await?,
+            Response::Ready(reply) => {
+                timer.enter(Phase::ResponseQueue);
+                self.pipeline.push(Box::pin(ready(reply)), size_bytes, partitions, timer);
+            }
+            Response::Waiting(later) => {
+                timer.enter(Phase::Remote);
+                self.pipeline.push(later, size_bytes, partitions, timer);
+            }
+        }
+        if let Some(mut answered_at) = throttled_from {
             // As in Kafka, the throttle time begins with the response that tells of it.
             if !self.pipeline.is_empty() {
                 self.drain_pipeline().await?;
@@ -213,7 +239,8 @@ impl Connection {
         self.wait_for_room_in_pipeline().await.map(|()| is_elsewhere)
     }
 
-    async fn send_reply(&mut self, reply: Reply, times: Option<Arc<RequestTimes>>) -> Result<(), Ended> {
+    async fn send_reply(&mut self, mut reply: Reply, mut timer: RequestTimer) -> Result<(), Ended> {
+        timer.sending(&mut reply);
         let is_large = |part: &Part| matches!(part, Part::File(range) if range.size_bytes >= KERNEL_TLS_FROM_BYTES);
         if let Some(tls) = &self.shared.tls
             && reply.parts.iter().any(is_large)
@@ -225,9 +252,7 @@ impl Connection {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => return Err(Ended::Idle),
             sent => sent?,
         };
-        if let Some(times) = times {
-            times.sent(sent);
-        }
+        timer.finish(sent);
         Ok(())
     }
 
@@ -248,8 +273,8 @@ impl Connection {
         let (header, input) = read_header(frame.clone()).map_err(|invalid| Ended::Refused(invalid.0))?;
         if header.api_key == ApiKey::API_VERSIONS {
             self.client_software = client_software(&header, &frame);
+            self.counted.set_software(self.client_software.clone());
         }
-        drop(frame);
         // Who has given these up may have sent them again and gone on: they would act on the producer's next transaction.
         if matches!(header.api_key, ApiKey::TXN_OFFSET_COMMIT | ApiKey::END_TXN | ApiKey::WRITE_TXN_MARKERS)
             && self.read_ahead.is_empty()
@@ -280,50 +305,58 @@ impl Connection {
             payer: Some(self.payer.clone()),
         };
         self.shared.census.old_clients.note(&context, || self.shared.clock.now_ms());
-        // An API that is not served gets no row of its own: a peer could name any number of them.
-        let is_served = self.shared.apis.serves_any_version(context.api_key);
-        let times = is_served.then(|| self.shared.requests.api(context.api_key));
-        let is_listed =
-            context.api_key == ApiKey::API_VERSIONS || self.shared.apis.serves(context.api_key, context.api_version);
-        let started = Instant::now();
-        let count = {
-            let times = times.clone();
-            move |handled: Handled| {
-                match (times, &handled) {
-                    (Some(times), Handled::Close(_)) => times.closed(),
-                    (Some(times), _) => times.answered(started.elapsed()),
-                    (None, _) => {}
-                }
-                handled
-            }
-        };
+        let log_entry = LogEntry::begin(&context, &frame, self.peer, &self.shared);
+        drop(frame);
+        self.handle(context, input, log_entry).await
+    }
+
+    /// Runs a request's handler until the request has taken effect.
+    async fn handle(
+        &mut self,
+        context: RequestContext,
+        input: Decoder,
+        log_entry: Option<Box<LogEntry>>,
+    ) -> Result<Begun, Ended> {
         let shared = self.shared.clone();
-        let mut progress = self.beside_pipeline(shared.apis.begin(context, input)).await?;
+        let RequestContext { api_key, api_version, .. } = context;
+        let is_listed = api_key == ApiKey::API_VERSIONS || shared.apis.serves(api_key, api_version);
+        if is_listed && is_deprecated(&context) {
+            shared.requests.count_deprecated(api_key, api_version, context.client_software.as_deref());
+        }
+        // ApiVersions is answered in version 0 if the client names an unknown one, of which there are thousands.
+        let is_unknown =
+            api_key == ApiKey::API_VERSIONS && !(0..=ApiVersionsRequest::MAX_VERSION).contains(&api_version);
+        let counted_version = if is_unknown { 0 } else { api_version };
+        let mut timer =
+            RequestTimer::start(self.samples.clone(), api_key, counted_version, input.remaining(), log_entry);
+        let mut progress =
+            self.beside_pipeline(timer.step(Phase::Remote, pin!(shared.apis.begin(context, input)))).await?;
         let mut partitions = Vec::new();
         let handled = loop {
             match progress {
                 Progress::Done(handled) => break handled,
-                Progress::Waiting(later) => {
-                    let response = Response::Waiting(Box::pin(async { count(later.await) }));
-                    return Ok(Begun { response, partitions, times });
-                }
+                Progress::Waiting(later) => return Ok(Begun { response: Response::Waiting(later), partitions, timer }),
                 Progress::Deferred(work) => {
-                    self.drain_pipeline().await?;
-                    break work.await;
+                    timer.step(Phase::RequestQueue, pin!(self.drain_pipeline())).await?;
+                    break timer.step(Phase::Remote, pin!(work)).await;
                 }
                 Progress::Queued(written, next) => {
-                    self.wait_for_turn(&written).await?;
+                    timer.step(Phase::RequestQueue, pin!(self.wait_for_turn(&written))).await?;
                     partitions = written;
-                    progress = self.beside_pipeline(next).await?;
+                    progress = self.beside_pipeline(timer.step(Phase::Remote, pin!(next))).await?;
                 }
             }
         };
-        match count(handled) {
+        match handled {
             Handled::Close(reason) if !is_listed => {
-                self.shared.requests.not_served();
+                shared.requests.not_served();
+                // An API that is not served gets no series of its own, because a client could name any number of them.
+                if shared.apis.serves_any_version(api_key) {
+                    timer.closed();
+                }
                 Err(Ended::NotServed(reason))
             }
-            handled => Ok(Begun { response: Response::Ready(handled), partitions, times }),
+            handled => Ok(Begun { response: Response::Ready(handled), partitions, timer }),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The one way to another node: a [`Connector`] opens a connection and logs in. Whoever talks to a node is given one by what puts the
 //! node, or the command, together. Here are the plain form and what connections are made of; [`memory`] has a network for tests.
 
+mod counted;
 pub mod log_in;
 pub mod memory;
 mod mismatch;
@@ -32,6 +33,7 @@ use tokio::{
 };
 
 pub use self::{
+    counted::{ChannelMetrics, counted},
     observed::observed,
     of_client::of_client,
     secured::{ConnectorError, logging_in, to_provider},
@@ -69,6 +71,11 @@ pub trait Connector: Debug + Send + Sync {
     /// Replaces the error of a request to `address` with a more exact one, if this connector can find the cause.
     async fn explain(&self, _address: &str, error: io::Error) -> io::Error {
         error
+    }
+
+    /// Where its connections count their traffic, if they do.
+    fn metrics(&self) -> Option<&ChannelMetrics> {
+        None
     }
 }
 

@@ -17,7 +17,7 @@ use kedge_protocol::{
         ApiVersionsRequest, ApiVersionsResponse, ProduceRequest, ProduceResponse, SaslAuthenticateRequest,
         SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
     },
-    wire::{Decoder, Encoder},
+    wire::{Decoder, Encoder, ErrorCounts},
 };
 
 use tokio::{sync::watch, time::timeout};
@@ -31,6 +31,7 @@ use crate::{
     quotas::Bill,
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
+    request_metrics::RequestName,
     rights::is_private,
     wrong_node::is_elsewhere,
 };
@@ -51,8 +52,8 @@ pub enum Answer<R> {
         /// File ranges by slot.
         files: Vec<FileRange>,
     },
-    /// A response that is encoded for the request's version already.
-    Encoded(Bytes),
+    /// A response that is encoded for the request's version already, and the error codes in it.
+    Encoded(Bytes, ErrorCounts),
     /// No response is due (acks=0).
     Nothing,
     /// The connection is closed; the reason goes to the log.
@@ -361,10 +362,15 @@ where
             Err(reason) => return closed(reason),
         };
         let (api_version, correlation_id) = (context.api_version, context.correlation_id);
+        let name = RequestName::of_body(&request);
         let answer = handler(context, request);
         Box::pin(async move {
             let answer = on_bill(&mut bill, pin!(answer)).await;
-            Progress::Done(finish::<R>(api_version, correlation_id, answer, bill))
+            let mut handled = finish::<R>(api_version, correlation_id, answer, bill);
+            if let Handled::Reply(reply) = &mut handled {
+                reply.summary.name = name;
+            }
+            Progress::Done(handled)
         })
     })
 }
@@ -482,13 +488,15 @@ where
     };
     let (mut body, files) = match answer {
         Answer::Response { body, files } => (body, files),
-        Answer::Encoded(body) => {
+        Answer::Encoded(body, errors) => {
             // It has no place left for what is to be told.
             settle(Some(&mut 0));
             let mut out = Encoder::new();
             header::encode_response_header(R::KEY, api_version, correlation_id, &mut out);
             out.raw(&body);
-            return Handled::Reply(Reply::new(out, Vec::new()));
+            let mut reply = Reply::new(out, Vec::new());
+            reply.summary.errors = errors;
+            return Handled::Reply(reply);
         }
         Answer::Nothing => {
             settle(None);
@@ -500,7 +508,12 @@ where
     let mut out = Encoder::new();
     header::encode_response_header(R::KEY, api_version, correlation_id, &mut out);
     match body.encode(api_version, &mut out) {
-        Ok(()) => Handled::Reply(Reply { is_elsewhere: is_elsewhere(&body), ..Reply::new(out, files) }),
+        Ok(()) => {
+            let mut reply = Reply::new(out, files);
+            reply.is_elsewhere = is_elsewhere(&body);
+            reply.summary.throttle_time_ms = body.throttle_time_ms().map_or(0, |ms| (*ms).max(0).unsigned_abs());
+            Handled::Reply(reply)
+        }
         // A handler built a response this version cannot carry: our mistake, and the client must not wait for ever.
         Err(error) => Handled::Close(format!("cannot encode the response to {} v{api_version}: {error}", R::NAME)),
     }

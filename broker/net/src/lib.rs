@@ -34,6 +34,7 @@ pub mod quotas;
 pub mod random;
 pub mod refusals;
 pub mod reply;
+mod request_log;
 pub mod request_metrics;
 pub mod rights;
 pub mod scrub_api;

@@ -30,7 +30,7 @@ use crate::{
     dispatch::ApiTable,
     quotas::{Payer, Quotas, Windows},
     refusals::Refusals,
-    request_metrics::RequestMetrics,
+    request_metrics::{RequestMetrics, RequestName},
 };
 
 /// Bounds of a listener's connections.
@@ -309,6 +309,9 @@ impl Incoming {
 pub fn start(incoming: impl Into<Incoming>, shared: ListenerShared) -> io::Result<RunningListener> {
     let incoming = incoming.into();
     let local_address = incoming.local_address()?;
+    for name in RequestName::ALWAYS_REPORTED.into_iter().filter(|name| shared.apis.serves_any_version(name.api_key())) {
+        shared.requests.api(name);
+    }
     let (stop, stopping) = watch::channel(false);
     let task = tokio::spawn(accept_loop(incoming, Arc::new(shared), stopping));
     Ok(RunningListener { local_address, stop, task })
@@ -316,6 +319,11 @@ pub fn start(incoming: impl Into<Incoming>, shared: ListenerShared) -> io::Resul
 
 async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut stopping: watch::Receiver<bool>) {
     let mut connections = JoinSet::new();
+    let metrics = shared.requests.listener(&shared.listener_name);
+    let stop_accepting_for = |pause: Duration| {
+        metrics.blocked_ns.add(pause.as_nanos() as u64);
+        sleep(pause)
+    };
     loop {
         let accepted = tokio::select! {
             biased;
@@ -328,7 +336,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             Err(error) => {
                 // Out of descriptors, mostly: a pause lets connections end instead of spinning on the same error.
                 warn!(listener = %shared.listener_name, %error, "failed to accept a connection");
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                stop_accepting_for(Duration::from_millis(100)).await;
                 continue;
             }
         };
@@ -354,21 +362,24 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             if shared.is_protected { Duration::ZERO } else { shared.quotas.accepted(shared.limits.creation_rate_max) };
         // Even a sleep of nothing lasts until the timer's next millisecond.
         if !pause.is_zero() {
-            sleep(pause).await;
+            stop_accepting_for(pause).await;
         }
         let last_request_ms = Arc::new(AtomicMonotonicTime::new(shared.clock.monotonic_now()));
         let listener_name = shared.listener_name.clone();
-        let counted = shared.requests.connected(&listener_name);
+        let counted = metrics.connected();
         let connection = {
             let (shared, shutdown, last_request_ms) = (shared.clone(), stopping.clone(), last_request_ms.clone());
             let payer = Payer::new(shared.quotas.clone());
             async move {
-                let (stream, principal) = Connection::enter(stream, &shared, shutdown.clone()).await?;
+                let (stream, principal) =
+                    Connection::enter(stream, &shared, &counted.listener, shutdown.clone()).await?;
                 Ok(Connection {
                     stream,
                     peer,
                     principal,
                     session: None,
+                    counted,
+                    samples: shared.requests.next_buffer(),
                     shared,
                     shutdown,
                     last_request_ms,
@@ -389,7 +400,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                 Ended::Refused(reason) => info!(listener = %listener_name, %peer, reason, "connection closed"),
                 ended => debug!(listener = %listener_name, %peer, %ended, "connection ended"),
             }
-            drop((seat, counted));
+            drop(seat);
         });
         if !shared.is_protected {
             shared.census.add_client(Client { last_request_ms, task });

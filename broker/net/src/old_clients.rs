@@ -34,6 +34,11 @@ fn first_in_kafka_4(key: ApiKey) -> i16 {
     }
 }
 
+/// Whether Apache Kafka 4 has removed the version of this request.
+pub(crate) fn is_deprecated(context: &RequestContext) -> bool {
+    context.api_version < first_in_kafka_4(context.api_key)
+}
+
 /// What is known of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Heard {
@@ -51,7 +56,7 @@ pub struct OldClients(Mutex<BTreeMap<(String, IpAddr), Heard>>);
 
 impl OldClients {
     pub(crate) fn note(&self, context: &RequestContext, now_ms: impl FnOnce() -> TimestampMs) {
-        if context.api_version >= first_in_kafka_4(context.api_key) {
+        if !is_deprecated(context) {
             return;
         }
         let client =

@@ -5,6 +5,8 @@ use std::{collections::VecDeque, os::fd::BorrowedFd, sync::Arc};
 use bytes::{BufMut, Bytes, BytesMut};
 use kedge_protocol::wire::{Chunk, Encoder};
 
+use crate::request_metrics::ResponseSummary;
+
 /// An open file whose bytes may be sent.
 pub trait FileSource: Send + Sync + std::fmt::Debug {
     /// Its descriptor.
@@ -38,6 +40,8 @@ pub struct Reply {
     pub parts: VecDeque<Part>,
     /// It says no more than that another node has what was asked for.
     pub is_elsewhere: bool,
+    /// For the metrics.
+    pub summary: ResponseSummary,
 }
 
 impl Reply {
@@ -45,7 +49,8 @@ impl Reply {
     ///
     /// # Panics
     /// If a slot has no file, or another size than its file range: the client would lose its place in the stream.
-    pub fn new(out: Encoder, files: Vec<FileRange>) -> Reply {
+    pub fn new(mut out: Encoder, files: Vec<FileRange>) -> Reply {
+        let summary = ResponseSummary { errors: out.take_error_counts(), ..ResponseSummary::default() };
         let mut size_bytes = 0usize;
         let mut parts = VecDeque::new();
         for chunk in out.finish() {
@@ -69,6 +74,6 @@ impl Reply {
         let mut prefix = BytesMut::with_capacity(4);
         prefix.put_i32(frame_bytes);
         parts.push_front(Part::Bytes(prefix.freeze()));
-        Reply { parts, is_elsewhere: false }
+        Reply { parts, is_elsewhere: false, summary }
     }
 }

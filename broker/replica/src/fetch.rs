@@ -9,8 +9,7 @@ use kedge_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, ReplicaMetrics, Source, partition::run_checks,
-    waiters::Waiter,
+    Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, Source, partition::run_checks, waiters::Waiter,
 };
 
 /// What holds for a request as a whole.
@@ -131,11 +130,11 @@ impl ReplicaManager {
             if let Ok(read) = &looked.read
                 && read.is_for_added
             {
-                ReplicaMetrics::add(&metrics.reassignment_bytes_out, read.size_bytes() as u64);
+                metrics.reassignment_bytes_out.add(read.size_bytes() as u64);
             }
         }
         if is_follower {
-            ReplicaMetrics::add(&metrics.follower_fetched_bytes, gathered.size_bytes as u64);
+            metrics.follower_fetched_bytes.add(gathered.size_bytes as u64);
         }
         Some(gathered.looked)
     }

@@ -24,6 +24,7 @@ use std::{
 use bytes::Bytes;
 use kedge_log::{EpochEndOffset, LogError};
 use kedge_metadata_state::{Authority, BrokerId, TopicIdPartition};
+use kedge_metrics::Meter;
 use kedge_net::{
     blocking::{may_block, may_hang},
     client::{ClientError, NodeConnection},
@@ -141,6 +142,8 @@ pub(super) struct Fetcher {
     first: Mutex<Option<TopicIdPartition>>,
     /// The leader lists the versions that go by id, and knows no id: its controller's `inter.broker.protocol.version` is below 2.8.
     knows_no_ids: AtomicBool,
+    /// Its fetch requests. As in Kafka, those that fail count too.
+    pub(super) requests: Arc<Meter>,
 }
 
 /// A connection to a leader and what it speaks.
@@ -179,6 +182,7 @@ impl Fetcher {
             turns_seen: AtomicU64::new(0),
             first: Mutex::default(),
             knows_no_ids: AtomicBool::new(false),
+            requests: Arc::default(),
         }
     }
 
@@ -226,6 +230,10 @@ impl Fetcher {
     pub(super) fn is_stuck(&self) -> bool {
         let turns = self.turns.load(Ordering::Relaxed);
         self.turns_seen.swap(turns, Ordering::Relaxed) == turns && turns % 2 == 1
+    }
+
+    pub(super) fn max_lag(&self) -> i64 {
+        self.followed().max_lag()
     }
 
     pub(super) fn uses_stalled_disk(&self) -> bool {
@@ -279,6 +287,7 @@ impl Fetcher {
             let max_wait = wanted_back.map_or(Duration::MAX, |at| (at - now).max(SHORT_FETCH_WAIT));
             // A response that was too much, for the network or for us, would be so again.
             let max_bytes = (self.response_max_bytes() >> failures.min(30)).max(1);
+            self.requests.add(1);
             match self.fetch(&mut connection, &mut session, round, max_bytes, max_wait, interrupted).await {
                 Ok(size_bytes) => {
                     failures = 0;
@@ -573,8 +582,9 @@ impl Fetcher {
 
     /// A replica is in sync as far as it can tell itself once it has what the leader had committed (Kafka's `isReplicaInSync`).
     fn note_lag(&self, asked: &Asked, leader_high_watermark: i64, has_data: bool) {
-        let is_in_sync = asked.partition.log().log_end_offset() >= leader_high_watermark;
-        self.followed().set_in_sync(asked.partition.id(), is_in_sync);
+        let lag = leader_high_watermark.saturating_sub(asked.partition.log().log_end_offset()).max(0);
+        let is_in_sync = lag == 0;
+        self.followed().set_lag(asked.partition.id(), lag);
         match self.hand_over.as_ref().map(Weak::upgrade) {
             Some(Some(table)) if is_in_sync => {
                 table.lock().filled(&asked.partition, self.leader, asked.leader_epoch);

@@ -9,6 +9,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use kedge_metrics::Meter;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
@@ -109,6 +110,14 @@ impl Fetchers {
         if let Some(key) = table.assigned.get(&id) {
             table.by_key[key].resume(id);
         }
+    }
+
+    pub(crate) fn max_lag(&self) -> i64 {
+        self.table.lock().by_key.values().map(|fetcher| fetcher.max_lag()).max().unwrap_or(0)
+    }
+
+    pub(crate) fn requests(&self) -> Vec<Arc<Meter>> {
+        self.table.lock().by_key.values().map(|fetcher| fetcher.requests.clone()).collect()
     }
 
     /// Partitions fetched now, and how many of them are being filled.

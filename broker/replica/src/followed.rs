@@ -23,8 +23,8 @@ pub(super) fn backoff(failures: u32, longest: Duration) -> Duration {
 struct Followed<P, T> {
     partition: P,
     leader_epoch: i32,
-    /// It had all that the leader had committed, when it last heard of it.
-    is_in_sync: bool,
+    /// How many offsets it was behind the leader's high watermark after its last fetch. None before the first one.
+    lag: Option<i64>,
     /// Its log was cut to what the leader has, in this epoch, and fetches need not find out.
     is_aligned: bool,
     /// Backed off until then.
@@ -61,7 +61,7 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
     pub(super) fn insert(&mut self, id: TopicIdPartition, partition: P, leader_epoch: i32) {
         self.entries.insert(
             id,
-            Followed { partition, leader_epoch, is_in_sync: false, is_aligned: false, not_before: None, failures: 0 },
+            Followed { partition, leader_epoch, lag: None, is_aligned: false, not_before: None, failures: 0 },
         );
         self.changed.insert(id);
     }
@@ -83,10 +83,15 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
         self.entries.get(&id).map(|entry| entry.leader_epoch)
     }
 
-    /// Whether it has all that the leader has committed.
-    pub(super) fn set_in_sync(&mut self, id: TopicIdPartition, is_in_sync: bool) {
+    /// The largest lag of a partition, or 0 if none is known.
+    pub(super) fn max_lag(&self) -> i64 {
+        self.entries.values().filter_map(|entry| entry.lag).max().unwrap_or(0)
+    }
+
+    /// Notes how many committed offsets a partition lacks.
+    pub(super) fn set_lag(&mut self, id: TopicIdPartition, lag: i64) {
         if let Some(entry) = self.entries.get_mut(&id) {
-            entry.is_in_sync = is_in_sync;
+            entry.lag = Some(lag);
         }
     }
 
@@ -145,7 +150,7 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
         if entry.not_before.is_some_and(|not_before| not_before > now) {
             return None;
         }
-        if let Some(pause) = pause(&entry.partition).filter(|_| !entry.is_in_sync) {
+        if let Some(pause) = pause(&entry.partition).filter(|_| entry.lag != Some(0)) {
             self.backed_off.insert((now + pause, id));
             return None;
         }
@@ -224,7 +229,7 @@ mod tests {
     #[test]
     fn who_is_in_sync_never_pauses() {
         let (mut set, now) = (set(0..2), Duration::ZERO);
-        set.set_in_sync(id(1), true);
+        set.set_lag(id(1), 0);
         let pause = Duration::from_millis(300);
         let mut looks = |now| {
             let looks = set.looks(false, None, now, |_| Some(pause)).into_iter();

@@ -86,6 +86,7 @@ use bytes::Bytes;
 use kedge_config::KafkaConfig;
 use kedge_log::{LogManager, SliceCheck};
 use kedge_metadata_state::{Image, TopicIdPartition};
+use kedge_metrics::Meter;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -260,11 +261,8 @@ impl ReplicaManager {
         // A partition's lock is not waited for under that of the table.
         let online = self.online();
         gauges.offline_partitions = self.hosted.read().values().filter(|it| matches!(it, Hosted::Offline(_))).count();
-        {
-            let sessions = self.fetch_sessions();
-            (gauges.fetch_sessions, gauges.fetch_session_partitions) = sessions.size();
-            gauges.fetch_session_evictions = sessions.evictions;
-        }
+        (gauges.fetch_sessions, gauges.fetch_session_partitions) = self.fetch_sessions().size();
+        gauges.max_follower_lag = self.fetchers.max_lag();
         gauges.damaged_partitions = self.context.scrubber.damaged().len();
         gauges.removed_partitions = self.logs.removed_logs().len();
         for partition in online {
@@ -277,6 +275,23 @@ impl ReplicaManager {
             gauges.reassigning_partitions += usize::from(isr.is_reassigning);
         }
         gauges
+    }
+
+    /// How many fetch sessions have had to make room for others.
+    pub fn fetch_session_evictions(&self) -> u64 {
+        self.fetch_sessions().evictions
+    }
+
+    /// The fetch requests of each replica fetcher.
+    pub fn fetcher_requests(&self) -> Vec<Arc<Meter>> {
+        self.fetchers.requests()
+    }
+
+    /// Counts records for this partition that were converted from an old message format.
+    pub fn count_produce_conversions(&self, id: TopicIdPartition, records_count: u64) {
+        if let Ok(partition) = self.find(id) {
+            partition.count(|metrics| &metrics.produce_conversions, records_count);
+        }
     }
 
     /// Each partition whose log can be used.

@@ -9,6 +9,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use kedge_metrics::Meter;
 use kedge_protocol::ErrorCode;
 use parking_lot::Mutex;
 
@@ -18,39 +19,45 @@ use super::partition::PartitionRead;
 #[derive(Debug, Default)]
 pub struct TopicMetrics {
     /// Records appended for clients and coordinators.
-    pub messages_in: AtomicU64,
+    pub messages_in: Meter,
     /// Their bytes.
-    pub bytes_in: AtomicU64,
+    pub bytes_in: Meter,
     /// Bytes handed to consumers.
-    pub bytes_out: AtomicU64,
+    pub bytes_out: Meter,
     /// Appends asked for.
-    pub produce_requests: AtomicU64,
+    pub produce_requests: Meter,
     /// Of these, refused for another reason than a client's stale view, a record too large, damage on the way, or the disk.
-    pub failed_produce_requests: AtomicU64,
+    pub failed_produce_requests: Meter,
     /// Reads asked for, of consumers and followers; in a fetch session those of partitions that moved.
-    pub fetch_requests: AtomicU64,
+    pub fetch_requests: Meter,
     /// Of these, failed for another reason than a reader's stale view or the disk.
-    pub failed_fetch_requests: AtomicU64,
+    pub failed_fetch_requests: Meter,
+    /// Bytes of batches that were larger than `max.message.bytes`.
+    pub bytes_rejected: Meter,
+    /// Records that were converted from an old message format.
+    pub produce_conversions: Meter,
+    /// Records that were converted to an old message format.
+    pub fetch_conversions: Meter,
 }
 
 impl TopicMetrics {
     pub(super) fn appended(&self, result: Result<(u64, usize), ErrorCode>) {
-        ReplicaMetrics::add(&self.produce_requests, 1);
+        self.produce_requests.add(1);
         match result {
             Ok((records_count, size_bytes)) => {
-                ReplicaMetrics::add(&self.messages_in, records_count);
-                ReplicaMetrics::add(&self.bytes_in, size_bytes as u64);
+                self.messages_in.add(records_count);
+                self.bytes_in.add(size_bytes as u64);
             }
-            Err(code) => ReplicaMetrics::add(&self.failed_produce_requests, u64::from(!is_known_to_produce(code))),
+            Err(code) => self.failed_produce_requests.add(u64::from(!is_known_to_produce(code))),
         }
     }
 
     pub(super) fn read(&self, read: &Result<PartitionRead, ErrorCode>, is_follower: bool) {
-        ReplicaMetrics::add(&self.fetch_requests, 1);
+        self.fetch_requests.add(1);
         match read {
-            Ok(read) if !is_follower => ReplicaMetrics::add(&self.bytes_out, read.size_bytes() as u64),
+            Ok(read) if !is_follower => self.bytes_out.add(read.size_bytes() as u64),
             Ok(_) => {}
-            Err(code) => ReplicaMetrics::add(&self.failed_fetch_requests, u64::from(!is_known_to_fetch(*code))),
+            Err(code) => self.failed_fetch_requests.add(u64::from(!is_known_to_fetch(*code))),
         }
     }
 }
@@ -96,21 +103,21 @@ pub struct ReplicaMetrics {
     /// Batches of idempotent producers that were stored already.
     pub duplicate_batches: AtomicU64,
     /// Bytes handed to followers.
-    pub follower_fetched_bytes: AtomicU64,
+    pub follower_fetched_bytes: Meter,
     /// Partitions that this broker's fetchers looked at to make their requests.
     pub follower_looks: AtomicU64,
     /// Bytes appended as follower.
-    pub replicated_bytes: AtomicU64,
+    pub replicated_bytes: Meter,
     /// Of the bytes handed to followers, those of replicas that a reassignment adds.
-    pub reassignment_bytes_out: AtomicU64,
+    pub reassignment_bytes_out: Meter,
     /// Of the bytes appended as follower, those of replicas that a reassignment adds here.
-    pub reassignment_bytes_in: AtomicU64,
+    pub reassignment_bytes_in: Meter,
     /// Committed ISR changes that added a replica.
-    pub isr_expansions: AtomicU64,
+    pub isr_expansions: Meter,
     /// Committed ISR changes that removed a replica.
-    pub isr_shrinks: AtomicU64,
+    pub isr_shrinks: Meter,
     /// ISR proposals the controller refused.
-    pub failed_isr_changes: AtomicU64,
+    pub failed_isr_changes: Meter,
     /// Fetch requests of this broker's followers that failed as a whole.
     pub failed_replica_fetches: AtomicU64,
     /// Truncations after a leader change.
@@ -180,8 +187,8 @@ pub struct ReplicaGauges {
     pub fetch_sessions: usize,
     /// Partitions in them.
     pub fetch_session_partitions: usize,
-    /// Sessions that had to make room since the start.
-    pub fetch_session_evictions: u64,
+    /// How many offsets the most lagging follower replica was behind its leader's high watermark at its last fetch.
+    pub max_follower_lag: i64,
 }
 
 /// A replica here, as Kafka's gauges `kafka.cluster:type=Partition` and `kafka.log:type=Log` show it.
@@ -195,6 +202,8 @@ pub struct PartitionGauges {
     pub isr: Option<IsrGauges>,
     /// Bytes on the disk.
     pub size_bytes: u64,
+    /// The number of segments.
+    pub segments_count: usize,
     /// The log's first offset.
     pub log_start_offset: i64,
     /// The offset that the next record gets.

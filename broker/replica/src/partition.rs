@@ -467,11 +467,11 @@ impl Partition {
         match outcome {
             ProposalOutcome::Committed { growth } => {
                 let counter = if growth > 0 { &metrics.isr_expansions } else { &metrics.isr_shrinks };
-                ReplicaMetrics::add(counter, 1);
+                counter.add(1);
                 info!(partition = self.name(), isr = ?leader.isr(), partition_epoch = leader.partition_epoch(), "ISR changed");
             }
             ProposalOutcome::Rejected | ProposalOutcome::AwaitsMetadata => {
-                ReplicaMetrics::add(&metrics.failed_isr_changes, 1);
+                metrics.failed_isr_changes.add(1);
                 info!(partition = self.name(), ?answer, "the controller rejected an ISR change");
             }
             ProposalOutcome::Retry | ProposalOutcome::Stale => {}

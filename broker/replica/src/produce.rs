@@ -197,6 +197,9 @@ impl ReplicaManager {
         };
         metrics.all_topics.appended(counted);
         partition.topic_metrics.appended(counted);
+        if counted == Err(ErrorCode::MESSAGE_TOO_LARGE) {
+            partition.count(|metrics| &metrics.bytes_rejected, records.len() as u64);
+        }
         match appended {
             Ok(append) => {
                 let batches =

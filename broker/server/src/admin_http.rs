@@ -1,36 +1,20 @@
 //! The admin port: `/metrics`, `/healthz`, `/readyz`, `/ui`, `/v1/migration` and Strimzi's `/v1/broker-state` and `/v1/ready`.
 //! It is read-only, and speaks HTTP/1.1.
 
-use std::{convert::Infallible, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{fmt, io, sync::Arc};
 
+use async_trait::async_trait;
 use bytes::Bytes;
-use http_body_util::Full;
-use hyper::{Method, Request, Response, StatusCode, body::Incoming, header, server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::{Method, StatusCode, header};
 use kedge_config::AdminListen;
+use kedge_monitoring::{
+    PROMETHEUS_CONTENT_TYPE, Registry,
+    http::{self, Endpoint, Protection, Request, Response, RunningPort, Service, text, typed},
+};
 use kedge_net::blocking::may_block;
 use kedge_report::dashboard::CONTENT_SECURITY_POLICY;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::{Notify, Semaphore, watch},
-    task::JoinHandle,
-    time::{sleep, timeout},
-};
-use tracing::{debug, warn};
-
-use crate::metrics::Registry;
-
-/// Connections at once; a probe and a scraper or two need no more.
-const CONNECTIONS_MAX: usize = 32;
-/// Bytes and fields of a request's head.
-const HEAD_MAX_BYTES: usize = 8 * 1024;
-const HEADERS_MAX: usize = 32;
-/// A head must be complete after this; also how long an idle connection is kept.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// A connection is closed after this, whatever it does.
-const CONNECTION_MAX_AGE: Duration = Duration::from_secs(300);
-/// Pause after a failed accept (out of descriptors, mostly).
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+use tokio::sync::{Notify, watch};
+use tracing::{info, warn};
 
 /// What is served.
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +55,8 @@ pub struct Health {
 
 /// What the admin port shows.
 pub struct Admin {
+    /// Where it is served.
+    pub listen: AdminListen,
     /// `/metrics`.
     pub registry: Arc<Registry>,
     /// Asked at each probe.
@@ -109,76 +95,57 @@ impl fmt::Debug for Admin {
     }
 }
 
-/// A served admin port. It closes when this is dropped.
-#[derive(Debug)]
-pub struct RunningAdmin {
-    /// Where it listens.
-    pub local_address: SocketAddr,
-    task: JoinHandle<()>,
-}
-
-impl Drop for RunningAdmin {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
-/// Opens the admin port. None if it is in use and the address is only the default: several nodes may share a host.
-pub async fn start(listen: AdminListen, admin: Arc<Admin>) -> io::Result<Option<RunningAdmin>> {
-    let listener = match TcpListener::bind(listen.address).await {
-        Ok(listener) => listener,
-        Err(error) if !listen.explicit && error.kind() == io::ErrorKind::AddrInUse => {
-            warn!(
-                "admin port {} is in use, so this node does not serve /metrics; set kedge.admin.listen to a free \
-                 address",
-                listen.address
-            );
-            return Ok(None);
-        }
-        Err(error) => return Err(error),
-    };
-    let local_address = listener.local_addr()?;
-    Ok(Some(RunningAdmin { local_address, task: tokio::spawn(accept(listener, admin)) }))
-}
-
-async fn accept(listener: TcpListener, admin: Arc<Admin>) {
-    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    loop {
-        // While every slot is taken, newcomers wait in the listen backlog.
-        let slot = slots.clone().acquire_owned().await.expect("the semaphore is never closed");
-        match listener.accept().await {
-            Ok((socket, _)) => {
-                let admin = admin.clone();
-                tokio::spawn(async move {
-                    serve(socket, admin).await;
-                    drop(slot);
-                });
+/// Opens the admin port and the ports of the agents.
+///
+/// # Errors
+/// The admin port cannot be opened. It is only a warning if its default address is in use, because several nodes may share a host.
+pub fn start(admin: Option<Admin>, agents: Vec<Endpoint>) -> io::Result<Vec<RunningPort>> {
+    let is_explicit = admin.as_ref().is_some_and(|admin| admin.listen.explicit);
+    let mut admin = admin.map(|admin| Endpoint {
+        name: "admin",
+        address: admin.listen.address,
+        protection: Protection::default(),
+        service: Arc::new(admin),
+    });
+    let mut ports = Vec::new();
+    for agent in agents {
+        let Endpoint { name, address, .. } = agent;
+        let sharing = admin.take_if(|admin| admin.address.port() == address.port());
+        match http::start([agent].into_iter().chain(sharing.clone()).collect()) {
+            Ok(port) => {
+                info!("listening on {address} in place of the {name} agent");
+                ports.push(port);
             }
             Err(error) => {
-                warn!(%error, "failed to accept a connection on the admin port");
-                sleep(ACCEPT_BACKOFF).await;
+                warn!("the port of the {name} agent is not served: {address} cannot be opened: {error}");
+                admin = admin.or(sharing);
             }
         }
     }
+    let Some(admin) = admin else { return Ok(ports) };
+    let address = admin.address;
+    match http::start(vec![admin]) {
+        Err(error) if !is_explicit && error.kind() == io::ErrorKind::AddrInUse => warn!(
+            "admin port {address} is in use, so this node does not serve /metrics; set kedge.admin.listen to a free \
+             address"
+        ),
+        started => ports.push(started?),
+    }
+    Ok(ports)
 }
 
-async fn serve(socket: TcpStream, admin: Arc<Admin>) {
-    let service = service_fn(move |request: Request<Incoming>| {
-        let admin = admin.clone();
-        async move { Ok::<_, Infallible>(answer(&admin, request.method(), request.uri().path()).await) }
-    });
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(HEAD_MAX_BYTES)
-        .max_headers(HEADERS_MAX)
-        .serve_connection(TokioIo::new(socket), service);
-    if let Ok(Err(error)) = timeout(CONNECTION_MAX_AGE, connection).await {
-        debug!(%error, "a connection to the admin port ended with an error");
+#[async_trait]
+impl Service for Admin {
+    fn has_path(&self, _path: &str) -> bool {
+        true
+    }
+
+    async fn answer(&self, request: Request) -> Response {
+        answer(self, request.method(), request.uri().path()).await
     }
 }
 
-async fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Bytes>> {
+async fn answer(admin: &Admin, method: &Method, path: &str) -> Response {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
     }
@@ -188,7 +155,7 @@ async fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Byt
     let page = ROUTES.iter().find(|(route, _)| *route == path).map(|(_, page)| *page);
     match page {
         Some(Page::Metrics) => {
-            typed(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", may_block(|| admin.registry.page()))
+            typed(StatusCode::OK, PROMETHEUS_CONTENT_TYPE, may_block(|| admin.registry.page().to_text()))
         }
         Some(page @ (Page::Health | Page::Serving)) => {
             let health = if matches!(page, Page::Health) { (admin.health)() } else { may_block(|| (admin.serving)()) };
@@ -208,51 +175,45 @@ async fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Byt
     }
 }
 
-fn dashboard(page: Bytes) -> Response<Full<Bytes>> {
-    let response = Response::builder()
+fn dashboard(page: Bytes) -> Response {
+    let response = hyper::Response::builder()
         .header(header::CONTENT_TYPE, "text/html; charset=utf-8")
         .header(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY.as_str())
         .header(header::CACHE_CONTROL, "no-store")
         // Open browser tabs must not keep the connections that probes need.
         .header(header::CONNECTION, "close");
-    response.body(Full::new(page)).expect("the headers are constants")
-}
-
-fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
-    typed(status, "text/plain; charset=utf-8", body)
-}
-
-fn typed(status: StatusCode, content_type: &'static str, body: String) -> Response<Full<Bytes>> {
-    let response = Response::builder().status(status).header(header::CONTENT_TYPE, content_type);
-    response.body(Full::new(Bytes::from(body))).expect("status and header are constants")
+    response.body(page.into()).expect("the headers are constants")
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::{TcpListener, TcpStream},
+    };
 
     use super::*;
     use crate::metrics::families;
 
-    fn admin(broker_state: u8) -> Arc<Admin> {
-        let registry = Arc::new(Registry::new());
-        registry.add(|page| page.put(&families::THREADS, &[], 1.0));
+    fn admin(broker_state: u8) -> Admin {
+        let mut registry = Registry::default();
+        registry.add_gauges(|page| page.put(&families::THREADS, &[], 1.0));
         let is_ready = broker_state == 3;
         let health = move || Health { broker_state, is_ready, reason: format!("state {broker_state}") };
         let serving = move || Health { is_ready: false, ..health() };
-        Arc::new(Admin {
-            registry,
+        Admin {
+            listen: AdminListen { address: "127.0.0.1:0".parse().unwrap(), explicit: true },
+            registry: Arc::new(registry),
             health: Box::new(health),
             serving: Box::new(serving),
             migration: Box::new(move || is_ready.then(|| "{}".to_owned())),
             dashboard: LivePage { content: watch::channel(Bytes::new()).1, wanted: Arc::default() },
-        })
+        }
     }
 
-    async fn get(admin: Arc<Admin>, request: &str) -> String {
-        let listen = AdminListen { address: "127.0.0.1:0".parse().unwrap(), explicit: true };
-        let running = start(listen, admin).await.unwrap().unwrap();
-        let mut socket = TcpStream::connect(running.local_address).await.unwrap();
+    async fn get(admin: Admin, request: &str) -> String {
+        let ports = start(Some(admin), Vec::new()).unwrap();
+        let mut socket = TcpStream::connect(ports[0].addresses[0]).await.unwrap();
         socket.write_all(request.as_bytes()).await.unwrap();
         let mut response = Vec::new();
         // A refused request may end in a reset; what was read up to then counts.
@@ -260,7 +221,7 @@ mod tests {
         String::from_utf8(response).unwrap()
     }
 
-    async fn status_and_body(admin: Arc<Admin>, method: &str, path: &str) -> (String, String) {
+    async fn status_and_body(admin: Admin, method: &str, path: &str) -> (String, String) {
         let request = format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
         let response = get(admin, &request).await;
         let (head, body) = response.split_once("\r\n\r\n").unwrap();
@@ -291,7 +252,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_head_is_refused() {
-        let request = format!("GET /metrics HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "x".repeat(2 * HEAD_MAX_BYTES));
+        let request = format!("GET /metrics HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "x".repeat(16 * 1024));
         let response = get(admin(3), &request).await;
         assert!(!response.starts_with("HTTP/1.1 200"), "{response}");
     }
@@ -300,7 +261,11 @@ mod tests {
     async fn a_taken_port_is_fatal_only_if_it_was_asked_for() {
         let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = taken.local_addr().unwrap();
-        assert!(start(AdminListen { address, explicit: false }, admin(3)).await.unwrap().is_none());
-        assert!(start(AdminListen { address, explicit: true }, admin(3)).await.is_err());
+        let at_taken_port = |explicit| Some(Admin { listen: AdminListen { address, explicit }, ..admin(3) });
+        assert!(start(at_taken_port(false), Vec::new()).unwrap().is_empty());
+        assert!(start(at_taken_port(true), Vec::new()).is_err());
+        let agent = Endpoint { name: "agent", address, protection: Protection::default(), service: Arc::new(admin(3)) };
+        assert_eq!(start(Some(admin(3)), vec![agent.clone()]).unwrap().len(), 1);
+        assert!(start(at_taken_port(true), vec![agent]).is_err());
     }
 }

@@ -4,7 +4,10 @@
 //! does not know yet for strays. Replicas and coordinators wait longer, until the image shows this process's own registration: the
 //! roles in an earlier image belong to the previous process, whose logs may have been longer.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+};
 
 use kedge_coordinator::{
     groups::GroupCoordinator,
@@ -23,7 +26,7 @@ use tracing::{error, info};
 use crate::{
     authorizer::AclAuthorizer,
     membership::SharedMembership,
-    metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits},
+    metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits, metrics::MetadataMetrics},
 };
 
 /// Who hears of metadata.
@@ -51,6 +54,8 @@ pub struct Publisher {
     pub fault: watch::Sender<Option<SourceFault>>,
     /// When the source has last reported that it has caught up.
     pub caught_up_at: watch::Sender<Instant>,
+    /// Counts the records that cannot be applied.
+    pub metrics: Arc<MetadataMetrics>,
 }
 
 impl Publisher {
@@ -71,7 +76,8 @@ impl Publisher {
                         Some((delta, _)) => delta,
                         None => Delta::new(&self.image.load().image),
                     };
-                    may_take_long(records.len(), || replay_what_fits(&mut delta, &records, stamp));
+                    let skipped_count = may_take_long(records.len(), || replay_what_fits(&mut delta, &records, stamp));
+                    self.metrics.apply_errors.fetch_add(skipped_count, Ordering::Relaxed);
                     pending = Some((delta, stamp));
                     if has_caught_up {
                         self.publish_pending(&mut pending);

@@ -13,7 +13,6 @@ use tokio::{
 use tracing::{error, info, warn};
 
 use crate::{
-    admin_http::RunningAdmin,
     descriptors::Descriptors,
     lifecycle::BrokerState,
     metadata_source::SourceFault,
@@ -49,8 +48,8 @@ pub struct Node {
     /// The running controller, whether from `process.roles` or added to the broker.
     current_controller: CurrentController,
     metadata_fault: watch::Receiver<Option<SourceFault>>,
-    /// The admin port, which closes when this is dropped.
-    _admin: Option<RunningAdmin>,
+    /// The HTTP ports, which close when this is dropped.
+    _admin: admin::RunningAdmin,
     /// The canary's task, which ends when this is dropped.
     _canary: JoinSet<()>,
     /// The lock on a controller's `metadata.log.dir`, which keeps a second process and a recovery out.
@@ -161,6 +160,8 @@ pub async fn start_in(
         clock,
         budget: FrameBudget::new(settings::frame_budget_kib(&config)),
         requests: Arc::default(),
+        controller_metrics: Arc::default(),
+        metadata_metrics: Arc::default(),
         broker_census: Arc::default(),
         controller_census: Arc::default(),
         broker_authorizer: RoleAuthorizer::new(&config)?,
@@ -200,8 +201,7 @@ pub async fn start_in(
         (broker.services.cluster_id.clone(), Some(broker), Some(zookeeper), None, current_controller)
     };
     tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
-    let admin =
-        admin::start(&config, &cluster_id, &common, broker.as_ref(), zookeeper.as_ref(), &current_controller).await?;
+    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), zookeeper.as_ref(), &current_controller)?;
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
     let _canary = start_canary(&common, &current_controller);

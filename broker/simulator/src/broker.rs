@@ -203,6 +203,7 @@ fn registration(broker_id: BrokerId, logs: &LogManager) -> Registration {
 async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Registration) {
     let (is_loaded, mut loaded) = watch::channel(false);
     let publisher = Publisher {
+        metrics: Arc::default(),
         broker_id: services.broker_id,
         membership: SharedMembership::new(Membership::in_kraft_mode(services.broker_id, own.broker.incarnation_id)),
         image: services.image.clone(),

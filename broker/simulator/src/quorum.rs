@@ -72,6 +72,7 @@ pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64) -> (Pro
                 rebalance_interval: REBALANCE_INTERVAL,
                 max_idle_interval: Duration::ZERO,
                 clock: site.clock.clone(),
+                metrics: Arc::default(),
                 random: Box::new(Random::new(seed.wrapping_add(node_id as u64))),
                 listener: Arc::new(own.clone()),
             });

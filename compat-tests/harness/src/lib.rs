@@ -34,6 +34,7 @@ pub mod offline;
 pub mod page;
 pub mod pair;
 pub mod partitions;
+pub mod prometheus;
 pub mod recorder;
 pub mod recovery;
 pub mod requests;

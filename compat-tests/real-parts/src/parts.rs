@@ -14,6 +14,12 @@ pub enum ClassPath {
     ApacheTests3_9_2,
     /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
     Applications3_9_2,
+    /// The Java agent of jmx_exporter 0.20.0.
+    JmxExporter0_20_0,
+    /// The Java agent of jmx_exporter 1.0.1 (`--long`).
+    JmxExporter1_0_1,
+    /// The JVM agent of Jolokia 2.6.0.
+    Jolokia2_6_0,
     /// Apache Kafka 0.8.2.2, for its clients (`--long`).
     Kafka0_8_2_2,
     /// Apache Kafka 0.10.2.2, for its clients (`--long`).
@@ -65,6 +71,9 @@ impl ClassPath {
         match self {
             ClassPath::ApacheTests3_9_2 => "apache-tests-3.9.2",
             ClassPath::Applications3_9_2 => "applications-3.9.2",
+            ClassPath::JmxExporter0_20_0 => "jmx-exporter-0.20.0",
+            ClassPath::JmxExporter1_0_1 => "jmx-exporter-1.0.1",
+            ClassPath::Jolokia2_6_0 => "jolokia-2.6.0",
             ClassPath::Kafka0_8_2_2 => "kafka-0.8.2.2",
             ClassPath::Kafka0_10_2_2 => "kafka-0.10.2.2",
             ClassPath::Kafka0_11_0_3 => "kafka-0.11.0.3",

@@ -217,4 +217,5 @@ pub(crate) struct Environment {
     pub(crate) config: RaftNodeConfig,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
+    pub(crate) metrics: Arc<crate::VoterMetrics>,
 }

@@ -90,6 +90,7 @@ pub(crate) struct Core {
     pub(crate) is_sealed: bool,
     /// The files have damage before this offset. The next snapshot that reaches it replaces them.
     damaged_before: Option<i64>,
+    pub(crate) damage_count: u64,
     /// The last end offset at which the image had the address of an undo.
     undo_end_offset: Option<i64>,
     closed: bool,
@@ -156,6 +157,7 @@ impl Core {
             refused_entries: 0,
             is_sealed: false,
             damaged_before: None,
+            damage_count: 0,
             undo_end_offset: None,
             closed: false,
         };
@@ -439,6 +441,7 @@ impl Core {
                 "the metadata log is damaged on disk ({error}); replacing it with a new snapshot. Check the disk"
             );
             self.damaged_before = Some(self.log.end_offset());
+            self.damage_count += 1;
         }
     }
 

@@ -61,6 +61,14 @@ impl MetadataLog {
         self.mode().high_watermark()
     }
 
+    /// The timestamp of the last record that this node has applied, or 0.
+    pub fn last_timestamp_ms(&self) -> i64 {
+        match self.mode() {
+            Mode::Openraft(voter) => voter.shared.core().applied.timestamp_ms,
+            Mode::Passive(voter) => voter.committed().point.timestamp_ms,
+        }
+    }
+
     /// First offset kept: 0, or the end of a snapshot.
     pub fn log_start_offset(&self) -> i64 {
         match self.mode() {

@@ -30,6 +30,7 @@ use crate::{
     handover_calls::announce_seal,
     limits::RPC_SIZE_BYTES_MAX,
     metadata_log::MetadataLog,
+    metrics::VoterMetrics,
     mode::Mode,
     openraft_voter::OpenraftVoter,
     other_logs::{OtherLogs, SendersLog},
@@ -77,7 +78,7 @@ impl RaftNode {
         clock: Clock,
     ) -> Result<RaftNode, StartError> {
         config.check()?;
-        let environment = Environment { config, transport, clock };
+        let environment = Environment { config, transport, clock, metrics: Arc::default() };
         let (mode, modes) = watch::channel(supervisor::open(&environment).await?);
         let (failure_sender, failure) = watch::channel(None);
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
@@ -111,7 +112,17 @@ impl RaftNode {
 
     /// The store of the controller runtime. One per process: it holds the process's controller term.
     pub fn store(&self) -> RaftStore {
-        RaftStore::new(self.inner.modes.clone())
+        RaftStore::new(self.inner.modes.clone(), self.inner.environment.metrics.clone())
+    }
+
+    /// The latencies of its commits and elections.
+    pub fn metrics(&self) -> &VoterMetrics {
+        &self.inner.environment.metrics
+    }
+
+    /// How often it has found its metadata log damaged on disk, since openraft started.
+    pub fn damage_count(&self) -> u64 {
+        self.openraft().map_or(0, |voter| voter.shared.core().damage_count)
     }
 
     /// The process of a voter has ended: if it led, the election does not wait for its silence.

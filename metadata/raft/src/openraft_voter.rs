@@ -33,6 +33,7 @@ use crate::{
     leadership::{Housekeeping, Leadership, establish, write_quorum_state},
     limits::{LOG_ENTRIES_KEPT, RPC_SIZE_BYTES_MAX, SNAPSHOT_CHUNK_SIZE_BYTES, SNAPSHOT_SIZE_BYTES_MAX},
     members::Members,
+    metrics::measure_elections,
     mode_files::read_generation,
     network::{self, Network},
     newcomer::{self, Newcomer},
@@ -100,7 +101,7 @@ fn new_elections(
 impl OpenraftVoter {
     /// Recovers the directory and joins the quorum. `is_after_take` says that the other voters are starting too, without a leader.
     pub(crate) async fn start(environment: &Environment, is_after_take: bool) -> Result<OpenraftVoter, StartError> {
-        let Environment { config, transport, clock } = environment.clone();
+        let Environment { config, transport, clock, metrics } = environment.clone();
         let dir = config.dir();
         let in_dir = StartError::io(&dir);
         let initial_voters = initial_voters::read(&config.metadata_log_dir).map_err(&in_dir)?;
@@ -179,6 +180,7 @@ impl OpenraftVoter {
         tasks.spawn(establish(leadership.clone(), raft.clone(), shared.clone()));
         tasks.spawn(elections.clone().run(raft.clone(), leadership.clone(), newcomer.clone()));
         tasks.spawn(housekeeping.run());
+        tasks.spawn(measure_elections(raft.clone(), metrics));
         tasks.spawn(network.probe_leaders(raft.clone()));
         let log = OpenraftLog::new(shared.clone(), leadership.clone());
         Ok(OpenraftVoter {

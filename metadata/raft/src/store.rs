@@ -8,24 +8,26 @@ use kedge_metadata_store::{
     CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
     Outcome, Position, Unit,
 };
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 
 #[cfg(feature = "test-util")]
 pub use crate::openraft_store::Faults;
 pub use crate::openraft_store::held;
-use crate::{MetadataLog, mode::Mode, openraft_store::OpenraftStore};
+use crate::{MetadataLog, VoterMetrics, mode::Mode, openraft_store::OpenraftStore};
 
 /// The metadata store of one voter. A passive voter never becomes the active controller.
 pub struct RaftStore {
     modes: watch::Receiver<Mode>,
+    metrics: Arc<VoterMetrics>,
     #[cfg(feature = "test-util")]
     faults: Arc<Faults>,
 }
 
 impl RaftStore {
-    pub(crate) fn new(modes: watch::Receiver<Mode>) -> RaftStore {
+    pub(crate) fn new(modes: watch::Receiver<Mode>, metrics: Arc<VoterMetrics>) -> RaftStore {
         RaftStore {
             modes,
+            metrics,
             #[cfg(feature = "test-util")]
             faults: Arc::default(),
         }
@@ -75,7 +77,10 @@ impl MetadataStore for RaftStore {
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        self.openraft().ok_or(CommitError::Fenced)?.commit(fence, units).await
+        let began = Instant::now();
+        let outcomes = self.openraft().ok_or(CommitError::Fenced)?.commit(fence, units).await?;
+        self.metrics.commit_latency.record_time(began.elapsed());
+        Ok(outcomes)
     }
 
     async fn commit_voters_record(&self, term: &ControllerTerm) -> Result<Option<Position>, CommitError> {

@@ -8,6 +8,7 @@ mod access;
 mod connection;
 mod keeper;
 mod login;
+mod metrics;
 
 use std::{
     collections::BTreeMap,
@@ -30,10 +31,12 @@ use zookeeper_client::{
 pub use self::{
     access::{Access, AccessError},
     login::prepare_kerberos,
+    metrics::ClientMetrics,
 };
 use self::{
     connection::Connection,
     keeper::{Keeper, Link, NewWatch, Seen, Subject, seen},
+    metrics::InFlight,
 };
 use crate::zk::{
     CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents, read_singly,
@@ -59,6 +62,8 @@ pub struct Ensemble {
     pub session_timeout: Duration,
     /// Who is connecting.
     pub access: Access,
+    /// Where its sessions record their measurements.
+    pub metrics: Arc<ClientMetrics>,
 }
 
 /// Why a round through the ensemble's hosts gave no connection.
@@ -121,8 +126,15 @@ impl Ensemble {
         };
         tokio::spawn(keeper.run(connection));
         let permits = Semaphore::new(IN_FLIGHT_MAX);
-        let session =
-            Session { session_id: session.id().0, before_3_5, link, new_watches, permits, access: self.access.clone() };
+        let session = Session {
+            session_id: session.id().0,
+            before_3_5,
+            link,
+            new_watches,
+            permits,
+            access: self.access.clone(),
+            metrics: self.metrics.clone(),
+        };
         Ok((Arc::new(session), events))
     }
 
@@ -193,7 +205,8 @@ impl Ensemble {
         hosts.sort_by_cached_key(|host| random.hash_one(host));
         let mut failure = ZkError::NotConnected;
         for host in hosts {
-            match timeout(time_limit, Connection::open(connector.clone(), host, &self.access)).await {
+            let attempt = timeout(time_limit, Connection::open(connector.clone(), host, &self.access)).await;
+            match attempt.inspect(|opened| self.metrics.count_attempt(opened.as_ref().err())) {
                 Ok(Ok((client, connection))) => {
                     let client = self.enter_chroot(client).map_err(RoundError::Final)?;
                     return Ok((client, connection));
@@ -291,6 +304,7 @@ struct Session {
     new_watches: mpsc::UnboundedSender<NewWatch>,
     permits: Semaphore,
     access: Access,
+    metrics: Arc<ClientMetrics>,
 }
 
 impl Drop for Session {
@@ -300,10 +314,13 @@ impl Drop for Session {
 }
 
 impl Session {
-    /// The present connection's client, and its number.
-    fn client(&self) -> Result<(Client, u64), ZkError> {
+    /// Waits until another request may be sent. Returns the present connection's client, and its number.
+    async fn begin_request(&self) -> Result<(Client, u64, InFlight<'_>), ZkError> {
+        let _permit = self.permits.acquire().await.expect("never closed");
         match &*self.link.borrow() {
-            Link::Up(client, number, _) => Ok((client.clone(), *number)),
+            Link::Up(client, number, _) => {
+                Ok((client.clone(), *number, InFlight { _permit, metrics: &self.metrics, sent_at: Instant::now() }))
+            }
             Link::Down => Err(ZkError::NotConnected),
             Link::Over => Err(ZkError::SessionOver),
         }
@@ -341,8 +358,7 @@ impl Zk for Session {
     }
 
     async fn get(&self, path: &str, watch: bool) -> Result<(Vec<u8>, Stat), ZkError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, connection) = self.client()?;
+        let (client, connection, _in_flight) = self.begin_request().await?;
         if !watch {
             let (data, stat) = client.get_data(path).await.map_err(classify)?;
             return Ok((data, stat_of(&stat)));
@@ -353,8 +369,7 @@ impl Zk for Session {
     }
 
     async fn exists(&self, path: &str, watch: bool) -> Result<Option<Stat>, ZkError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, connection) = self.client()?;
+        let (client, connection, _in_flight) = self.begin_request().await?;
         if !watch {
             let stat = client.check_stat(path).await.map_err(classify)?;
             return Ok(stat.as_ref().map(stat_of));
@@ -366,8 +381,7 @@ impl Zk for Session {
     }
 
     async fn children(&self, path: &str, watch: bool) -> Result<Vec<String>, ZkError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, connection) = self.client()?;
+        let (client, connection, _in_flight) = self.begin_request().await?;
         let mut names = if watch {
             let (names, stat, watcher) = client.get_and_watch_children(path).await.map_err(classify)?;
             self.watched(connection, Subject::Children, path, seen(Subject::Children, &stat), watcher);
@@ -383,8 +397,7 @@ impl Zk for Session {
         // A claim reads one znode, and must not wait for the server to say its version.
         let connection = if reads.len() > 1 { self.reads_many().await } else { None };
         let Some(connection) = connection else { return read_singly(self, reads).await };
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, present) = self.client()?;
+        let (client, present, _in_flight) = self.begin_request().await?;
         if present != connection {
             return Err(ZkError::NotConnected);
         }
@@ -408,8 +421,7 @@ impl Zk for Session {
     }
 
     async fn multi(&self, ops: Vec<Op>) -> Result<Vec<OpResult>, MultiError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, _) = self.client()?;
+        let (client, _, _in_flight) = self.begin_request().await?;
         let commit = {
             let mut writer = client.new_multi_writer();
             for op in &ops {
@@ -427,8 +439,7 @@ impl Zk for Session {
     }
 
     async fn create(&self, path: &str, data: &[u8], kind: CreateKind) -> Result<(String, Stat), ZkError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        let (client, _) = self.client()?;
+        let (client, _, _in_flight) = self.begin_request().await?;
         let options = mode_of(kind).with_acls(self.access.acls(path));
         let (stat, sequence) = client.create(path, data, &options).await.map_err(classify)?;
         let path = match kind {
@@ -439,8 +450,8 @@ impl Zk for Session {
     }
 
     async fn sync(&self) -> Result<(), ZkError> {
-        let _permit = self.permits.acquire().await.expect("never closed");
-        self.client()?.0.sync("/").await.map_err(classify)
+        let (client, _, _in_flight) = self.begin_request().await?;
+        client.sync("/").await.map_err(classify)
     }
 
     async fn close(&self) {
@@ -537,6 +548,7 @@ mod tests {
     #[test]
     fn a_chroot_follows_the_last_host() {
         let ensemble = |connect: &str| Ensemble {
+            metrics: Arc::default(),
             connect: connect.to_owned(),
             session_timeout: Duration::from_secs(6),
             access: Access::default(),

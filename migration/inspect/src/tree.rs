@@ -92,7 +92,7 @@ enum Client {
 pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, InspectError> {
     let access = Access::read(keys, jvm_options)?;
     let connect = zookeeper_connect(connect)?;
-    Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access })
+    Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access, metrics: Default::default() })
 }
 
 /// Reads the tree, again after a failed pass as long as `time_limit` lasts.

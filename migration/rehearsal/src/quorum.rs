@@ -91,6 +91,7 @@ impl Quorum {
             rebalance_interval: NEVER,
             max_idle_interval: Duration::ZERO,
             clock: Arc::new(SystemClock),
+            metrics: Arc::default(),
             random: Box::new(OsRandom),
             listener: Arc::new(Commits(sender)),
         });

@@ -1,9 +1,6 @@
 //! A request or event that waits for the controller, and the handle that brings it there.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
-};
+use std::sync::Arc;
 
 use kedge_controller::{Context, Decision, DecisionUnit, Subject};
 use kedge_metadata_state::{
@@ -12,7 +9,10 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{CommitReply, Held, MetadataStore};
 use kedge_protocol::ErrorCode;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::Instant,
+};
 
 use super::{
     SoftState,
@@ -71,6 +71,8 @@ pub(super) enum Settled {
 pub(super) trait Item: Send {
     /// Decides on the scratch image and keeps the response for later.
     fn decide(&mut self, context: &mut Context<'_>, soft: &mut SoftState) -> Vec<DecisionUnit>;
+    /// When it was created. Only the first call returns that.
+    fn take_queued_at(&mut self) -> Option<Instant>;
     /// Which gate it has to pass.
     fn kind(&self) -> Kind;
     /// It is decided at once in a cluster of any size, so no thread has to be set free for it.
@@ -90,13 +92,23 @@ struct Request<T, F> {
     response: Option<T>,
     is_unfinished: fn(&T) -> bool,
     conflicts: u8,
+    queued_at: Option<Instant>,
     /// None for what the node asks of itself.
     answer: Option<oneshot::Sender<Result<T, ControllerError>>>,
 }
 
 impl<T, F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T>> Request<T, F> {
     fn new(kind: Kind, decide: F) -> Self {
-        Request { kind, is_brief: false, decide, response: None, is_unfinished: |_| false, conflicts: 0, answer: None }
+        Request {
+            kind,
+            is_brief: false,
+            decide,
+            response: None,
+            is_unfinished: |_| false,
+            conflicts: 0,
+            queued_at: Some(Instant::now()),
+            answer: None,
+        }
     }
 
     fn brief(kind: Kind, decide: F) -> Self {
@@ -113,6 +125,10 @@ where
         let decision = (self.decide)(context, soft);
         self.response = Some(decision.response);
         decision.units
+    }
+
+    fn take_queued_at(&mut self) -> Option<Instant> {
+        self.queued_at.take()
     }
 
     fn kind(&self) -> Kind {
@@ -182,7 +198,6 @@ pub struct ControllerHandle {
     queue: mpsc::Sender<Box<dyn Item>>,
     control: mpsc::Sender<Control>,
     active: watch::Receiver<Option<i32>>,
-    unclean_elections: Arc<AtomicU64>,
     refused_registrations: Arc<RefusedRegistrations>,
     /// Only a store with a log can commit a NoOpRecord.
     has_log: bool,
@@ -199,11 +214,10 @@ impl ControllerHandle {
         queue: mpsc::Sender<Box<dyn Item>>,
         control: mpsc::Sender<Control>,
         active: watch::Receiver<Option<i32>>,
-        unclean_elections: Arc<AtomicU64>,
         store: &dyn MetadataStore,
     ) -> ControllerHandle {
         let has_log = no_op_unit().records.iter().all(|record| store.can_hold(record) != Held::No);
-        ControllerHandle { queue, control, active, unclean_elections, refused_registrations: Arc::default(), has_log }
+        ControllerHandle { queue, control, active, refused_registrations: Arc::default(), has_log }
     }
 
     /// Why brokers that keep trying to register are refused.
@@ -211,9 +225,9 @@ impl ControllerHandle {
         &self.refused_registrations
     }
 
-    /// How often this node, as the controller, gave a partition a leader from outside its ISR.
-    pub fn unclean_elections(&self) -> u64 {
-        self.unclean_elections.load(Ordering::Relaxed)
+    /// How many requests wait for the controller.
+    pub fn queue_size(&self) -> usize {
+        self.queue.max_capacity() - self.queue.capacity()
     }
 
     /// The controller epoch while this node rules.

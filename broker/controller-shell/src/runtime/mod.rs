@@ -12,17 +12,12 @@
 mod driver;
 mod gate;
 mod item;
+mod metrics;
 #[cfg(test)]
 mod tests;
 mod timers;
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_controller::{
     Context, DecisionUnit, Election, Settings, Subject,
@@ -34,16 +29,15 @@ use kedge_controller::{
     log_comparison::Waits,
     reassignment,
 };
-use kedge_metadata_state::{
-    Authority, BrokerId, Delta, Image, Record, TopicIdPartition, Touched,
-    image::{LeaderRecoveryState, PartitionImage},
-    records::MetadataRecord,
-};
+use kedge_metadata_state::{Authority, BrokerId, Delta, Image, Record, Touched, records::MetadataRecord};
 use kedge_metadata_store::{
     AdminNodeRequest, Candidate, CommitError, ControllerTerm, Fence, Held, MetadataStore, Observations, Observed,
     Outcome, Position, Unit,
 };
-use tokio::sync::{mpsc, watch};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
 use tracing::{debug, error, info, warn};
 
 use crate::{mutation_quotas::MutationQuotas, origin::Origin, random::BoxedRandom};
@@ -54,6 +48,8 @@ use kedge_net::{
     blocking::{may_take_long, may_take_long_over},
     clock::SharedClock,
 };
+pub use metrics::ControllerMetrics;
+use metrics::{active_brokers, unclean_elections};
 use timers::Timers;
 
 /// Requests that may wait for the controller; callers beyond wait themselves.
@@ -135,6 +131,8 @@ pub struct ControllerConfig {
     pub random: BoxedRandom,
     /// Who hears of commits.
     pub listener: Arc<dyn CommitListener>,
+    /// Where it records its measurements.
+    pub metrics: Arc<ControllerMetrics>,
 }
 
 /// Starts the controller of a node: it campaigns at once and for ever.
@@ -142,9 +140,8 @@ pub fn start(config: ControllerConfig) -> ControllerHandle {
     let (sender, queue) = mpsc::channel(QUEUE_MAX);
     let (control_sender, control) = mpsc::channel(CONTROL_QUEUE_MAX);
     let (active, active_seen) = watch::channel(None);
-    let unclean_elections = Arc::<AtomicU64>::default();
-    let handle = ControllerHandle::new(sender, control_sender, active_seen, unclean_elections.clone(), &*config.store);
-    tokio::spawn(Runtime { config, queue, control, active, unclean_elections }.run());
+    let handle = ControllerHandle::new(sender, control_sender, active_seen, &*config.store);
+    tokio::spawn(Runtime { config, queue, control, active }.run());
     handle
 }
 
@@ -154,7 +151,6 @@ struct Runtime {
     control: mpsc::Receiver<Control>,
     /// The controller epoch while this node rules.
     active: watch::Sender<Option<i32>>,
-    unclean_elections: Arc<AtomicU64>,
 }
 
 /// A term in progress.
@@ -395,6 +391,8 @@ impl Runtime {
         items: Vec<Box<dyn Item>>,
     ) -> Result<(), String> {
         let mut delta = Delta::new(&active_term.image);
+        let batch_began = Instant::now();
+        let brokers_before = active_brokers(&active_term.image);
         let mut next_offset = active_term.position.0 + 1;
         let mut records_count = 0;
         let mut decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)> = Vec::with_capacity(items.len());
@@ -404,6 +402,10 @@ impl Runtime {
             if !gate.admits(item.kind()) {
                 item.settle(Settled::NotController);
                 continue;
+            }
+            let began = Instant::now();
+            if let Some(queued_at) = item.take_queued_at() {
+                self.config.metrics.queue_time.record(began - queued_at);
             }
             // Borrowed, not cloned: a second holder would make the next replay copy every topic it touches.
             let view = gate.view(delta.image());
@@ -425,13 +427,18 @@ impl Runtime {
                     records_count += 1;
                 }
             });
+            self.config.metrics.processing_time.record(began.elapsed());
             decided.push((item, units));
             if records_count >= COMMIT_RECORDS_MAX / 2 {
                 break;
             }
         }
         active_term.again.extend(waiting);
-        self.commit(active_term, delta, decided).await
+        self.commit(active_term, delta, decided).await?;
+        if active_brokers(&active_term.image) != brokers_before {
+            self.config.metrics.broker_changes.record(batch_began.elapsed());
+        }
+        Ok(())
     }
 
     async fn commit(
@@ -572,7 +579,7 @@ impl Runtime {
         if reassignment::calls_for_a_look(&active_term.image, &touched) {
             active_term.scans.push(look_after_moves());
         }
-        self.unclean_elections.fetch_add(unclean_elections(&before, &active_term.image, &touched), Ordering::Relaxed);
+        self.config.metrics.unclean_elections.add(unclean_elections(&before, &active_term.image, &touched));
         match origin {
             Origin::Controller => {
                 self.config.listener.committed(&before, &active_term.image, &touched, active_term.position)
@@ -595,19 +602,6 @@ fn log_fencing(before: &Image, after: &Image, touched: &Touched) {
             _ => {}
         }
     }
-}
-
-/// Partitions that have got a leader from outside their ISR, except by a comparison of logs. What a move copies was decided elsewhere.
-fn unclean_elections(before: &Image, after: &Image, touched: &Touched) -> u64 {
-    let is_unclean = |id: &&TopicIdPartition| {
-        let [before, after] = [before, after].map(|image| image.topics.partition(&id.topic_id, id.partition_id));
-        let (Some(before), Some(after)) = (before, after) else { return false };
-        let is_recovering =
-            |partition: &PartitionImage| partition.leader_recovery_state == LeaderRecoveryState::Recovering;
-        after.leader >= 0 && is_recovering(after) && !(is_recovering(before) && before.isr.contains(&after.leader))
-    };
-    let is_copy = before.features.zk_migration_state != after.features.zk_migration_state;
-    if is_copy { 0 } else { touched.partitions.iter().filter(is_unclean).count() as u64 }
 }
 
 /// Replays what was decided or committed. Transaction marks are for readers of the log: a decision that writes them

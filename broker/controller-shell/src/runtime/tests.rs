@@ -190,6 +190,7 @@ async fn world_of(dialect: Dialect, state: ZkMigrationState, records: Vec<Metada
         rebalance_interval: Duration::from_secs(300),
         max_idle_interval: Duration::from_millis(500),
         clock: clock.clone(),
+        metrics: Arc::default(),
         random: Box::new(Random::new(7)),
         listener: heard.clone(),
     });

@@ -23,6 +23,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::{Authority, Image, Touched, image::ConfigResourceType, oldest_peer_version::Release};
+use kedge_metrics::Sensor;
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
@@ -79,6 +80,7 @@ impl GroupCoordinator {
         let positive = |value: i64| Duration::from_millis(value.max(1) as u64);
         let context = ShardContext {
             log,
+            load_times: Sensor::default(),
             settings: Mutex::new(Settings {
                 min_session_timeout_ms: config.group_min_session_timeout_ms,
                 max_session_timeout_ms: config.group_max_session_timeout_ms,
@@ -119,6 +121,11 @@ impl GroupCoordinator {
     /// This broker does not lead a partition of `__consumer_offsets` any more: its groups are given up.
     pub fn resigned(&self, offsets_partition: i32) {
         self.shards.resigned(offsets_partition);
+    }
+
+    /// How long its partitions took to load, in milliseconds.
+    pub fn load_times(&self) -> &Sensor {
+        self.shards.load_times()
     }
 
     /// The image has changed: `__consumer_offsets` may be there now, or another topic gone.

@@ -16,6 +16,7 @@ use std::{sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
+use kedge_metrics::Sensor;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{ImageCell, ReplicaManager};
@@ -72,6 +73,7 @@ impl TransactionCoordinator {
         let sender = markers.clone();
         let context = ShardContext {
             log: replicas,
+            load_times: Sensor::default(),
             settings: Mutex::new(Settings {
                 max_timeout_ms: config.transaction_max_timeout_ms,
                 id_expiration_ms: config.transactional_id_expiration_ms.into(),
@@ -106,6 +108,11 @@ impl TransactionCoordinator {
     /// This broker does not lead a partition of `__transaction_state` any more. Its successor sends the markers that are still due.
     pub fn resigned(&self, partition: i32) {
         self.shards.resigned(partition);
+    }
+
+    /// How long its partitions took to load, in milliseconds.
+    pub fn load_times(&self) -> &Sensor {
+        self.shards.load_times()
     }
 
     /// The image has changed: `__transaction_state` may be there now.

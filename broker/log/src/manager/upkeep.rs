@@ -13,6 +13,11 @@ use crate::partition_log::PartitionLog;
 use crate::truncated::{self, TruncatedRetention};
 
 impl LogManager {
+    /// How often the records of a log were synced to disk, and how long that took.
+    pub fn flush_times(&self) -> &kedge_metrics::Timer {
+        &self.cache.flush_times
+    }
+
     /// Removes deleted partitions and segments whose delay is over. Returns how many directories and files wait still.
     pub fn deletion_pass(&self) -> Result<usize> {
         self.cache.remove_deleted()

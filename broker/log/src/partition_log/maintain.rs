@@ -133,8 +133,14 @@ impl PartitionLog {
         // A roll during the sync keeps its marker.
         let covered = self.roll_markers().clone();
         let segments = self.segments();
+        let has_unsynced_records = segments.iter().any(|segment| segment.has_unsynced_records());
+        let began = self.cache.clock().monotonic_now();
         for (index, segment) in segments.iter().enumerate() {
             segment.sync(with_active_indexes || index + 1 < segments.len())?;
+        }
+        if has_unsynced_records {
+            let elapsed_ms = self.cache.clock().monotonic_now() - began;
+            self.cache.flush_times.record(std::time::Duration::from_millis(elapsed_ms.unsigned_abs()));
         }
         self.remove_roll_markers(|marker| covered.contains(marker))
     }

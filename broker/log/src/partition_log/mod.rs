@@ -272,6 +272,11 @@ impl PartitionLog {
         self.peek_segments().iter().map(|segment| segment.size_bytes()).sum()
     }
 
+    /// The number of segments.
+    pub fn segments_count(&self) -> usize {
+        self.peek_segments().len()
+    }
+
     /// Base offsets of the segments, oldest first.
     pub fn segment_base_offsets(&self) -> Vec<i64> {
         self.peek_segments().iter().map(|segment| segment.base_offset).collect()

@@ -13,7 +13,6 @@ use std::{
     future::poll_fn,
     io,
     pin::{Pin, pin},
-    sync::Arc,
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -32,7 +31,7 @@ use crate::{
     limits::PIPELINE_BYTES_MAX,
     progress::Later,
     reply::Part,
-    request_metrics::{RequestTimes, SentBytes},
+    request_metrics::{RequestTimer, SentBytes},
 };
 
 /// See the module.
@@ -46,6 +45,8 @@ pub(crate) struct Pipeline {
     busy_partitions: BTreeSet<TopicIdPartition>,
     /// Responses that became ready together. They leave in one write.
     unsent: BytesMut,
+    /// The timer and the size of each of them.
+    unsent_timers: Vec<(RequestTimer, u64)>,
     /// Until `unsent` is written and flushed.
     is_sending: bool,
     /// Runs while the client reads nothing.
@@ -57,7 +58,7 @@ struct Waiting {
     /// Of the request.
     size_bytes: usize,
     partitions: Vec<TopicIdPartition>,
-    times: Option<Arc<RequestTimes>>,
+    timer: RequestTimer,
 }
 
 impl Pipeline {
@@ -72,11 +73,11 @@ impl Pipeline {
         response: Later<Handled>,
         size_bytes: usize,
         partitions: Vec<TopicIdPartition>,
-        times: Option<Arc<RequestTimes>>,
+        timer: RequestTimer,
     ) {
         self.waiting_bytes += size_bytes;
         self.busy_partitions.extend(&partitions);
-        self.waiting.push_back(Waiting { response, size_bytes, partitions, times });
+        self.waiting.push_back(Waiting { response, size_bytes, partitions, timer });
     }
 
     /// Whether every response that concerns these partitions has been sent.
@@ -106,26 +107,30 @@ impl Pipeline {
     fn poll_collect(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Ended>> {
         while let Some(first) = self.waiting.front_mut() {
             let handled = ready!(first.response.as_mut().poll(context));
-            let times = first.times.take();
             self.waiting_bytes -= first.size_bytes;
             for partition in &first.partitions {
                 self.busy_partitions.remove(partition);
             }
-            self.waiting.pop_front();
-            let reply = match handled {
+            let mut timer = self.waiting.pop_front().expect("it was just polled").timer;
+            let mut reply = match handled {
                 Handled::Reply(reply) => reply,
-                Handled::Nothing => continue,
-                Handled::Close(reason) => return Poll::Ready(Err(Ended::Refused(reason))),
+                Handled::Nothing => {
+                    timer.finish(SentBytes::default());
+                    continue;
+                }
+                Handled::Close(reason) => {
+                    timer.closed();
+                    return Poll::Ready(Err(Ended::Refused(reason)));
+                }
             };
+            timer.sending(&mut reply);
             let before = self.unsent.len();
             for part in reply.parts {
                 let Part::Bytes(bytes) = part else { unreachable!("a Produce response has no file ranges") };
                 self.unsent.extend_from_slice(&bytes);
             }
             self.is_sending = true;
-            if let Some(times) = times {
-                times.sent(SentBytes { copied: (self.unsent.len() - before) as u64, by_sendfile: 0 });
-            }
+            self.unsent_timers.push((timer, (self.unsent.len() - before) as u64));
         }
         Poll::Ready(Ok(()))
     }
@@ -141,6 +146,9 @@ impl Pipeline {
         ready!(Pin::new(stream).poll_flush(context))?;
         // An idle connection keeps no buffer.
         self.unsent = BytesMut::new();
+        for (timer, copied) in std::mem::take(&mut self.unsent_timers) {
+            timer.finish(SentBytes { copied, by_sendfile: 0 });
+        }
         self.is_sending = false;
         self.stalled = None;
         Poll::Ready(Ok(()))

@@ -71,6 +71,8 @@ pub(super) fn connection(
         peer: (Ipv4Addr::LOCALHOST, 1).into(),
         principal: Principal::anonymous(),
         session: None,
+        counted: shared.requests.listener(&shared.listener_name).connected(),
+        samples: shared.requests.next_buffer(),
         payer: Payer::new(shared.quotas.clone()),
         shared,
         shutdown,
@@ -153,7 +155,7 @@ async fn what_is_not_served_is_counted_and_leaves_no_line() {
     assert_eq!(answer_until_the_end(listener.local_address, &[0x16, 3, 1, 2]).await, 0);
     listener.stop(Duration::from_secs(5)).await;
     assert!(logged().contains("TLS on a plaintext port"), "{}", logged());
-    assert_eq!((requests.not_served_count(), requests.counts()), (3, Vec::new()));
+    assert_eq!((requests.not_served_count(), requests.apis().len()), (3, 0));
 }
 
 #[tokio::test]
@@ -189,7 +191,7 @@ async fn ranges_of_files_go_by_sendfile_and_the_rest_is_copied() {
     let client = TcpStream::connect(socket.local_addr().unwrap());
     let (client, accepted) = tokio::join!(client, socket.accept());
     let (mut client, (accepted, _)) = (client.unwrap(), accepted.unwrap());
-    let reply = Reply { parts: parts.into(), is_elsewhere: false };
+    let reply = Reply { parts: parts.into(), is_elsewhere: false, summary: Default::default() };
     let mut stream = Stream::Plain(accepted);
     let sent = write_reply(&mut stream, reply, Duration::from_secs(20)).await.unwrap();
     assert_eq!(sent, SentBytes { copied: 3, by_sendfile: 5 });

@@ -7,6 +7,7 @@ use kedge_metadata_state::{
     image::{SecurityImage, security::client_quota_key},
     records::{ClientQuotaRecord, client_quota_record::EntityData},
 };
+use kedge_metrics::Instrument as _;
 use kedge_protocol::{
     ApiKey, Message, Request, Uuid,
     header::{self, RequestHeader},
@@ -32,6 +33,7 @@ use crate::{
     limits::PIPELINE_BYTES_MAX,
     listener::ListenerShared,
     progress::Progress,
+    request_metrics::{RequestMetrics, RequestName, Wait},
 };
 
 const VERSION: i16 = 9;
@@ -352,4 +354,42 @@ async fn a_client_that_reads_no_responses_is_not_read_either_and_is_closed() {
     client.write_all(&(0..1_000).flat_map(waiting).collect::<Vec<u8>>()).await.unwrap_err();
     assert!(matches!(served.await.unwrap(), Ended::Idle));
     assert!((1..64).contains(&*begun.lock()), "{begun:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_wait_counts_in_its_own_phase_and_gauge() {
+    let metrics = Arc::<RequestMetrics>::default();
+    let gauges = || [Wait::Produce, Wait::ResponseQueue, Wait::RequestQueue].map(|wait| metrics.waiting(wait));
+    let mut bench = Bench::start(|shared| shared.requests = metrics.clone());
+    for (frame, expected) in
+        [(queued(0, -1, &[0]), [1, 0, 0]), (queued(1, 1, &[1]), [1, 1, 0]), (queued(2, 1, &[0]), [1, 1, 1])]
+    {
+        bench.send([frame]).await;
+        sleep(MOMENT).await;
+        assert_eq!(gauges(), expected);
+    }
+    bench.replicate([0]);
+    assert_eq!(bench.answered().await, [0, 1, 2]);
+    let produce = &metrics.apis()[&RequestName::Api(ApiKey::PRODUCE)];
+    // This clock stands still while the node works.
+    assert_eq!(produce.phase_times.each_ref().map(|times| times.read().sum), [10.0, 0.0, 30.0, 20.0, 0.0]);
+    assert_eq!((produce.total_time.read().count, produce.total_time.read().sum), (3, 60.0));
+
+    bench.send([waiting(3)]).await;
+    sleep(MOMENT).await;
+    assert_eq!(gauges(), [1, 0, 0]);
+    bench.served.abort();
+    sleep(MOMENT).await;
+    assert_eq!(gauges(), [0; 3], "the connection has ended");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_versions_of_api_versions_make_no_new_series() {
+    let metrics = Arc::<RequestMetrics>::default();
+    let mut bench = Bench::start(|shared| shared.requests = metrics.clone());
+    bench.send((100..200).map(|version| vec![0, 0, 0, 11, 0, 18, 0, version, 0, 0, 0, 1, 0, 0, 0])).await;
+    assert_eq!(bench.answered().await.len(), 100);
+    let api = &metrics.apis()[&RequestName::Api(ApiKey::API_VERSIONS)];
+    assert_eq!(api.versions.lock()[&0].count(), 100);
+    assert_eq!(api.errors.lock()[&kedge_protocol::ErrorCode::UNSUPPORTED_VERSION.0].count(), 100);
 }

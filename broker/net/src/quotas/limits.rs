@@ -1,6 +1,9 @@
 //! Which limit holds for whom, and who shares it.
 
-use std::{collections::HashMap, net::IpAddr};
+use std::{
+    collections::{BTreeSet, HashMap},
+    net::IpAddr,
+};
 
 use kedge_metadata_state::image::SecurityImage;
 
@@ -49,6 +52,8 @@ struct OfKind {
     by_user: HashMap<String, Clients>,
     default_user: Clients,
     any_user: Clients,
+    /// For each form of entity that has a limit: whether it names a user, and whether it names a client ID.
+    entity_forms: BTreeSet<(bool, bool)>,
 }
 
 /// All limits of a cluster.
@@ -75,6 +80,7 @@ impl Limits {
             }
             let Some(kind) = KEYS.iter().position(|known| known == key) else { continue };
             let of_kind = &mut limits.of_kinds[kind];
+            of_kind.entity_forms.insert((part("user").is_some(), part("client-id").is_some()));
             let clients = match part("user") {
                 Some(Some(user)) => of_kind.by_user.entry(user.to_owned()).or_default(),
                 Some(None) => &mut of_kind.default_user,
@@ -91,12 +97,22 @@ impl Limits {
 
     /// The limit that holds for a client, and the one whose budget it is: an empty part is shared by all.
     pub fn find<'a>(&self, kind: Kind, client: Client<'a>) -> Option<(f64, Client<'a>)> {
-        let OfKind { by_user, default_user, any_user } = &self.of_kinds[kind as usize];
+        let OfKind { by_user, default_user, any_user, .. } = &self.of_kinds[kind as usize];
         let of_user = [by_user.get(client.user), Some(default_user)].into_iter().flatten().find_map(|clients| {
             let alone = clients.of(client.client_id).map(|limit| (limit, client));
             alone.or_else(|| Some((clients.together?, Client { client_id: "", ..client })))
         });
         of_user.or_else(|| Some((any_user.of(client.client_id)?, Client { user: "", ..client })))
+    }
+
+    /// The labels under which Kafka measures a client that has no limit. None if no client has a limit of this kind.
+    pub(super) fn labels_without_limit<'a>(&self, kind: Kind, client: Client<'a>) -> Option<Client<'a>> {
+        let forms = &self.of_kinds[kind as usize].entity_forms;
+        Some(match (forms.first()?, forms.len()) {
+            ((true, true), 1) => client,
+            ((true, false), 1) => Client { client_id: "", ..client },
+            _ => Client { user: "", ..client },
+        })
     }
 
     /// Connections a second that an address may make.

@@ -18,6 +18,7 @@ use std::{
 };
 
 use kedge_metadata_state::image::SecurityImage;
+use kedge_metrics::{PerClient, Sensor};
 use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 use tracing::warn;
@@ -44,6 +45,17 @@ pub struct Quotas {
     /// What was followed last.
     followed: Mutex<SecurityImage>,
     budgets: Mutex<Budgets>,
+    /// By [`Kind`].
+    usage: [PerClient<Usage, 2>; 4],
+}
+
+/// The metrics of one user, one client ID, or both. Their window of ten seconds is close to that of Kafka's quotas.
+#[derive(Debug, Default)]
+pub struct Usage {
+    /// What was charged.
+    pub amount: Sensor<2>,
+    /// The throttle time of the requests that were throttled, in milliseconds.
+    pub throttle_time: Sensor<2>,
 }
 
 /// What was taken lately, by whom. The key is a hash: names of clients are as long as they like, and as many.
@@ -77,6 +89,7 @@ impl Quotas {
             hosts: Mutex::default(),
             followed: Mutex::default(),
             budgets: Mutex::new(budgets),
+            usage: Default::default(),
         }
     }
 
@@ -132,7 +145,31 @@ impl Quotas {
 
     /// Counts what a client has taken, and says for how many milliseconds it is to rest. Time on the threads never costs more than a window.
     pub fn charge(&self, kind: Kind, client: Client<'_>, amount: f64) -> i32 {
-        let Some((limit, payer)) = self.limits().find(kind, client) else { return 0 };
+        let limits = self.limits();
+        let (measured, throttle_ms) = match limits.find(kind, client) {
+            Some((limit, payer)) => (Some(payer), self.take_from_budget(kind, payer, limit, amount)),
+            None => (limits.labels_without_limit(kind, client), 0),
+        };
+        if let Some(Client { user, client_id }) = measured {
+            self.usage(kind).with([user, client_id], |usage| {
+                // A throttled fetch returns no records.
+                if throttle_ms == 0 || kind != Kind::Fetch {
+                    usage.amount.record(amount);
+                }
+                if throttle_ms > 0 {
+                    usage.throttle_time.record(throttle_ms.into());
+                }
+            });
+        }
+        throttle_ms
+    }
+
+    /// What was charged lately, by user and client ID.
+    pub fn usage(&self, kind: Kind) -> &PerClient<Usage, 2> {
+        &self.usage[kind as usize]
+    }
+
+    fn take_from_budget(&self, kind: Kind, payer: Client<'_>, limit: f64, amount: f64) -> i32 {
         let (windows, now_ms) = (self.windows, self.now_ms());
         let mut budgets = self.budgets.lock();
         let rate = budgets.rate((kind, payer), windows, now_ms);

@@ -2,8 +2,8 @@
 //! server can put a file range between two chunks.
 
 use super::decoder::STRING_LENGTH_MAX;
-use super::{Body, EncodeError, LazyArray, Records};
-use crate::uuid::Uuid;
+use super::{Body, EncodeError, ErrorCounts, LazyArray, Records};
+use crate::{ErrorCode, uuid::Uuid};
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// Records up to this size are cheaper to copy than to send as a chunk of their own.
@@ -31,6 +31,7 @@ pub struct Encoder {
     chunks_bytes: usize,
     tail: BytesMut,
     error: Option<EncodeError>,
+    error_counts: ErrorCounts,
 }
 
 impl Encoder {
@@ -100,6 +101,17 @@ impl Encoder {
             Chunk::External { size_bytes, .. } => *size_bytes as usize,
         };
         self.chunks.push(chunk);
+    }
+
+    /// Writes an error code of a response, and counts it.
+    pub fn error_code(&mut self, code: i16) {
+        self.error_counts.add(ErrorCode(code));
+        self.i16(code);
+    }
+
+    /// The error codes that were written since the last call.
+    pub fn take_error_counts(&mut self) -> ErrorCounts {
+        std::mem::take(&mut self.error_counts)
     }
 
     /// One signed byte.

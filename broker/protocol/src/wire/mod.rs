@@ -4,11 +4,13 @@
 mod decoder;
 mod encoder;
 mod error;
+mod error_counts;
 mod lazy;
 
 pub use decoder::Decoder;
 pub use encoder::{Chunk, Encoder};
 pub use error::{DecodeError, EncodeError, Place};
+pub use error_counts::ErrorCounts;
 pub use lazy::{IntoIter, Iter, LazyArray};
 
 use crate::api::ApiKey;

@@ -50,7 +50,12 @@ pub(super) fn convert(
             let before = out.len();
             let converted = batch.and_then(|batch| {
                 next_offset = Some(batch.header.next_offset());
-                down_convert(&batch, (magic, fetch.fetch_offset), UNPACKED_BYTES_MAX, &mut out)
+                down_convert(&batch, (magic, fetch.fetch_offset), UNPACKED_BYTES_MAX, &mut out)?;
+                if batch.header.magic > magic && !batch.header.is_control() {
+                    partition
+                        .count(|metrics| &metrics.fetch_conversions, batch.header.records_count.unsigned_abs().into());
+                }
+                Ok(())
             });
             match converted {
                 Ok(()) if before == 0 || out.len() <= max_bytes => {}

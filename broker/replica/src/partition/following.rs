@@ -68,9 +68,9 @@ impl Partition {
             self.context.throttles.follower.record(records.len());
         }
         let size_bytes = appended?.map_or(0, |info| info.size_bytes);
-        ReplicaMetrics::add(&self.context.metrics.replicated_bytes, size_bytes as u64);
+        self.context.metrics.replicated_bytes.add(size_bytes as u64);
         if let Role::Follower { is_added: true, .. } = state.role {
-            ReplicaMetrics::add(&self.context.metrics.reassignment_bytes_in, size_bytes as u64);
+            self.context.metrics.reassignment_bytes_in.add(size_bytes as u64);
         }
         Ok(size_bytes)
     }

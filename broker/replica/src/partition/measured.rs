@@ -2,10 +2,11 @@
 
 use std::sync::atomic::Ordering;
 
+use kedge_metrics::Meter;
 use kedge_protocol::ErrorCode;
 
 use super::{Partition, PartitionRead, Role};
-use crate::metrics::{IsrGauges, PartitionGauges, PartitionTraffic, ReplicaMetrics};
+use crate::metrics::{IsrGauges, PartitionGauges, PartitionTraffic, ReplicaMetrics, TopicMetrics};
 
 impl Partition {
     /// How many replicas there are and how many are in sync; None unless led here.
@@ -45,6 +46,12 @@ impl Partition {
         }
     }
 
+    /// Adds to a meter of its topic, and to the same meter of all topics.
+    pub(crate) fn count(&self, meter: fn(&TopicMetrics) -> &Meter, count: u64) {
+        meter(&self.topic_metrics).add(count);
+        meter(&self.context.metrics.all_topics).add(count);
+    }
+
     pub(crate) fn gauges(&self) -> PartitionGauges {
         let log = self.log();
         PartitionGauges {
@@ -52,6 +59,7 @@ impl Partition {
             partition_id: self.id.partition_id,
             isr: self.isr_gauges(),
             size_bytes: log.size_bytes(),
+            segments_count: log.segments_count(),
             log_start_offset: log.log_start_offset(),
             log_end_offset: log.log_end_offset(),
             last_stable_offset_lag: (log.high_watermark() - log.last_stable_offset()).max(0),

@@ -278,7 +278,8 @@ impl Following {
     }
 
     fn looks(&self) -> u64 {
-        self.fixture.broker.manager.metrics().all_topics.fetch_requests.swap(0, Ordering::Relaxed)
+        let total = self.fixture.broker.manager.metrics().all_topics.fetch_requests.count();
+        total - self.looks_before.swap(total, Ordering::Relaxed)
     }
 
     pub(super) async fn append(&self, partition_id: i32) {

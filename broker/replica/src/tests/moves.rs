@@ -52,8 +52,8 @@ async fn an_added_replica_is_filled_apart_from_the_others() {
     until("it is filled", || follower.fetchers.followed_count() == (1, 0)).await;
     until("it joins the ISR", || leader.find(id(0)).unwrap().isr_gauges().unwrap().in_sync == 2).await;
     let size_bytes = leader.find(id(0)).unwrap().log().size_bytes();
-    assert!(add_up(&leader.metrics().reassignment_bytes_out) >= size_bytes, "cut batches are sent again");
-    assert_eq!(add_up(&follower.metrics().reassignment_bytes_in), size_bytes);
+    assert!(leader.metrics().reassignment_bytes_out.count() >= size_bytes, "cut batches are sent again");
+    assert_eq!(follower.metrics().reassignment_bytes_in.count(), size_bytes);
     assert_eq!(leader.traffic()[0].bytes_in, size_bytes);
     assert_eq!(follower.traffic(), [], "of partitions that are led");
 }

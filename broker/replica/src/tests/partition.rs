@@ -197,7 +197,7 @@ async fn a_replica_that_caught_up_joins_the_isr() {
     let asked = broker.link.asked.lock().pop().unwrap();
     assert_eq!((asked.leader_epoch, asked.partition_epoch), (5, 10));
     assert_eq!(asked.new_isr, [(1, 11), (2, 12), (3, -1)]);
-    assert_eq!((count(&metrics(&broker).isr_expansions), broker.high_watermark()), (1, 1));
+    assert_eq!((metrics(&broker).isr_expansions.count(), broker.high_watermark()), (1, 1));
     assert_eq!(broker.manager.gauges().under_replicated_partitions, 0);
 }
 
@@ -226,7 +226,7 @@ async fn rf_three_survives_on_its_last_replica() {
         acknowledged.push(appended.unwrap().base_offset);
     }
     assert_eq!(acknowledged, [0, 1, 2]);
-    assert_eq!(count(&metrics(&broker).isr_shrinks), 2);
+    assert_eq!(metrics(&broker).isr_shrinks.count(), 2);
     assert_eq!(broker.high_watermark(), 3);
     let bytes = broker.manager.read_committed_local(id(0), 0, 1 << 20).unwrap();
     assert_eq!(kedge_protocol::batch::BatchIter::new(&bytes).filter(Result::is_ok).count(), 3);

@@ -33,7 +33,7 @@ pub(super) fn read(
     let mut contents = Contents::default();
     for _ in 0..rest.number()? {
         let tag = rest.number()?;
-        rest.text()?;
+        let alias = rest.text()?;
         rest.take(8)?;
         match tag {
             1 => {
@@ -43,6 +43,7 @@ pub(super) fn read(
                 if let Some(password) = key_password {
                     let key = key(encrypted, &utf16(password))?;
                     contents.keys.push(PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key)));
+                    contents.aliases.push(String::from_utf8_lossy(alias).into_owned());
                 }
                 // Java trusts who has a key in the store, and not who signed it.
                 contents.trusted.extend(chain.first().cloned());

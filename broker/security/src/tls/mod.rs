@@ -63,6 +63,8 @@ impl TlsError {
     }
 }
 
+/// The key that chooses one entry of a keystore. jmx_exporter has such a setting, but Kafka does not.
+pub const KEY_ALIAS: &str = "certificate alias";
 const KEY_STORE: &str = "ssl.keystore.location";
 const TRUST_STORE: &str = "ssl.truststore.location";
 

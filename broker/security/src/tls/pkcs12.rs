@@ -23,6 +23,13 @@ pub(super) fn read(file: &[u8], password: Option<&Secret>) -> Result<Contents, S
         trusted: trusted.map(|bag| certificate(bag.cert.as_der())).collect(),
         certificates: archive.certs.iter().map(|bag| certificate(bag.cert.as_der())).collect(),
         keys: archive.keys.iter().map(|bag| key(bag.key.as_der())).collect(),
+        // Java numbers the entries that have no name.
+        aliases: archive
+            .keys
+            .iter()
+            .zip(1..)
+            .map(|(bag, number)| bag.friendly_name.clone().unwrap_or_else(|| format!("{number}")))
+            .collect(),
         ..Contents::default()
     })
 }

@@ -9,7 +9,7 @@ use rustls::{
 };
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-use super::{TlsError, jks, key_type, pem, pkcs12};
+use super::{KEY_ALIAS, TlsError, jks, key_type, pem, pkcs12};
 use crate::{ListenerKeys, Secret};
 
 /// More than the trust store of any JVM.
@@ -23,6 +23,8 @@ const SEQUENCE: u8 = 0x30;
 #[derive(Default)]
 pub(super) struct Contents {
     pub(super) keys: Vec<PrivateKeyDer<'static>>,
+    /// The alias of each key, in a store that has aliases.
+    pub(super) aliases: Vec<String>,
     pub(super) certificates: Vec<CertificateDer<'static>>,
     /// Those of them that Java trusts in a trust store.
     pub(super) trusted: Vec<CertificateDer<'static>>,
@@ -128,8 +130,14 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
             false => "no private key was found".to_owned(),
         }));
     }
-    let mut last = String::new();
-    for der in contents.keys {
+    let alias = keys.get(KEY_ALIAS);
+    let has_alias =
+        |index: usize, alias: &str| contents.aliases.get(index).is_some_and(|it| it.eq_ignore_ascii_case(alias));
+    let mut last = format!("no private key has the alias {}", alias.unwrap_or_default());
+    for (index, der) in contents.keys.into_iter().enumerate() {
+        if alias.is_some_and(|alias| !has_alias(index, alias)) {
+            continue;
+        }
         let Ok(key) = provider.key_provider.load_private_key(der.clone_key()) else {
             last = key_type::refusal(&key_type::describe(&der));
             continue;

@@ -70,11 +70,11 @@ pub(crate) async fn handle(
                 may_take_long_over(image.topics.partitions(), || {
                     let mut out = Encoder::new();
                     response.topics = view.all_topics();
-                    response.encode(context.api_version, &mut out).map(|()| out.into_bytes())
+                    response.encode(context.api_version, &mut out).map(|()| (out.take_error_counts(), out.into_bytes()))
                 })
             });
             return match encoded {
-                Ok(body) => Answer::Encoded(body),
+                Ok((errors, body)) => Answer::Encoded(body, errors),
                 Err(error) => Answer::Close(format!("cannot encode the Metadata response for all topics: {error}")),
             };
         }

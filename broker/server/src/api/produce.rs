@@ -78,7 +78,12 @@ pub(crate) async fn handle(
                 broker.replicas.note_unknown_partition(&topic.name, data.index, &records);
             }
             let admitted = admitted.and_then(|id| {
-                entries.push((id, as_batch(records, context.api_version, &mut room_bytes)?));
+                let is_converted = is_old_format(&records, context.api_version);
+                let batch = as_batch(records, context.api_version, &mut room_bytes)?;
+                if is_converted && let Ok(header) = BatchHeader::parse(&batch) {
+                    broker.replicas.count_produce_conversions(id, header.records_count.unsigned_abs().into());
+                }
+                entries.push((id, batch));
                 Ok(id)
             });
             partitions.push(Asked { topic: topic_names.len(), index: data.index, admitted });
@@ -248,9 +253,13 @@ fn transactional_header(records: &[u8]) -> Option<BatchHeader> {
     BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)
 }
 
+fn is_old_format(records: &[u8], api_version: i16) -> bool {
+    api_version < FIRST_RECORD_BATCH_VERSION && BatchHeader::parse(records).is_err()
+}
+
 /// What a request of that version has brought for a partition, in format v2.
 fn as_batch(records: Bytes, api_version: i16, room_bytes: &mut usize) -> Result<Bytes, ErrorCode> {
-    if api_version >= FIRST_RECORD_BATCH_VERSION || BatchHeader::parse(&records).is_ok() {
+    if !is_old_format(&records, api_version) {
         return Ok(records);
     }
     let batch = may_block(|| up_convert(&records, *room_bytes)).map_err(|error| match error {

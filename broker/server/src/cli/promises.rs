@@ -48,7 +48,9 @@ fn every_promise_is_kept() {
     found.extend(codes::RETIRED.iter().map(|code| format!("code {code}")));
     found.extend(ROUTES.map(|(route, _)| format!("route GET {route}")));
     let metrics = FAMILIES.iter().flat_map(|(_, families)| *families);
-    found.extend(metrics.map(|family| format!("metric {}", family.name)));
+    found.extend(
+        metrics.flat_map(|family| family.suffixes().iter().map(|suffix| format!("metric {}{suffix}", family.name))),
+    );
     list::hold(&["flag", "key", "code", "route", "metric"], &found);
 }
 

@@ -189,7 +189,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
         environment_warnings.extend_from_slice(&found.warnings);
     }
     if let (Some(detail), Ok(_)) = (args.check_config, &environment) {
-        for warning in &environment_warnings {
+        for warning in environment_warnings.iter().chain(&kedge_monitoring::agents::check_environment()) {
             eprintln!("WARN: {warning}");
         }
         let (file, out) = (args.file.as_deref(), &mut std::io::stdout().lock());

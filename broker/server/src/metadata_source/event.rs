@@ -72,11 +72,15 @@ impl SourceFault {
 }
 
 /// Replays what a source has delivered. As in Kafka's `MetadataLoader`, a record that does not fit is named and skipped, alone.
-pub fn replay_what_fits(delta: &mut Delta, records: &[Record], stamp: SourceStamp) {
+/// Returns how many were skipped.
+pub fn replay_what_fits(delta: &mut Delta, records: &[Record], stamp: SourceStamp) -> u64 {
+    let mut skipped_count = 0;
     for record in records {
         if let Err(fault) = delta.replay(record) {
             let metadata_offset = stamp.metadata_offset;
             error!(%fault, metadata_offset, "[MetadataLoader] skipping a metadata record that cannot be applied");
+            skipped_count += 1;
         }
     }
+    skipped_count
 }

@@ -2,7 +2,12 @@
 //!
 //! Combined nodes observe the same way: one path, and the same one that Apache's quorum is followed on.
 
-use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    ops::RangeInclusive,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
@@ -11,7 +16,7 @@ use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_net::{
     blocking::{elsewhere, may_block},
     client::{ClientError, NodeConnection},
-    connector::SharedConnector,
+    connector::{SharedConnector, counted},
     limits::LARGE_MESSAGE_BYTES,
 };
 use kedge_protocol::{
@@ -35,6 +40,7 @@ use super::{
     controllers::Controllers,
     log_check::{LogCheck, OtherLog},
     log_id_files::LogIdFiles,
+    metrics::MetadataMetrics,
     observer::{Observer, ObserverFault, Step},
 };
 use crate::log_id_api;
@@ -80,6 +86,8 @@ pub struct ObserverConfig {
     pub connector: SharedConnector,
     /// Which log this broker follows.
     pub log_id_files: Arc<LogIdFiles>,
+    /// Where the observer records its measurements.
+    pub metrics: Arc<MetadataMetrics>,
 }
 
 impl ObserverConfig {
@@ -119,6 +127,7 @@ impl LogSource {
 
     /// The same, telling who leads through a cell that outlives the source.
     pub fn start_telling(config: ObserverConfig, leader: Arc<watch::Sender<QuorumLeader>>) -> LogSource {
+        let config = ObserverConfig { connector: counted(config.connector, config.metrics.channel.clone()), ..config };
         let (sender, events) = mpsc::channel(EVENTS_MAX);
         let observer = config.new_observer();
         let last = observer.delivered();
@@ -137,6 +146,7 @@ impl LogSource {
             };
             while let Err(fault) = follower.follow().await {
                 error!(%fault, "[MetadataLoader] cannot apply the metadata fetched from the quorum");
+                follower.config.metrics.load_errors.fetch_add(1, Ordering::Relaxed);
                 let reason = fault.to_string();
                 let end = match fault {
                     // On the way, or on that leader's disk: another connection may bring it whole (KAFKA-18723).
@@ -262,6 +272,9 @@ impl Follower {
     async fn follow(&mut self) -> Result<(), ObserverFault> {
         let mut connected: Option<(BrokerId, NodeConnection)> = None;
         loop {
+            if self.check.is_accepted() {
+                *self.config.metrics.observed.lock() = Some(self.observer.observed());
+            }
             let leader_id = self.observer.leader().leader_id;
             let answer = match leader_id.and_then(|id| Some((id, self.config.voters.address_of_leader(id)?))) {
                 Some((leader_id, address)) => {

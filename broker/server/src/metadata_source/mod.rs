@@ -10,6 +10,7 @@ pub mod join;
 pub mod log;
 mod log_check;
 pub mod log_id_files;
+pub mod metrics;
 pub mod observer;
 pub mod rpc;
 mod stall;

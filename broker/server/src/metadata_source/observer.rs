@@ -28,7 +28,10 @@ use kedge_protocol::{
 };
 use kedge_replica::SourceStamp;
 
-use super::event::{QuorumLeader, SnapshotId, SourceEvent, replay_what_fits};
+use super::{
+    event::{QuorumLeader, SnapshotId, SourceEvent, replay_what_fits},
+    metrics::ObservedLog,
+};
 
 /// What Kafka's observers ask for at most in one fetch.
 const FETCH_MAX_BYTES: i32 = 8 * 1024 * 1024;
@@ -127,6 +130,8 @@ pub struct Observer {
     transactions: TransactionBuffer,
     /// The last record handed on; what a snapshot or an empty start stand for before.
     delivered: SourceStamp,
+    /// The timestamp of the last batch handed on.
+    delivered_timestamp_ms: Option<i64>,
     /// The listener whose endpoints it takes from a VotersRecord.
     listener_name: Option<String>,
     /// The last committed VotersRecord, until it is taken.
@@ -155,9 +160,19 @@ impl Observer {
             uncommitted: VecDeque::new(),
             transactions: TransactionBuffer::new(0),
             delivered: SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: -1 },
+            delivered_timestamp_ms: None,
             listener_name,
             new_voters: None,
             owes_kraft_version: false,
+        }
+    }
+
+    /// How far it has come, for the metrics.
+    pub fn observed(&self) -> ObservedLog {
+        ObservedLog {
+            leader: self.leader,
+            end_offset: self.delivered.metadata_offset + 1,
+            timestamp_ms: self.delivered_timestamp_ms,
         }
     }
 
@@ -404,6 +419,7 @@ impl Observer {
             true => self.read_voters(&batch)?,
             false => records = batch_records(bytes, &batch)?,
         }
+        self.delivered_timestamp_ms = Some(batch.header.max_timestamp);
         Ok(CommittedBatch {
             base_offset: batch.header.base_offset,
             last_offset: batch.header.last_offset(),

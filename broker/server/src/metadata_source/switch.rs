@@ -409,7 +409,9 @@ impl SwitchingSource {
         let mut delta = Delta::new(&self.parts.image.load().image);
         for event in self.queued.drain(..) {
             match event {
-                SourceEvent::Records { stamp, records, .. } => replay_what_fits(&mut delta, &records, stamp),
+                SourceEvent::Records { stamp, records, .. } => {
+                    replay_what_fits(&mut delta, &records, stamp);
+                }
                 SourceEvent::Image { image, .. } => delta.replace(&image),
                 SourceEvent::CaughtUp { .. } | SourceEvent::Fault(_) => {}
             }

@@ -1,5 +1,6 @@
-//! What the image says: `kafka.controller:type=KafkaController` and the broker's state.
+//! The `kafka.controller` metrics and the broker's state.
 
+use kedge_controller_shell::runtime::ControllerMetrics;
 use kedge_metadata_state::{Authority, Image, image::ZkMigrationState};
 
 use super::{Page, families::*};
@@ -63,14 +64,23 @@ pub fn collect_cluster(image: &Image, is_active: bool, page: &mut Page) {
     gauge(&PREFERRED_IMBALANCE, view.preferred_replica_imbalance);
     gauge(&ACTIVE_BROKERS, view.active_brokers);
     gauge(&FENCED_BROKERS, view.fenced_brokers);
-    gauge(&MIGRATING_BROKERS, view.migrating_zk_brokers);
+    page.with_mbeans_if(!in_tree, |page| page.put(&MIGRATING_BROKERS, &[], view.migrating_zk_brokers as f64));
     page.put(&ZK_MIGRATION_STATE, &[], f64::from(view.zk_migration_state));
+}
+
+/// Adds what the event loops of this node's controllers have measured.
+pub fn collect_controller_events(metrics: &ControllerMetrics, queue_size: usize, page: &mut Page) {
+    page.measure(&UNCLEAN_ELECTIONS, &[], &metrics.unclean_elections);
+    page.measure(&LEADER_ELECTIONS, &[], &metrics.broker_changes);
+    page.measure(&EVENT_QUEUE_TIME, &[], &metrics.queue_time);
+    page.measure(&EVENT_PROCESSING_TIME, &[], &metrics.processing_time);
+    page.put(&EVENT_QUEUE_SIZE, &[], queue_size as f64);
 }
 
 /// Prints Kafka's number of the broker's state, and how far the broker has applied the metadata log.
 pub fn collect_broker_state(broker_state: u8, metadata_offset: i64, page: &mut Page) {
     page.put(&BROKER_STATE, &[], f64::from(broker_state));
-    page.put(&LAST_APPLIED_OFFSET, &[], metadata_offset as f64);
+    page.with_mbeans_if(metadata_offset >= 0, |page| page.put(&LAST_APPLIED_OFFSET, &[], metadata_offset as f64));
 }
 
 #[cfg(test)]

@@ -12,7 +12,9 @@ pub fn collect_info(cluster_id: &str, node_id: i32, page: &mut Page) {
 
 /// Prints descriptors, memory, processor time and bytes to and from disks.
 pub fn collect_process(page: &mut Page) {
-    if let Ok(descriptors) = fs::read_dir("/proc/self/fd") {
+    if page.wants_any(&[&OPEN_FDS])
+        && let Ok(descriptors) = fs::read_dir("/proc/self/fd")
+    {
         page.put(&OPEN_FDS, &[], descriptors.count() as f64);
     }
     page.put(&MAX_FDS, &[], Descriptors::of_process().limit as f64);

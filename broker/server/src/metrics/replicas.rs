@@ -6,32 +6,55 @@ use std::{
 };
 
 use kedge_metadata_state::BrokerId;
+use kedge_metrics::Meter;
+use kedge_monitoring::Family;
 use kedge_replica::{PartitionGauges, ReplicaManager, TopicMetrics};
 
 use super::{Page, families::*};
 
-/// Prints the replica manager's counters and gauges.
-pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
+/// Adds the meters and timers. `evictions` follows the count of the fetch session cache.
+pub fn collect_replica_instruments(replicas: &ReplicaManager, evictions: &Meter, page: &mut Page) {
     let metrics = replicas.metrics();
-    collect_topic(&metrics.all_topics, &[], page);
-    for (topic, counters) in metrics.topics() {
-        collect_topic(&counters, &[&topic], page);
+    for (family, meter) in common_meters(&metrics.all_topics).into_iter().chain(rare_meters(&metrics.all_topics)) {
+        page.measure(family, &[], meter);
     }
-    for partition in replicas.partition_gauges() {
-        collect_partition(&partition, page);
+    for (topic, meters) in metrics.topics() {
+        collect_topic(&topic, &meters, page);
     }
+    evictions.raise_to(replicas.fetch_session_evictions());
+    for (family, meter) in [
+        (&REPLICATION_BYTES_IN, &metrics.replicated_bytes),
+        (&REPLICATION_BYTES_OUT, &metrics.follower_fetched_bytes),
+        (&REASSIGNMENT_BYTES_IN, &metrics.reassignment_bytes_in),
+        (&REASSIGNMENT_BYTES_OUT, &metrics.reassignment_bytes_out),
+        (&ISR_SHRINKS, &metrics.isr_shrinks),
+        (&ISR_EXPANDS, &metrics.isr_expansions),
+        (&FAILED_ISR_UPDATES, &metrics.failed_isr_changes),
+        (&FETCH_SESSION_EVICTIONS, evictions),
+    ] {
+        page.measure(family, &[], meter);
+    }
+    page.measure(&LOG_FLUSHES, &[], replicas.logs().flush_times());
+    let one_minute_rates =
+        replicas.fetcher_requests().into_iter().map(|requests| page.read(&*requests).moving_rates[0]);
+    // Kafka also reports 0 on a broker that follows no partition.
+    let min_fetch_rate = one_minute_rates.reduce(f64::min).unwrap_or(0.0);
+    page.put(&MIN_FETCH_RATE, &["Replica"], min_fetch_rate);
+}
+
+/// Adds the counters and gauges.
+pub fn collect_replica_gauges(replicas: &ReplicaManager, page: &mut Page) {
+    let metrics = replicas.metrics();
+    if page.wants_any(&partition_row(&PartitionGauges::default()).map(|(family, _)| family)) {
+        for partition in replicas.partition_gauges() {
+            page.put_row(&[&partition.topic, &partition.partition_id.to_string()], partition_row(&partition));
+        }
+    }
+    page.count(&FETCH_LOOKS, &[], metrics.all_topics.fetch_requests.count());
     let mut count = |family, counter: &AtomicU64| page.count(family, &[], counter.load(Ordering::Relaxed));
-    count(&REPLICATION_BYTES_IN, &metrics.replicated_bytes);
-    count(&REPLICATION_BYTES_OUT, &metrics.follower_fetched_bytes);
-    count(&REASSIGNMENT_BYTES_IN, &metrics.reassignment_bytes_in);
-    count(&REASSIGNMENT_BYTES_OUT, &metrics.reassignment_bytes_out);
     count(&PRODUCED_BATCHES, &metrics.produced_batches);
     count(&DUPLICATE_BATCHES, &metrics.duplicate_batches);
-    count(&FETCH_LOOKS, &metrics.all_topics.fetch_requests);
     count(&FOLLOWER_LOOKS, &metrics.follower_looks);
-    count(&ISR_SHRINKS, &metrics.isr_shrinks);
-    count(&ISR_EXPANDS, &metrics.isr_expansions);
-    count(&FAILED_ISR_UPDATES, &metrics.failed_isr_changes);
     count(&FAILED_REPLICA_FETCHES, &metrics.failed_replica_fetches);
     count(&TRUNCATIONS, &metrics.truncations);
     count(&TRUNCATIONS_BELOW_HIGH_WATERMARK, &metrics.truncations_below_high_watermark);
@@ -45,7 +68,7 @@ pub fn collect_replicas(replicas: &ReplicaManager, page: &mut Page) {
     page.put(&LOG_DIRS_THROTTLED, &[], rates.log_dirs);
 
     let gauges = replicas.gauges();
-    page.count(&FETCH_SESSION_EVICTIONS, &[], gauges.fetch_session_evictions);
+    page.put(&MAX_LAG, &["Replica"], gauges.max_follower_lag as f64);
     let mut gauge = |family, value: usize| page.put(family, &[], value as f64);
     gauge(&PARTITIONS, gauges.partitions);
     gauge(&LEADERS, gauges.led_partitions);
@@ -91,21 +114,38 @@ fn collect_waits(awaited_brokers: &[Vec<BrokerId>], page: &mut Page) {
     }
 }
 
-fn collect_topic(counters: &TopicMetrics, labels: &[&str], page: &mut Page) {
-    let mut count = |family, counter: &AtomicU64| page.count(family, labels, counter.load(Ordering::Relaxed));
-    count(&MESSAGES_IN, &counters.messages_in);
-    count(&BYTES_IN, &counters.bytes_in);
-    count(&BYTES_OUT, &counters.bytes_out);
-    count(&PRODUCE_REQUESTS, &counters.produce_requests);
-    count(&FAILED_PRODUCE_REQUESTS, &counters.failed_produce_requests);
-    count(&FETCH_REQUESTS, &counters.fetch_requests);
-    count(&FAILED_FETCH_REQUESTS, &counters.failed_fetch_requests);
+/// Kafka registers the MBean of a topic's meter when it first counts something.
+fn collect_topic(topic: &str, meters: &TopicMetrics, page: &mut Page) {
+    let rare = rare_meters(meters).into_iter().filter(|(_, meter)| meter.count() > 0);
+    for (family, meter) in common_meters(meters).into_iter().chain(rare) {
+        page.with_mbeans_if(meter.count() > 0, |page| page.measure(family, &[topic], meter));
+    }
 }
 
-fn collect_partition(partition: &PartitionGauges, page: &mut Page) {
-    let number = partition.partition_id.to_string();
+fn common_meters(meters: &TopicMetrics) -> [(&'static Family, &Meter); 7] {
+    [
+        (&MESSAGES_IN, &meters.messages_in),
+        (&BYTES_IN, &meters.bytes_in),
+        (&BYTES_OUT, &meters.bytes_out),
+        (&PRODUCE_REQUESTS, &meters.produce_requests),
+        (&FAILED_PRODUCE_REQUESTS, &meters.failed_produce_requests),
+        (&FETCH_REQUESTS, &meters.fetch_requests),
+        (&FAILED_FETCH_REQUESTS, &meters.failed_fetch_requests),
+    ]
+}
+
+/// A topic has a series of these only once they have counted something.
+fn rare_meters(meters: &TopicMetrics) -> [(&'static Family, &Meter); 3] {
+    [
+        (&BYTES_REJECTED, &meters.bytes_rejected),
+        (&PRODUCE_CONVERSIONS, &meters.produce_conversions),
+        (&FETCH_CONVERSIONS, &meters.fetch_conversions),
+    ]
+}
+
+fn partition_row(partition: &PartitionGauges) -> [(&'static Family, f64); 10] {
     let is = |condition: bool| f64::from(u8::from(condition));
-    let row: [(&'static Family, f64); 9] = [
+    [
         (&PARTITION_REPLICAS, partition.isr.map_or(0, |isr| isr.replicas) as f64),
         (&PARTITION_IN_SYNC, partition.isr.map_or(0, |isr| isr.in_sync) as f64),
         (&PARTITION_UNDER_REPLICATED, is(partition.isr.is_some_and(|isr| isr.is_under_replicated()))),
@@ -115,6 +155,6 @@ fn collect_partition(partition: &PartitionGauges, page: &mut Page) {
         (&LOG_SIZE, partition.size_bytes as f64),
         (&LOG_START_OFFSET, partition.log_start_offset as f64),
         (&LOG_END_OFFSET, partition.log_end_offset as f64),
-    ];
-    page.put_row(&[&partition.topic, &number], row);
+        (&LOG_SEGMENTS, partition.segments_count as f64),
+    ]
 }

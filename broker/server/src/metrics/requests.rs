@@ -1,108 +1,134 @@
-//! Requests by API, connections by listener.
+//! Requests by API, and connections by listener.
 
-use std::borrow::Cow;
+use std::sync::atomic::Ordering;
 
-use kedge_net::{
-    node_api::NODE_API,
-    request_metrics::RequestMetrics,
-    rights::{
-        COMPARE_LOGS_API, METADATA_BACKUP_API, METADATA_LOG_ID_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API,
-    },
-};
-use kedge_protocol::ApiKey;
+use kedge_net::request_metrics::{ApiMetrics, ListenerMetrics, Phase, RequestMetrics, RequestName, Wait};
+use kedge_protocol::ErrorCode;
 
 use super::{Page, families::*};
 
-/// No two APIs have the same, also of those that Kafka does not know.
-fn label(key: ApiKey) -> Cow<'static, str> {
-    match key {
-        RAFT_RPC_API => "KedgeRaft".into(),
-        COMPARE_LOGS_API => "KedgeCompareLogs".into(),
-        TRANSFER_LEADERSHIP_API => "KedgeTransferLeadership".into(),
-        METADATA_LOG_ID_API => "KedgeMetadataLogId".into(),
-        METADATA_BACKUP_API => "KedgeMetadataBackup".into(),
-        SCRUB_API => "KedgeScrub".into(),
-        NODE_API => "KedgeNode".into(),
-        _ if key.info().is_some() => key.name().into(),
-        _ => key.0.to_string().into(),
+/// Adds the metrics of all listeners.
+pub fn collect_requests(metrics: &RequestMetrics, page: &mut Page) {
+    let apis = metrics.apis();
+    for (name, api) in &apis {
+        collect_api(*name, api, page);
+    }
+    page.count(&SENDFILE_BYTES, &[], apis.values().map(|api| api.sent.lock().by_sendfile).sum());
+    page.count(&REQUESTS_NOT_SERVED, &[], metrics.not_served_count());
+    page.count(&DROPPED_MEASUREMENTS, &["deprecated_requests"], metrics.deprecated.dropped());
+    for entry in page.read(&metrics.deprecated) {
+        let (labels, requests) = &*entry;
+        page.measure(&DEPRECATED_REQUESTS, &labels.each_ref().map(String::as_str), requests);
+    }
+    page.count(&REQUEST_QUEUE_SIZE, &[], metrics.waiting(Wait::RequestQueue));
+    let waiting_responses = metrics.waiting(Wait::ResponseQueue) as f64;
+    page.put_row(&[], [(&RESPONSE_QUEUE_SIZE, waiting_responses), (&PROCESSOR_QUEUE_SIZE, waiting_responses)]);
+    for (operation, wait) in
+        [("Produce", Wait::Produce), ("Fetch", Wait::Fetch), ("DeleteRecords", Wait::DeleteRecords)]
+    {
+        let waiting = metrics.waiting(wait) as f64;
+        page.put_row(&[operation], [(&PURGATORY_SIZE, waiting), (&DELAYED_OPERATIONS, waiting)]);
+    }
+    for (name, listener) in metrics.listeners() {
+        collect_listener(&name, &listener, page);
     }
 }
 
-/// Prints them.
-pub fn collect_requests(metrics: &RequestMetrics, page: &mut Page) {
-    let mut all_sendfile_bytes = 0;
-    for (key, counts) in metrics.counts() {
-        let labels = [&*label(key)];
-        page.count(&REQUESTS, &labels, counts.requests);
-        page.count(&REQUEST_TIMES_COUNT, &labels, counts.requests);
-        page.put(&REQUEST_TIMES_SUM, &labels, counts.total.as_micros() as f64 / 1000.0);
-        page.put(&REQUEST_TIMES_MAX, &labels, counts.max.as_micros() as f64 / 1000.0);
-        page.count(&REQUESTS_CLOSED, &labels, counts.closed);
-        page.count(&RESPONSE_BYTES, &labels, counts.sent.copied + counts.sent.by_sendfile);
-        all_sendfile_bytes += counts.sent.by_sendfile;
+fn collect_api(name: RequestName, api: &ApiMetrics, page: &mut Page) {
+    let request = &*name.label();
+    let mut requests_count = 0;
+    for (version, requests) in api.versions.lock().iter() {
+        page.measure(&REQUESTS_BY_VERSION, &[request, &version.to_string()], requests);
+        requests_count += requests.count();
     }
-    page.count(&SENDFILE_BYTES, &[], all_sendfile_bytes);
-    page.count(&REQUESTS_NOT_SERVED, &[], metrics.not_served_count());
-    for (listener_name, count) in metrics.handshakes_failed() {
-        page.count(&HANDSHAKES_FAILED, &[&listener_name], count);
+    page.count(&REQUESTS, &[request], requests_count);
+    for (code, errors) in api.errors.lock().iter() {
+        page.measure(&ERRORS, &[request, ErrorCode(*code).name()], errors);
     }
-    for (listener_name, count) in metrics.connections() {
-        page.count(&CONNECTIONS, &[&listener_name], count);
+    for (family, phase) in [
+        (&REQUEST_QUEUE_TIME, Phase::RequestQueue),
+        (&LOCAL_TIME, Phase::Local),
+        (&REMOTE_TIME, Phase::Remote),
+        (&RESPONSE_QUEUE_TIME, Phase::ResponseQueue),
+        (&RESPONSE_SEND_TIME, Phase::ResponseSend),
+    ] {
+        page.measure(family, &[request], &api.phase_times[phase as usize]);
     }
+    page.measure(&TOTAL_TIME, &[request], &api.total_time);
+    page.measure(&THROTTLE_TIME, &[request], &api.throttle_time);
+    page.measure(&REQUEST_BYTES, &[request], &api.request_bytes);
+    if let RequestName::Api(_) = name {
+        let sent = *api.sent.lock();
+        page.count(&REQUESTS_CLOSED, &[request], api.closed.load(Ordering::Relaxed));
+        page.count(&RESPONSE_BYTES, &[request], sent.copied + sent.by_sendfile);
+    }
+}
+
+fn collect_listener(name: &str, listener: &ListenerMetrics, page: &mut Page) {
+    let open = listener.open();
+    page.count(&CONNECTIONS, &[name], open.values().sum());
+    for ((software_name, software_version), count) in &open {
+        page.count(&CONNECTIONS_BY_SOFTWARE, &[software_name, software_version, name], *count);
+    }
+    for (total, rate, sensor) in [
+        (&CONNECTIONS_CREATED, &CONNECTION_CREATION_RATE, &listener.created),
+        (&CONNECTIONS_CLOSED, &CONNECTION_CLOSE_RATE, &listener.closed),
+        (&AUTHENTICATIONS, &AUTHENTICATION_RATE, &listener.authenticated),
+        (&FAILED_AUTHENTICATIONS, &FAILED_AUTHENTICATION_RATE, &listener.rejected),
+    ] {
+        let reading = page.read(sensor);
+        page.put_row(&[name], [(total, reading.total), (rate, reading.rate)]);
+    }
+    page.count(&HANDSHAKES_FAILED, &[name], listener.handshakes_failed.load(Ordering::Relaxed));
+    page.measure(&ACCEPTOR_BLOCKED, &[name], &listener.blocked_ns);
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use kedge_net::request_metrics::SentBytes;
+    use kedge_net::{node_api::NODE_API, request_metrics::SentBytes, rights::RAFT_RPC_API};
+    use kedge_protocol::ApiKey;
 
     use super::*;
+
+    fn printed(metrics: &RequestMetrics) -> String {
+        let mut page = Page::default();
+        collect_requests(metrics, &mut page);
+        page.to_text()
+    }
 
     #[test]
     fn each_private_api_has_a_series_of_its_own() {
         let metrics = RequestMetrics::default();
-        let apis = [(RAFT_RPC_API, "KedgeRaft"), (NODE_API, "KedgeNode"), (ApiKey(30_001), "30001")];
-        apis.iter().for_each(|(key, _)| metrics.api(*key).answered(Duration::ZERO));
-        let mut page = Page::default();
-        collect_requests(&metrics, &mut page);
-        let text = page.to_text();
-        for (_, name) in apis {
-            assert!(text.contains(&format!("requests_total{{request=\"{name}\"}} 1")), "{text}");
+        for (key, name) in [(RAFT_RPC_API, "KedgeRaft"), (NODE_API, "KedgeNode"), (ApiKey(30_001), "30001")] {
+            metrics.api(RequestName::Api(key)).versions.lock().entry(0).or_default().add(1);
+            assert!(printed(&metrics).contains(&format!("requests_total{{request=\"{name}\"}} 1")), "{name}");
         }
     }
 
     #[test]
-    fn counts_by_api_and_listener() {
+    fn the_series_of_earlier_releases_keep_their_labels() {
         let metrics = RequestMetrics::default();
-        let fetch = metrics.api(ApiKey::FETCH);
-        fetch.answered(Duration::from_millis(3));
-        fetch.answered(Duration::from_micros(500));
-        fetch.sent(SentBytes { copied: 40, by_sendfile: 1000 });
-        metrics.api(ApiKey::PRODUCE).closed();
-        metrics.not_served();
-        let _alive = metrics.connected(&"PLAINTEXT".into());
-        drop(metrics.connected(&"PLAINTEXT".into()));
-        let mut page = Page::default();
-        collect_requests(&metrics, &mut page);
-        let text: Vec<String> =
-            page.to_text().lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect();
-        insta::assert_snapshot!(text.join("\n"), @r#"
-        kafka_network_requestmetrics_requests_total{request="Fetch"} 2
-        kafka_network_requestmetrics_requests_total{request="Produce"} 0
-        kafka_network_requestmetrics_totaltimems_count{request="Fetch"} 2
-        kafka_network_requestmetrics_totaltimems_count{request="Produce"} 0
-        kafka_network_requestmetrics_totaltimems_max{request="Fetch"} 3
-        kafka_network_requestmetrics_totaltimems_max{request="Produce"} 0
-        kafka_network_requestmetrics_totaltimems_sum{request="Fetch"} 3.5
-        kafka_network_requestmetrics_totaltimems_sum{request="Produce"} 0
-        kafka_server_socket_server_metrics_connection_count{listener="PLAINTEXT"} 1
-        kedge_network_requests_closed_total{request="Fetch"} 0
-        kedge_network_requests_closed_total{request="Produce"} 1
-        kedge_network_requests_not_served_total 1
-        kedge_network_response_bytes_total{request="Fetch"} 1040
-        kedge_network_response_bytes_total{request="Produce"} 0
-        kedge_network_sendfile_bytes_total 1000
-        "#);
+        let fetch = metrics.api(RequestName::Api(ApiKey::FETCH));
+        for (version, time_us) in [(11, 3000), (12, 500)] {
+            fetch.versions.lock().entry(version).or_default().add(1);
+            fetch.total_time.record_all([time_us]);
+        }
+        *fetch.sent.lock() = SentBytes { copied: 40, by_sendfile: 1000 };
+        metrics.api(RequestName::Api(ApiKey::PRODUCE)).closed.store(1, Ordering::Relaxed);
+        metrics.listener(&"PLAINTEXT".into());
+        let text = printed(&metrics);
+        for line in [
+            r#"kafka_network_requestmetrics_requests_total{request="Fetch"} 2"#,
+            r#"kafka_network_requestmetrics_totaltimems_count{request="Fetch"} 2"#,
+            r#"kafka_network_requestmetrics_totaltimems_max{request="Fetch"} 3"#,
+            r#"kafka_network_requestmetrics_totaltimems_sum{request="Fetch"} 3.5"#,
+            r#"kafka_server_socket_server_metrics_connection_count{listener="PLAINTEXT"} 0"#,
+            r#"kedge_network_requests_closed_total{request="Produce"} 1"#,
+            r#"kedge_network_response_bytes_total{request="Fetch"} 1040"#,
+            "kedge_network_requests_not_served_total 0",
+            "kedge_network_sendfile_bytes_total 1000",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line}\n{text}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kedge_metrics::Meter;
 use parking_lot::Mutex;
 use tokio::{runtime::RuntimeMetrics, time::Instant};
 
@@ -15,6 +16,10 @@ const WINDOW: Duration = Duration::from_secs(15);
 pub struct IdleThreads {
     runtime: RuntimeMetrics,
     window: Mutex<Window>,
+    started: Instant,
+    busy_at_start: Duration,
+    /// Nanoseconds for which an average thread was idle.
+    idle_ns: Meter,
 }
 
 #[derive(Debug)]
@@ -45,15 +50,25 @@ impl IdleThreads {
     /// Of this runtime, from now on.
     pub fn new(runtime: RuntimeMetrics) -> IdleThreads {
         let window = Window { began: Instant::now(), busy: busy(&runtime), idle_share: None };
-        IdleThreads { runtime, window: Mutex::new(window) }
+        IdleThreads {
+            runtime,
+            started: window.began,
+            busy_at_start: window.busy,
+            window: Mutex::new(window),
+            idle_ns: Meter::default(),
+        }
     }
 
     /// Prints it, under the names of both pools.
     pub fn collect(&self, page: &mut Page) {
         let mut window = self.window.lock();
-        let idle_share = window.look(Instant::now(), busy(&self.runtime), self.runtime.num_workers());
-        page.put(&NETWORK_IDLE, &[], idle_share);
-        page.put(&HANDLER_IDLE, &[], idle_share);
+        let now = Instant::now();
+        let busy = busy(&self.runtime);
+        let idle_share = window.look(now, busy, self.runtime.num_workers());
+        page.put_row(&[], [(&NETWORK_IDLE, idle_share), (&HANDLER_IDLE, idle_share)]);
+        let busy_per_thread = (busy - self.busy_at_start) / self.runtime.num_workers() as u32;
+        self.idle_ns.raise_to((now - self.started).saturating_sub(busy_per_thread).as_nanos() as u64);
+        page.measure(&HANDLER_IDLE_TIME, &[], &self.idle_ns);
     }
 }
 

@@ -1,4 +1,4 @@
-//! The admin port of a node: what `/metrics`, `/healthz` and `/ui` show.
+//! Starts the HTTP ports of a node: the admin port with its probes, and the ports of the agents that Kedge replaces.
 
 use std::sync::{
     Arc,
@@ -6,17 +6,21 @@ use std::sync::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_controller_shell::runtime::ControllerHandle;
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_raft::RaftNode;
+use kedge_metrics::TICK;
+use kedge_monitoring::{Registry, agents::Agents, http::RunningPort};
+use kedge_net::blocking::may_block;
 use kedge_report::dashboard::Dashboard;
-use tokio::runtime::Handle;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, interval_at},
+};
+use tracing::warn;
 
-use super::dashboard;
+use super::{collectors, dashboard};
 use crate::{
-    admin_http::{self, Admin, Health, RunningAdmin},
+    admin_http::{self, Admin, Health, LivePage},
     lifecycle::BrokerState,
-    metrics::{self, IdleThreads, Registry, VoterView, families},
     node::Common,
     quorum::voters::KnownControllers,
     roles::{
@@ -30,16 +34,67 @@ use crate::{
 /// Kafka's BrokerState UNKNOWN.
 const NO_BROKER_STATE: u8 = 127;
 
-/// Serves `/metrics`, `/healthz`, the probes and the dashboard on `kedge.admin.listen`, if that is set.
-pub(crate) async fn start(
+/// The HTTP ports, and the task that ticks the instruments. They end when this is dropped.
+pub(crate) struct RunningAdmin {
+    _ports: Vec<RunningPort>,
+    _ticks: JoinSet<()>,
+}
+
+/// Serves the admin port if `kedge.admin.listen` is set, and the agents in the node's JVM options.
+pub(crate) fn start(
     config: &KafkaConfig,
     cluster_id: &str,
     common: &Common,
     broker: Option<&RunningBroker>,
     zookeeper: Option<&ZooKeeperParts>,
     controller: &CurrentController,
-) -> Result<Option<RunningAdmin>, StartupError> {
-    let Some(listen) = config.admin_listen else { return Ok(None) };
+) -> Result<RunningAdmin, StartupError> {
+    let registry = Arc::new(collectors::registry(config.node_id, cluster_id, common, broker, zookeeper, controller));
+    let admin_port = config.admin_listen.map(|listen| listen.address.port());
+    let agents = may_block(|| Agents::load(|name| std::env::var(name).ok(), admin_port, &registry, &common.clock));
+    agents.warnings.iter().for_each(|warning| warn!("{warning}"));
+    let admin = config.admin_listen.map(|listen| {
+        let asked = controller.clone();
+        let shows_names = config.kedge_dashboard_show_names;
+        Admin {
+            listen,
+            registry: registry.clone(),
+            health: health(broker, controller),
+            serving: serving(broker, controller.clone(), common),
+            migration: Box::new(move || {
+                current(&asked).map(|controller| controller.answering.status_json(shows_names))
+            }),
+            dashboard: start_dashboard(config, cluster_id, common, zookeeper, controller),
+        }
+    });
+    let ports = admin_http::start(admin, agents.endpoints).map_err(|source| StartupError::Bind {
+        listener: "kedge.admin.listen".to_owned(),
+        address: config.admin_listen.map(|listen| listen.address.to_string()).unwrap_or_default(),
+        source,
+    })?;
+    let mut ticks = JoinSet::new();
+    if !ports.is_empty() {
+        ticks.spawn(tick_forever(registry));
+    }
+    Ok(RunningAdmin { _ports: ports, _ticks: ticks })
+}
+
+async fn tick_forever(registry: Arc<Registry>) {
+    // The instruments count ticks instead of reading a clock, so the interval has to make up for those that it misses.
+    let mut ticks = interval_at(Instant::now() + TICK, TICK);
+    loop {
+        ticks.tick().await;
+        may_block(|| registry.tick());
+    }
+}
+
+fn start_dashboard(
+    config: &KafkaConfig,
+    cluster_id: &str,
+    common: &Common,
+    zookeeper: Option<&ZooKeeperParts>,
+    controller: &CurrentController,
+) -> LivePage {
     let is_secured = |name: &String| {
         let protocol = config.listener_security_protocol_map.get(name);
         protocol.is_some_and(|protocol| *protocol != kedge_config::SecurityProtocol::Plaintext)
@@ -55,75 +110,22 @@ pub(crate) async fn start(
         ..Dashboard::default()
     };
     let known = known_controllers(config, common, zookeeper);
-    let dashboard = dashboard::start(dashboard, controller.clone(), known, common.clock.clone());
-    let registry = Registry::new();
-    let (node_id, cluster_id) = (config.node_id, cluster_id.to_owned());
-    registry.add(move |page| metrics::collect_info(&cluster_id, node_id, page));
-    registry.add(metrics::collect_process);
-    let threads = IdleThreads::new(Handle::current().metrics());
-    registry.add(move |page| threads.collect(page));
-    let (certificates, clock) = (common.certificates.clone(), common.clock.clone());
-    registry.add(move |page| certificates.collect(clock.now_ms(), page));
-    let requests = common.requests.clone();
-    registry.add(move |page| metrics::collect_requests(&requests, page));
-    // A ZooKeeper-mode broker can be both the ZooKeeper controller and a voter of the quorum.
-    let in_tree = zookeeper.map(|parts| parts.controller.clone());
-    let in_quorum = controller.clone();
-    let own_controllers = move || -> Vec<ControllerHandle> {
-        in_tree.iter().cloned().chain(current(&in_quorum).map(|controller| controller.handle)).collect()
+    dashboard::start(dashboard, controller.clone(), known, common.clock.clone())
+}
+
+/// The probe for liveness: that of the broker, if the node has one.
+fn health(broker: Option<&RunningBroker>, controller: &CurrentController) -> Box<dyn Fn() -> Health + Send + Sync> {
+    let Some(lifecycle) = broker.map(|broker| broker.lifecycle.clone()) else {
+        let raft = current(controller).expect("a node has a role").raft;
+        return Box::new(move || controller_health(raft.stopped(), raft.metadata_log().leader_and_epoch().leader_id));
     };
-    let counted = own_controllers.clone();
-    registry.add(move |page| {
-        if let Some(count) = counted().iter().map(ControllerHandle::unclean_elections).reduce(u64::saturating_add) {
-            page.count(&families::UNCLEAN_ELECTIONS, &[], count);
+    Box::new(move || {
+        let state = *lifecycle.state.borrow();
+        Health {
+            broker_state: state as u8,
+            is_ready: state == BrokerState::Running,
+            reason: format!("{state:?}").to_lowercase(),
         }
-    });
-    let is_active = move || own_controllers().iter().any(|handle| handle.active_epoch().is_some());
-    let health: Box<dyn Fn() -> Health + Send + Sync> = match (broker, current(controller)) {
-        (Some(broker), _) => {
-            let (services, lifecycle) = (broker.services.clone(), broker.lifecycle.clone());
-            registry.add(move |page| {
-                let published = services.image.load();
-                metrics::collect_cluster(&published.image, is_active(), page);
-                metrics::collect_broker_state(*lifecycle.state.borrow() as u8, published.stamp.metadata_offset, page);
-                metrics::collect_replicas(&services.replicas, page);
-                let groups = services.groups.list().groups;
-                metrics::collect_groups(groups.iter().map(|group| group.state), page);
-                metrics::collect_cleaner(&services.replicas.logs().cleaner_gauges(), services.clock.now_ms(), page);
-            });
-            let lifecycle = broker.lifecycle.clone();
-            Box::new(move || {
-                let state = *lifecycle.state.borrow();
-                Health {
-                    broker_state: state as u8,
-                    is_ready: state == BrokerState::Running,
-                    reason: format!("{state:?}").to_lowercase(),
-                }
-            })
-        }
-        (None, Some(ControllerParts { raft, .. })) => {
-            let log = raft.metadata_log().clone();
-            registry.add(move |page| metrics::collect_cluster(&log.image(), is_active(), page));
-            Box::new(move || controller_health(raft.stopped(), raft.metadata_log().leader_and_epoch().leader_id))
-        }
-        (None, None) => return Ok(None),
-    };
-    let measured = controller.clone();
-    registry.add(move |page| {
-        if let Some(controller) = current(&measured) {
-            metrics::collect_migration(&controller.answering.metrics(), page);
-            metrics::collect_quorum(&voter(&controller.raft), page);
-        }
-    });
-    let asked = controller.clone();
-    let shows_names = config.kedge_dashboard_show_names;
-    let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json(shows_names)));
-    let serving = serving(broker, controller.clone(), common);
-    let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration, dashboard });
-    admin_http::start(listen, admin).await.map_err(|source| StartupError::Bind {
-        listener: "kedge.admin.listen".to_owned(),
-        address: listen.address.to_string(),
-        source,
     })
 }
 
@@ -185,13 +187,6 @@ fn broker_serves(state: BrokerState, image: &Image, broker_id: BrokerId, has_bee
         _ => format!("{state:?}, {behind} replicas are not in sync yet").to_lowercase(),
     };
     Health { broker_state: state as u8, is_ready, reason }
-}
-
-fn voter(raft: &RaftNode) -> VoterView {
-    let (state, epoch, voted_for) = raft.vote();
-    let log = raft.metadata_log();
-    let leader_id = log.leader_and_epoch().leader_id;
-    VoterView { state, leader_id, voted_for, epoch, log_end_offset: log.high_watermark() }
 }
 
 /// A voter is healthy even without a leader. A tool that starts nodes one by one checks each before it starts the next.

@@ -2,4 +2,5 @@
 
 pub(crate) mod admin;
 pub(crate) mod canary;
+mod collectors;
 mod dashboard;

@@ -9,7 +9,7 @@ pub(crate) mod threads;
 use std::sync::Arc;
 
 use kedge_config::KafkaConfig;
-use kedge_controller_shell::push::PushConfig;
+use kedge_controller_shell::{push::PushConfig, runtime::ControllerMetrics};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
 use kedge_migration::node_api::{NodeDescription, OldClient};
 use kedge_net::{
@@ -24,7 +24,7 @@ pub use self::{
     threads::{ControllerThreads, Ending, Threads},
 };
 use crate::{
-    metadata_source::SourceFault,
+    metadata_source::{SourceFault, metrics::MetadataMetrics},
     security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
     settings,
 };
@@ -38,6 +38,8 @@ pub(crate) struct Common {
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) budget: FrameBudget,
     pub(crate) requests: Arc<RequestMetrics>,
+    pub(crate) controller_metrics: Arc<ControllerMetrics>,
+    pub(crate) metadata_metrics: Arc<MetadataMetrics>,
     /// Connection counts, separate for the broker's and the controller's listeners, so that clients cannot use up the voters' connections.
     pub(crate) broker_census: Arc<Census>,
     pub(crate) controller_census: Arc<Census>,

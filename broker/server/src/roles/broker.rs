@@ -102,6 +102,7 @@ pub(crate) async fn start(
         directory_id: directory_id(config)?,
         voters: controllers.clone(),
         log_id_files: Arc::new(log_id_files(config).with_topics_of(&logs)),
+        metrics: common.metadata_metrics.clone(),
         connector: common.security.to_controllers.clone(),
     });
     let link = Arc::new(LinkCell::new(Linked {
@@ -218,6 +219,7 @@ pub(crate) fn follow(
     is_loaded: watch::Sender<bool>,
 ) -> JoinHandle<()> {
     let publisher = Publisher {
+        metrics: common.metadata_metrics.clone(),
         broker_id: services.broker_id,
         membership,
         image: services.image.clone(),

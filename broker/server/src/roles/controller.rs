@@ -10,6 +10,7 @@ use kedge_controller_shell::{
 };
 use kedge_metadata_state::{MetadataLogId, history::Issuer};
 use kedge_net::{
+    connector::counted,
     context::Operation,
     dispatch::{ApiTable, FeatureReport},
     listener::RunningListener,
@@ -114,7 +115,7 @@ pub(crate) async fn start(
     voters::check_format(config)?;
     let socket = bind(listener, config, common).await?;
     let transport = Arc::new(RaftConnections::new(
-        common.security.to_controllers.clone(),
+        counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
         config.node_id,
         cluster_id,
         &config.controller_quorum_voters,
@@ -146,6 +147,7 @@ pub(crate) async fn start(
         rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
         max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
         clock: common.clock.clone(),
+        metrics: common.controller_metrics.clone(),
         random: (common.environment.new_random)(),
         listener: commits.clone(),
     });

@@ -55,6 +55,7 @@ impl ZooKeeperKeys {
             connect: config.zookeeper_connect.clone().unwrap_or_default(),
             session_timeout: settings::millis(config.zookeeper_session_timeout_ms),
             access,
+            metrics: Arc::default(),
         };
         let options = jvm_options();
         // A node without `zookeeper.connect` may have leftover ZooKeeper credentials, which are not read.
@@ -93,7 +94,7 @@ impl ZooKeeperKeys {
             return Err(format!("the address has {} bytes, and the limit is {CONNECT_BYTES_MAX}", connect.len()));
         }
         let connect = zookeeper_connect(connect).map_err(|error| error.problem)?;
-        let tree = Ensemble { connect, access, session_timeout: self.place.tree.session_timeout };
+        let tree = Ensemble { connect, access, ..self.place.tree.clone() };
         Ok(ZooKeeperKeys { place: Place { tree, acls: self.place.acls.clone() }, encoder: self.encoder.clone() })
     }
 

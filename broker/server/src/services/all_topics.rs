@@ -5,10 +5,14 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use kedge_metadata_state::{BrokerId, Image};
+use kedge_protocol::wire::ErrorCounts;
 use parking_lot::Mutex;
 
 /// What an answer depends on beside the image: listener, version and the controller that it names.
 type Asked = (Arc<str>, i16, BrokerId);
+
+/// The error codes of a response, and its body.
+type Encoded = (ErrorCounts, Bytes);
 
 /// The answers that belong to the present image.
 #[derive(Debug, Default)]
@@ -17,7 +21,7 @@ pub struct AllTopics(Mutex<Kept>);
 #[derive(Debug, Default)]
 struct Kept {
     image: Option<Arc<Image>>,
-    answers: BTreeMap<Asked, Bytes>,
+    answers: BTreeMap<Asked, Encoded>,
 }
 
 impl AllTopics {
@@ -26,8 +30,8 @@ impl AllTopics {
         &self,
         image: &Arc<Image>,
         asked: Asked,
-        encode: impl FnOnce() -> Result<Bytes, E>,
-    ) -> Result<Bytes, E> {
+        encode: impl FnOnce() -> Result<Encoded, E>,
+    ) -> Result<Encoded, E> {
         let mut kept = self.0.lock();
         if !kept.image.as_ref().is_some_and(|known| Arc::ptr_eq(known, image)) {
             *kept = Kept { image: Some(image.clone()), answers: BTreeMap::new() };

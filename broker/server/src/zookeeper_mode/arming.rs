@@ -20,6 +20,7 @@ use crate::{
         controllers::Controllers,
         log::{LogSource, NO_LEADER, ObserverConfig},
         log_id_files::LogIdFiles,
+        metrics::MetadataMetrics,
         switch::{LogWitness, QuorumSide},
     },
     security::Security,
@@ -34,6 +35,7 @@ pub(super) struct Arming {
     pub(super) directory_id: Uuid,
     pub(super) files: Arc<SourceFiles>,
     pub(super) log_id_files: Arc<LogIdFiles>,
+    pub(super) metrics: Arc<MetadataMetrics>,
     /// None while the broker knows no voters.
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
 }
@@ -101,6 +103,7 @@ impl Arming {
             voters,
             log_id_files: self.log_id_files.clone(),
             connector: self.connector(),
+            metrics: self.metrics.clone(),
         };
         let files = self.files.clone();
         let observe = move || -> Box<dyn MetadataSource> {

@@ -222,6 +222,7 @@ impl Found {
                 directory_id,
                 files: files.clone(),
                 log_id_files: log_id_files.clone(),
+                metrics: common.metadata_metrics.clone(),
                 quorum: watch::Sender::new(None),
             };
             if !voters.is_empty() {
@@ -329,6 +330,7 @@ impl Found {
             rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
             max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
             clock: common.clock.clone(),
+            metrics: common.controller_metrics.clone(),
             random: (common.environment.new_random)(),
             listener: Arc::new(push),
         });

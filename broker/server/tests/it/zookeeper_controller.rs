@@ -60,6 +60,7 @@ impl Controller {
             rebalance_interval: Duration::from_secs(300),
             max_idle_interval: Duration::from_millis(500),
             clock: Arc::new(SystemClock),
+            metrics: Arc::default(),
             random: Box::new(Random::new(7)),
             listener: Arc::new(Committed(committed, failed)),
         });

@@ -1,5 +1,6 @@
 //! Clients, applications and administration tools.
 
+mod agents;
 mod apache_tests;
 mod applications;
 mod balance;

@@ -83,6 +83,7 @@ impl Keeper {
             if ended.is_terminated() {
                 break;
             }
+            self.ensemble.metrics.disconnects.add(1);
             let _ = self.events.send(ZkEvent::Connected(false));
             let Some((client, next)) = self.connect_again(&mut firing).await else { break };
             connection = next;

@@ -69,7 +69,12 @@ fn servers<T>(version: ZooKeeperVersion, use_them: impl FnOnce(&mut Servers) -> 
 
 /// How a client that does not log in reaches these servers.
 pub fn ensemble_at(connect: String, session_timeout_seconds: u64) -> Ensemble {
-    Ensemble { connect, session_timeout: Duration::from_secs(session_timeout_seconds), access: Default::default() }
+    Ensemble {
+        connect,
+        session_timeout: Duration::from_secs(session_timeout_seconds),
+        access: Default::default(),
+        metrics: Default::default(),
+    }
 }
 
 /// Client connections of all servers.

@@ -35,7 +35,12 @@ async fn secrets_are_read_by_their_owner_alone() {
     let servers = ZooKeeperEnsemble::start_with_logins(&site, ZooKeeperVersion::V3_9_5, SERVER, &Properties::new())
         .expect("a server");
     let connect = servers.connect_string("/kafka");
-    let ensemble = |access| Ensemble { connect: connect.clone(), session_timeout: Duration::from_secs(6), access };
+    let ensemble = |access| Ensemble {
+        connect: connect.clone(),
+        session_timeout: Duration::from_secs(6),
+        access,
+        metrics: Default::default(),
+    };
     let (kafka, _events) = ensemble(access(&site, "kafka", "tiger")).connect().await.expect("it logs in");
     create_top_level(&*kafka).await.expect("created");
     for path in ["/config/users/ann", "/config/brokers/1", "/delegation_token/tokens/t", "/config/topics/orders"] {

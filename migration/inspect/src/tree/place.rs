@@ -85,7 +85,7 @@ pub fn acl_ensemble(
         Some(Ok(millis @ 1..)) => Duration::from_millis(millis.into()),
         Some(_) => return Err(ConfigError::new(SESSION_TIMEOUT, "must be a positive number").into()),
     };
-    Ok(Ensemble { connect: in_order(&connect), session_timeout, access })
+    Ok(Ensemble { connect: in_order(&connect), session_timeout, access, metrics: Default::default() })
 }
 
 /// The same place, however its hosts were listed.

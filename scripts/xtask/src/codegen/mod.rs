@@ -62,10 +62,17 @@ fn generate(schemas: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
     let metadata = groups.get("metadata_records").ok_or_else(|| no_group("metadata records"))?;
     files.insert("metadata_record.rs".into(), groups::metadata_record_enum(metadata));
     let messages = groups.get("messages").ok_or_else(|| no_group("requests and responses"))?;
-    files.insert("apis.rs".into(), groups::api_table(messages));
+    files.insert("apis.rs".into(), groups::api_table(messages) + &api_schemas(schemas)?);
     files.insert("catalog.rs".into(), groups::catalog(&groups));
     files.insert("mod.rs".into(), groups::root_module(groups.keys().copied()));
     Ok(files)
+}
+
+/// The constant that embeds the schema files of the APIs.
+fn api_schemas(schemas: &Path) -> Result<String, String> {
+    let files = list(schemas)?.into_iter().filter(|path| group_of(path) == Ok("messages"));
+    let texts: Vec<String> = files.map(|path| format!("include_str!(\"../../schemas/{}\")", path.display())).collect();
+    Ok(format!("\n/// The schema of each API.\npub(crate) const API_SCHEMAS: &[&str] = &[{}];\n", texts.join(",")))
 }
 
 /// The module that a schema file's messages go to.

@@ -264,6 +264,9 @@ impl Context<'_> {
         let flexible = if field.never_flexible { "false" } else { "flexible" };
         let nullable = self.nullable(field);
         match (&field.ty, optional(field)) {
+            _ if ["ErrorCode", "PartitionErrorCode"].contains(&field.name.as_str()) => {
+                format!("out.error_code({this});\n")
+            }
             (Type::Fixed(method), _) => format!("out.{method}({this});\n"),
             (Type::String, false) => format!("out.string({flexible}, {label}, &{this});\n"),
             (Type::String, true) => format!("out.opt_string({flexible}, {nullable}, {label}, {this}.as_deref());\n"),

@@ -15,6 +15,8 @@ const LOG: &str = "kedge-log";
 const CONFIG: &str = "kedge-config";
 const SECURITY: &str = "kedge-security";
 const NET: &str = "kedge-net";
+const METRICS: &str = "kedge-metrics";
+const MONITORING: &str = "kedge-monitoring";
 const STATE: &str = "kedge-metadata-state";
 const CONTROLLER: &str = "kedge-controller";
 const AUTHORIZER: &str = "kedge-authorizer";
@@ -49,6 +51,8 @@ const SERVER_ARROWS: &[&str] = &[
     CONFIG,
     SECURITY,
     NET,
+    METRICS,
+    MONITORING,
     STATE,
     AUTHORIZER,
     CONTROLLER,
@@ -70,15 +74,17 @@ const SERVER_ARROWS: &[&str] = &[
 /// Every crate of ours and the crates of ours it may depend on. `kedge-real-parts` may besides be anyone's
 /// dev-dependency. A crate that is not here may not exist: draw it in the design first.
 const ARROWS: &[(&str, &[&str])] = &[
-    (PROTOCOL, &[]),
+    (PROTOCOL, &[SCHEMA]),
+    (METRICS, &[]),
+    (MONITORING, &[METRICS, CONFIG, SECURITY, NET]),
     (SCHEMA, &[]),
-    (LOG, &[PROTOCOL]),
+    (LOG, &[METRICS, PROTOCOL]),
     (CONFIG, &[SECURITY, LOG, STATE, CONTROLLER]),
     (SECURITY, &[]),
-    (NET, &[SECURITY, PROTOCOL, STATE, LOG]),
-    (REPLICA, &[CONFIG, NET, PROTOCOL, LOG, STATE, STORE, CONTROLLER]),
-    (COORDINATOR, &[CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
-    (SHELL, &[AUTHORIZER, BALANCE, CONTROLLER, SECURITY, NET, PROTOCOL, LOG, STATE, STORE]),
+    (NET, &[METRICS, SECURITY, PROTOCOL, STATE, LOG]),
+    (REPLICA, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, CONTROLLER]),
+    (COORDINATOR, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
+    (SHELL, &[METRICS, AUTHORIZER, BALANCE, CONTROLLER, SECURITY, NET, PROTOCOL, LOG, STATE, STORE]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
     (RUN, &[CONFIG, PROTOCOL, STATE, MIGRATION, PLAN, REPORT]),
@@ -112,9 +118,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     (AUTHORIZER, &[STATE, PROTOCOL]),
     (BALANCE, &[STATE]),
     (STORE, &[STATE]),
-    (ZOOKEEPER, &[STORE, STATE, PROTOCOL, SECURITY]),
+    (ZOOKEEPER, &[METRICS, STORE, STATE, PROTOCOL, SECURITY]),
     (TREE_READER, &[]),
-    (RAFT, &[STORE, STATE, PROTOCOL, LOG]),
+    (RAFT, &[METRICS, STORE, STATE, PROTOCOL, LOG]),
     (MIGRATION, &[BALANCE, STORE, STATE]),
     (INSPECT, &[CONFIG, SECURITY, NET, PROTOCOL, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
     (OFFLINE, &[CONFIG, SECURITY, LOG, STATE, STORE, CONTROLLER, MIGRATION, INSPECT, ZOOKEEPER, TREE_READER, RAFT]),

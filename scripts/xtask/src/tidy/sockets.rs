@@ -13,7 +13,7 @@ const OPENERS: &[&str] = &["TcpStream::connect", "TcpListener::bind", "TcpSocket
 /// Who speaks to something else than a node.
 const OTHERS: &[&str] = &[
     // Browsers and Prometheus.
-    "broker/server/src/admin_http.rs",
+    "broker/monitoring/src/http/server.rs",
     // A ZooKeeper server: is it there?
     "broker/server/src/zookeeper_mode/boot.rs",
     "migration/inspect/src/tree.rs",

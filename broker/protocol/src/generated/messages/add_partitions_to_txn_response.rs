@@ -20,7 +20,7 @@ impl Body for AddPartitionsToTxnResponse {
         let flexible = version >= 3;
         out.i32(self.throttle_time_ms);
         if version >= 4 {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         }
         if version >= 4 {
             out.structs(
@@ -185,7 +185,7 @@ impl Body for AddPartitionsToTxnPartitionResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
         out.i32(self.partition_index);
-        out.i16(self.partition_error_code);
+        out.error_code(self.partition_error_code);
         if flexible {
             out.uvarint(0);
         }

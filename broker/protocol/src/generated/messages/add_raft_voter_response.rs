@@ -21,7 +21,7 @@ impl Default for AddRaftVoterResponse {
 impl Body for AddRaftVoterResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "AddRaftVoterResponse.ErrorMessage", self.error_message.as_deref());
         out.uvarint(0);
     }

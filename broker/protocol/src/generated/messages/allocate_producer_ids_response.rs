@@ -18,7 +18,7 @@ pub struct AllocateProducerIdsResponse {
 impl Body for AllocateProducerIdsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.producer_id_start);
         out.i32(self.producer_id_len);
         out.uvarint(0);

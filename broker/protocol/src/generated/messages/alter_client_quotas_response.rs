@@ -70,7 +70,7 @@ impl Default for EntryData {
 impl Body for EntryData {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "EntryData.ErrorMessage", self.error_message.as_deref());
         out.structs(flexible, version, "EntryData.Entity", &self.entity);
         if flexible {

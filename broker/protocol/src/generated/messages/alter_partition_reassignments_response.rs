@@ -28,7 +28,7 @@ impl Default for AlterPartitionReassignmentsResponse {
 impl Body for AlterPartitionReassignmentsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "AlterPartitionReassignmentsResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "AlterPartitionReassignmentsResponse.Responses", &self.responses);
         out.uvarint(0);
@@ -118,7 +118,7 @@ impl Default for ReassignablePartitionResponse {
 impl Body for ReassignablePartitionResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "ReassignablePartitionResponse.ErrorMessage", self.error_message.as_deref());
         out.uvarint(0);
     }

@@ -17,7 +17,7 @@ pub struct AlterPartitionResponse {
 impl Body for AlterPartitionResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(true, version, "AlterPartitionResponse.Topics", &self.topics);
         out.uvarint(0);
     }
@@ -120,7 +120,7 @@ pub struct PartitionData {
 impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.leader_id);
         out.i32(self.leader_epoch);
         out.array(true, "PartitionData.Isr", &self.isr, Encoder::i32);

@@ -104,7 +104,7 @@ impl Body for AlterReplicaLogDirPartitionResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

@@ -68,7 +68,7 @@ impl Default for AlterUserScramCredentialsResult {
 impl Body for AlterUserScramCredentialsResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.string(true, "AlterUserScramCredentialsResult.User", &self.user);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "AlterUserScramCredentialsResult.ErrorMessage", self.error_message.as_deref());
         out.uvarint(0);
     }

@@ -37,7 +37,7 @@ impl Default for ApiVersionsResponse {
 impl Body for ApiVersionsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "ApiVersionsResponse.ApiKeys", &self.api_keys);
         if version >= 1 {
             out.i32(self.throttle_time_ms);

@@ -17,7 +17,7 @@ pub struct AssignReplicasToDirsResponse {
 impl Body for AssignReplicasToDirsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(true, version, "AssignReplicasToDirsResponse.Directories", &self.directories);
         out.uvarint(0);
     }
@@ -125,7 +125,7 @@ pub struct PartitionData {
 impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {

@@ -31,7 +31,7 @@ impl Default for BrokerHeartbeatResponse {
 impl Body for BrokerHeartbeatResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.bool(self.is_caught_up);
         out.bool(self.is_fenced);
         out.bool(self.should_shut_down);

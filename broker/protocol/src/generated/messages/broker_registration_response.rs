@@ -21,7 +21,7 @@ impl Default for BrokerRegistrationResponse {
 impl Body for BrokerRegistrationResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.broker_epoch);
         out.uvarint(0);
     }

@@ -86,7 +86,7 @@ impl Default for DescribedGroup {
 }
 impl Body for DescribedGroup {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "DescribedGroup.ErrorMessage", self.error_message.as_deref());
         out.string(true, "DescribedGroup.GroupId", &self.group_id);
         out.string(true, "DescribedGroup.GroupState", &self.group_state);

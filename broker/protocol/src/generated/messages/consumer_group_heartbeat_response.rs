@@ -25,7 +25,7 @@ pub struct ConsumerGroupHeartbeatResponse {
 impl Body for ConsumerGroupHeartbeatResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "ConsumerGroupHeartbeatResponse.ErrorMessage", self.error_message.as_deref());
         out.opt_string(true, true, "ConsumerGroupHeartbeatResponse.MemberId", self.member_id.as_deref());
         out.i32(self.member_epoch);

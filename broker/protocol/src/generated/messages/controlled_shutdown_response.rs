@@ -14,7 +14,7 @@ pub struct ControlledShutdownResponse {
 impl Body for ControlledShutdownResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "ControlledShutdownResponse.RemainingPartitions", &self.remaining_partitions);
         if flexible {
             out.uvarint(0);

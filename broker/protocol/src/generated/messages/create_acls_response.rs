@@ -66,7 +66,7 @@ impl Default for AclCreationResult {
 impl Body for AclCreationResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "AclCreationResult.ErrorMessage", self.error_message.as_deref());
         if flexible {
             out.uvarint(0);

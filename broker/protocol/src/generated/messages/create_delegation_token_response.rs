@@ -33,7 +33,7 @@ pub struct CreateDelegationTokenResponse {
 impl Body for CreateDelegationTokenResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.string(flexible, "CreateDelegationTokenResponse.PrincipalType", &self.principal_type);
         out.string(flexible, "CreateDelegationTokenResponse.PrincipalName", &self.principal_name);
         if version >= 3 {

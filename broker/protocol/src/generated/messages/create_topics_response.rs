@@ -98,7 +98,7 @@ impl Body for CreatableTopicResult {
         if version >= 7 {
             out.uuid(self.topic_id);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 1 {
             out.opt_string(flexible, true, "CreatableTopicResult.ErrorMessage", self.error_message.as_deref());
         }

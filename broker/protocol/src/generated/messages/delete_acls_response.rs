@@ -74,7 +74,7 @@ impl Default for DeleteAclsFilterResult {
 impl Body for DeleteAclsFilterResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "DeleteAclsFilterResult.ErrorMessage", self.error_message.as_deref());
         out.structs(flexible, version, "DeleteAclsFilterResult.MatchingAcls", &self.matching_acls);
         if flexible {
@@ -146,7 +146,7 @@ impl Default for DeleteAclsMatchingAcl {
 impl Body for DeleteAclsMatchingAcl {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "DeleteAclsMatchingAcl.ErrorMessage", self.error_message.as_deref());
         out.i8(self.resource_type);
         out.string(flexible, "DeleteAclsMatchingAcl.ResourceName", &self.resource_name);

@@ -64,7 +64,7 @@ impl Body for DeletableGroupResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.string(flexible, "DeletableGroupResult.GroupId", &self.group_id);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

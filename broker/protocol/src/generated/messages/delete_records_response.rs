@@ -105,7 +105,7 @@ impl Body for DeleteRecordsPartitionResult {
         let flexible = version >= 2;
         out.i32(self.partition_index);
         out.i64(self.low_watermark);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

@@ -86,7 +86,7 @@ impl Body for DeletableTopicResult {
         if version >= 6 {
             out.uuid(self.topic_id);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 5 {
             out.opt_string(flexible, true, "DeletableTopicResult.ErrorMessage", self.error_message.as_deref());
         }

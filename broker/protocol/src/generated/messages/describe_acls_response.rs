@@ -29,7 +29,7 @@ impl Body for DescribeAclsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "DescribeAclsResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(flexible, version, "DescribeAclsResponse.Resources", &self.resources);
         if flexible {

@@ -29,7 +29,7 @@ impl Body for DescribeClientQuotasResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "DescribeClientQuotasResponse.ErrorMessage", self.error_message.as_deref());
         out.opt_structs(flexible, true, version, "DescribeClientQuotasResponse.Entries", self.entries.as_deref());
         if flexible {

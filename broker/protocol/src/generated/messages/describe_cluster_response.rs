@@ -40,7 +40,7 @@ impl Default for DescribeClusterResponse {
 impl Body for DescribeClusterResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "DescribeClusterResponse.ErrorMessage", self.error_message.as_deref());
         if version >= 1 {
             out.i8(self.endpoint_type);

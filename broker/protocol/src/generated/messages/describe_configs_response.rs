@@ -80,7 +80,7 @@ impl Default for DescribeConfigsResult {
 impl Body for DescribeConfigsResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 4;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "DescribeConfigsResult.ErrorMessage", self.error_message.as_deref());
         out.i8(self.resource_type);
         out.string(flexible, "DescribeConfigsResult.ResourceName", &self.resource_name);

@@ -17,7 +17,7 @@ pub struct DescribeDelegationTokenResponse {
 impl Body for DescribeDelegationTokenResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "DescribeDelegationTokenResponse.Tokens", &self.tokens);
         out.i32(self.throttle_time_ms);
         if flexible {

@@ -91,7 +91,7 @@ impl Default for DescribedGroup {
 impl Body for DescribedGroup {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 5;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.string(flexible, "DescribedGroup.GroupId", &self.group_id);
         out.string(flexible, "DescribedGroup.GroupState", &self.group_state);
         out.string(flexible, "DescribedGroup.ProtocolType", &self.protocol_type);

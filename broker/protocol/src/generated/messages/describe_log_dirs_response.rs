@@ -18,7 +18,7 @@ impl Body for DescribeLogDirsResponse {
         let flexible = version >= 2;
         out.i32(self.throttle_time_ms);
         if version >= 3 {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         }
         out.structs(flexible, version, "DescribeLogDirsResponse.Results", &self.results);
         if flexible {
@@ -89,7 +89,7 @@ impl Default for DescribeLogDirsResult {
 impl Body for DescribeLogDirsResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.string(flexible, "DescribeLogDirsResult.LogDir", &self.log_dir);
         out.structs(flexible, version, "DescribeLogDirsResult.Topics", &self.topics);
         if version >= 4 {

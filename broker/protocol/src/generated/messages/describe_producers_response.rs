@@ -91,7 +91,7 @@ pub struct PartitionResponse {
 impl Body for PartitionResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "PartitionResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "PartitionResponse.ActiveProducers", &self.active_producers);
         out.uvarint(0);

@@ -28,7 +28,7 @@ impl Default for DescribeQuorumResponse {
 }
 impl Body for DescribeQuorumResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 2 {
             out.opt_string(true, true, "DescribeQuorumResponse.ErrorMessage", self.error_message.as_deref());
         }
@@ -149,7 +149,7 @@ impl Default for PartitionData {
 impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 2 {
             out.opt_string(true, true, "PartitionData.ErrorMessage", self.error_message.as_deref());
         }

@@ -82,7 +82,7 @@ impl Default for DescribeTopicPartitionsResponseTopic {
 }
 impl Body for DescribeTopicPartitionsResponseTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "DescribeTopicPartitionsResponseTopic.Name", self.name.as_deref());
         out.uuid(self.topic_id);
         out.bool(self.is_internal);
@@ -158,7 +158,7 @@ impl Default for DescribeTopicPartitionsResponsePartition {
 }
 impl Body for DescribeTopicPartitionsResponsePartition {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.partition_index);
         out.i32(self.leader_id);
         out.i32(self.leader_epoch);

@@ -68,7 +68,7 @@ pub struct TransactionState {
 }
 impl Body for TransactionState {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.string(true, "TransactionState.TransactionalId", &self.transactional_id);
         out.string(true, "TransactionState.TransactionState", &self.transaction_state);
         out.i32(self.transaction_timeout_ms);

@@ -28,7 +28,7 @@ impl Default for DescribeUserScramCredentialsResponse {
 impl Body for DescribeUserScramCredentialsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "DescribeUserScramCredentialsResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "DescribeUserScramCredentialsResponse.Results", &self.results);
         out.uvarint(0);
@@ -91,7 +91,7 @@ impl Default for DescribeUserScramCredentialsResult {
 impl Body for DescribeUserScramCredentialsResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.string(true, "DescribeUserScramCredentialsResult.User", &self.user);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "DescribeUserScramCredentialsResult.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "DescribeUserScramCredentialsResult.CredentialInfos", &self.credential_infos);
         out.uvarint(0);

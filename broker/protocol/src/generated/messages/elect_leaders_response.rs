@@ -18,7 +18,7 @@ impl Body for ElectLeadersResponse {
         let flexible = version >= 2;
         out.i32(self.throttle_time_ms);
         if version >= 1 {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         } else if self.error_code != 0 {
             out.not_in_version("ElectLeadersResponse.ErrorCode", version);
         }
@@ -122,7 +122,7 @@ impl Body for PartitionResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.i32(self.partition_id);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "PartitionResult.ErrorMessage", self.error_message.as_deref());
         if flexible {
             out.uvarint(0);

@@ -16,7 +16,7 @@ pub struct EndQuorumEpochResponse {
 impl Body for EndQuorumEpochResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "EndQuorumEpochResponse.Topics", &self.topics);
         let has_node_endpoints = !self.node_endpoints.is_empty();
         if has_node_endpoints && version < 1 {
@@ -127,7 +127,7 @@ impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.leader_id);
         out.i32(self.leader_epoch);
         if flexible {

@@ -15,7 +15,7 @@ impl Body for EndTxnResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

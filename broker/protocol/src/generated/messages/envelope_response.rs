@@ -15,7 +15,7 @@ pub struct EnvelopeResponse {
 impl Body for EnvelopeResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.opt_bytes(true, true, "EnvelopeResponse.ResponseData", self.response_data.as_ref());
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {

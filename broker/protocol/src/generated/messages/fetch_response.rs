@@ -25,7 +25,7 @@ impl Body for FetchResponse {
             out.i32(self.throttle_time_ms);
         }
         if version >= 7 {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         }
         if version >= 7 {
             out.i32(self.session_id);
@@ -201,7 +201,7 @@ impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 12;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.high_watermark);
         if version >= 4 {
             out.i64(self.last_stable_offset);

@@ -18,7 +18,7 @@ pub struct FetchSnapshotResponse {
 impl Body for FetchSnapshotResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(true, version, "FetchSnapshotResponse.Topics", &self.topics);
         let has_node_endpoints = !self.node_endpoints.is_empty();
         if has_node_endpoints && version < 1 {
@@ -128,7 +128,7 @@ pub struct PartitionSnapshot {
 impl Body for PartitionSnapshot {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         self.snapshot_id.write(version, out);
         out.i64(self.size);
         out.i64(self.position);

@@ -41,7 +41,7 @@ impl Body for FindCoordinatorResponse {
             out.i32(self.throttle_time_ms);
         }
         if version <= 3 {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         } else if self.error_code != 0 {
             out.not_in_version("FindCoordinatorResponse.ErrorCode", version);
         }
@@ -170,7 +170,7 @@ impl Body for Coordinator {
         out.i32(self.node_id);
         out.string(true, "Coordinator.Host", &self.host);
         out.i32(self.port);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "Coordinator.ErrorMessage", self.error_message.as_deref());
         out.uvarint(0);
     }

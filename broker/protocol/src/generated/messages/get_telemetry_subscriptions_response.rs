@@ -29,7 +29,7 @@ pub struct GetTelemetrySubscriptionsResponse {
 impl Body for GetTelemetrySubscriptionsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uuid(self.client_instance_id);
         out.i32(self.subscription_id);
         out.array(

@@ -77,7 +77,7 @@ impl Default for AlterConfigsResourceResponse {
 impl Body for AlterConfigsResourceResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "AlterConfigsResourceResponse.ErrorMessage", self.error_message.as_deref());
         out.i8(self.resource_type);
         out.string(flexible, "AlterConfigsResourceResponse.ResourceName", &self.resource_name);

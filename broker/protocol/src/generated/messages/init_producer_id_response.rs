@@ -24,7 +24,7 @@ impl Body for InitProducerIdResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.producer_id);
         out.i16(self.producer_epoch);
         if flexible {

@@ -47,7 +47,7 @@ impl Body for JoinGroupResponse {
         if version >= 2 {
             out.i32(self.throttle_time_ms);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.generation_id);
         if version >= 7 {
             out.opt_string(flexible, true, "JoinGroupResponse.ProtocolType", self.protocol_type.as_deref());

@@ -17,7 +17,7 @@ pub struct LeaderAndIsrResponse {
 impl Body for LeaderAndIsrResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 4;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version <= 4 {
             out.lazy_structs(flexible, version, "LeaderAndIsrResponse.PartitionErrors", &self.partition_errors);
         } else if !self.partition_errors.is_empty() {
@@ -124,7 +124,7 @@ impl Body for LeaderAndIsrPartitionError {
             out.string(flexible, "LeaderAndIsrPartitionError.TopicName", &self.topic_name);
         }
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

@@ -19,7 +19,7 @@ impl Body for LeaveGroupResponse {
         if version >= 1 {
             out.i32(self.throttle_time_ms);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 3 {
             out.structs(flexible, version, "LeaveGroupResponse.Members", &self.members);
         } else if !self.members.is_empty() {
@@ -87,7 +87,7 @@ impl Body for MemberResponse {
         let flexible = version >= 4;
         out.string(flexible, "MemberResponse.MemberId", &self.member_id);
         out.opt_string(flexible, true, "MemberResponse.GroupInstanceId", self.group_instance_id.as_deref());
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

@@ -16,7 +16,7 @@ pub struct ListClientMetricsResourcesResponse {
 impl Body for ListClientMetricsResourcesResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(
             true,
             version,

@@ -19,7 +19,7 @@ impl Body for ListGroupsResponse {
         if version >= 1 {
             out.i32(self.throttle_time_ms);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "ListGroupsResponse.Groups", &self.groups);
         if flexible {
             out.uvarint(0);

@@ -128,7 +128,7 @@ impl Body for ListOffsetsPartitionResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 6;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version <= 0 {
             out.array(flexible, "ListOffsetsPartitionResponse.OldStyleOffsets", &self.old_style_offsets, Encoder::i64);
         } else if !self.old_style_offsets.is_empty() {

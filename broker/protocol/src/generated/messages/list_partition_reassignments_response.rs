@@ -28,7 +28,7 @@ impl Default for ListPartitionReassignmentsResponse {
 impl Body for ListPartitionReassignmentsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "ListPartitionReassignmentsResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "ListPartitionReassignmentsResponse.Topics", &self.topics);
         out.uvarint(0);

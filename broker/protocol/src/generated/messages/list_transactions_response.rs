@@ -18,7 +18,7 @@ pub struct ListTransactionsResponse {
 impl Body for ListTransactionsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.strings(true, "ListTransactionsResponse.UnknownStateFilters", &self.unknown_state_filters);
         out.structs(true, version, "ListTransactionsResponse.TransactionStates", &self.transaction_states);
         out.uvarint(0);

@@ -188,7 +188,7 @@ impl Default for MetadataResponseTopic {
 impl Body for MetadataResponseTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 9;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, version >= 12, "MetadataResponseTopic.Name", self.name.as_deref());
         if version >= 10 {
             out.uuid(self.topic_id);
@@ -277,7 +277,7 @@ impl Default for MetadataResponsePartition {
 impl Body for MetadataResponsePartition {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 9;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.partition_index);
         out.i32(self.leader_id);
         if version >= 7 {

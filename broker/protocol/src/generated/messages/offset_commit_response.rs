@@ -108,7 +108,7 @@ impl Body for OffsetCommitResponsePartition {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 8;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

@@ -15,7 +15,7 @@ pub struct OffsetDeleteResponse {
 }
 impl Body for OffsetDeleteResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.throttle_time_ms);
         out.structs(false, version, "OffsetDeleteResponse.Topics", &self.topics);
     }
@@ -92,7 +92,7 @@ pub struct OffsetDeleteResponsePartition {
 impl Body for OffsetDeleteResponsePartition {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("OffsetDeleteResponsePartition");

@@ -27,7 +27,7 @@ impl Body for OffsetFetchResponse {
             out.not_in_version("OffsetFetchResponse.Topics", version);
         }
         if (2..=7).contains(&version) {
-            out.i16(self.error_code);
+            out.error_code(self.error_code);
         }
         if version >= 8 {
             out.structs(flexible, version, "OffsetFetchResponse.Groups", &self.groups);
@@ -156,7 +156,7 @@ impl Body for OffsetFetchResponsePartition {
             out.i32(self.committed_leader_epoch);
         }
         out.opt_string(flexible, true, "OffsetFetchResponsePartition.Metadata", self.metadata.as_deref());
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }
@@ -206,7 +206,7 @@ impl Body for OffsetFetchResponseGroup {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.string(true, "OffsetFetchResponseGroup.GroupId", &self.group_id);
         out.structs(true, version, "OffsetFetchResponseGroup.Topics", &self.topics);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -296,7 +296,7 @@ impl Body for OffsetFetchResponsePartitions {
         out.i64(self.committed_offset);
         out.i32(self.committed_leader_epoch);
         out.opt_string(true, true, "OffsetFetchResponsePartitions.Metadata", self.metadata.as_deref());
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {

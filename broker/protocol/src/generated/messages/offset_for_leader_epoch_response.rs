@@ -116,7 +116,7 @@ impl Default for EpochEndOffset {
 impl Body for EpochEndOffset {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 4;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.partition);
         if version >= 1 {
             out.i32(self.leader_epoch);

@@ -158,7 +158,7 @@ impl Body for PartitionProduceResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 9;
         out.i32(self.index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.base_offset);
         if version >= 2 {
             out.i64(self.log_append_time_ms);

@@ -14,7 +14,7 @@ pub struct PushTelemetryResponse {
 impl Body for PushTelemetryResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {

@@ -16,7 +16,7 @@ pub struct RenewDelegationTokenResponse {
 impl Body for RenewDelegationTokenResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i64(self.expiry_timestamp_ms);
         out.i32(self.throttle_time_ms);
         if flexible {

@@ -29,7 +29,7 @@ impl Default for SaslAuthenticateResponse {
 impl Body for SaslAuthenticateResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(flexible, true, "SaslAuthenticateResponse.ErrorMessage", self.error_message.as_deref());
         out.bytes(flexible, "SaslAuthenticateResponse.AuthBytes", &self.auth_bytes);
         if version >= 1 {

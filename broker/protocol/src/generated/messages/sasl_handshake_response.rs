@@ -13,7 +13,7 @@ pub struct SaslHandshakeResponse {
 }
 impl Body for SaslHandshakeResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.strings(false, "SaslHandshakeResponse.Mechanisms", &self.mechanisms);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {

@@ -14,7 +14,7 @@ pub struct StopReplicaResponse {
 impl Body for StopReplicaResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(flexible, version, "StopReplicaResponse.PartitionErrors", &self.partition_errors);
         if flexible {
             out.uvarint(0);
@@ -64,7 +64,7 @@ impl Body for StopReplicaPartitionError {
         let flexible = version >= 2;
         out.string(flexible, "StopReplicaPartitionError.TopicName", &self.topic_name);
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

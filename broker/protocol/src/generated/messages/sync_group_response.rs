@@ -24,7 +24,7 @@ impl Body for SyncGroupResponse {
         if version >= 1 {
             out.i32(self.throttle_time_ms);
         }
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if version >= 5 {
             out.opt_string(flexible, true, "SyncGroupResponse.ProtocolType", self.protocol_type.as_deref());
         }

@@ -28,7 +28,7 @@ impl Default for UpdateFeaturesResponse {
 impl Body for UpdateFeaturesResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "UpdateFeaturesResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "UpdateFeaturesResponse.Results", &self.results);
         out.uvarint(0);
@@ -84,7 +84,7 @@ impl Default for UpdatableFeatureResult {
 impl Body for UpdatableFeatureResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.string(true, "UpdatableFeatureResult.Feature", &self.feature);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.opt_string(true, true, "UpdatableFeatureResult.ErrorMessage", self.error_message.as_deref());
         out.uvarint(0);
     }

@@ -12,7 +12,7 @@ pub struct UpdateMetadataResponse {
 impl Body for UpdateMetadataResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 6;
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

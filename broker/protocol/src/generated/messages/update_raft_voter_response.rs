@@ -16,7 +16,7 @@ pub struct UpdateRaftVoterResponse {
 impl Body for UpdateRaftVoterResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         let has_current_leader = self.current_leader != Default::default();
         out.uvarint(u32::from(has_current_leader));
         if has_current_leader {

@@ -15,7 +15,7 @@ pub struct VoteResponse {
 }
 impl Body for VoteResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.structs(true, version, "VoteResponse.Topics", &self.topics);
         let has_node_endpoints = !self.node_endpoints.is_empty();
         if has_node_endpoints && version < 1 {
@@ -118,7 +118,7 @@ pub struct PartitionData {
 impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         out.i32(self.leader_id);
         out.i32(self.leader_epoch);
         out.bool(self.vote_granted);

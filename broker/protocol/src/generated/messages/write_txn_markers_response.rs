@@ -132,7 +132,7 @@ impl Body for WritableTxnMarkerPartitionResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 1;
         out.i32(self.partition_index);
-        out.i16(self.error_code);
+        out.error_code(self.error_code);
         if flexible {
             out.uvarint(0);
         }

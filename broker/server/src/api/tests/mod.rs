@@ -163,6 +163,7 @@ impl TestNode {
             rebalance_interval: Duration::from_secs(300),
             max_idle_interval: Duration::ZERO,
             clock: clock.clone(),
+            metrics: Arc::default(),
             random: Box::new(Random::new(7)),
             listener: Arc::new(PublishAtOnce(image.clone())),
         });

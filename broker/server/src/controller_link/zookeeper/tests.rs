@@ -231,6 +231,7 @@ async fn start_broker(
         rebalance_interval: Duration::from_secs(300),
         max_idle_interval: Duration::from_millis(500),
         clock: Arc::new(SystemClock),
+        metrics: Arc::default(),
         random: Box::new(Random::new(7)),
         listener: push.clone(),
     });

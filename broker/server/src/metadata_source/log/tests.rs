@@ -61,6 +61,7 @@ fn observe<const N: usize>(voters: [(BrokerId, SocketAddr); N]) -> LogSource {
         cluster_id: "c".to_owned(),
         directory_id: Uuid::ZERO,
         log_id_files: Arc::default(),
+        metrics: Arc::default(),
         connector: connector::plain(),
         voters: BTreeMap::from(voters.map(|(node_id, address)| (node_id, address.to_string()))).into(),
     })
@@ -134,6 +135,7 @@ async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that
         cluster_id: "c".to_owned(),
         directory_id: Uuid::ZERO,
         log_id_files: Arc::default(),
+        metrics: Arc::default(),
         connector: connector.clone(),
         voters: voters.clone(),
     });

@@ -1,8 +1,6 @@
 //! A real loss of records, the guard rails with a grace period, and the shipped queries in a real Prometheus.
 
-use kedge_harness::{http_get, tools::run_tool, topics::wait_for_partitions};
-use kedge_real_parts::{ManagedProcess, Parts};
-use serde_json::json;
+use kedge_harness::{prometheus::Prometheus, tools::run_tool, topics::wait_for_partitions};
 
 use super::*;
 
@@ -66,23 +64,8 @@ fn prometheus_evaluates_every_shipped_query_and_alerts_on_a_hold() {
     subject.wait_until_equal();
     let nodes = subject.cluster.controllers.iter().chain(&subject.cluster.brokers);
     let targets: Vec<&str> = nodes.map(|node| node.admin_address()).collect();
-    let config = json!({
-        "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
-        "rule_files": [shipped("prometheus-alerts.yaml")],
-        "scrape_configs": [{ "job_name": "kafka", "static_configs": [{ "targets": targets }] }],
-    });
-    fs::write(site.directory().join("prometheus.yml"), config.to_string()).unwrap();
-    let address = format!("127.0.0.1:{}", site.next_port());
-    let mut command = Command::new(Parts::locate().unwrap().cache().join("prometheus/usr/bin/prometheus"));
-    command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address", &address]);
-    command.current_dir(site.directory());
-    let _prometheus = ManagedProcess::spawn(&site, "prometheus", command).unwrap();
-    let series = |query: &str| -> Result<Vec<Value>, String> {
-        let encoded: String = query.replace("$job", "kafka").bytes().map(|byte| format!("%{byte:02x}")).collect();
-        let response = http_get(&address, &format!("/api/v1/query?query={encoded}")).map_err(|it| it.to_string())?;
-        let body: Option<Value> = response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
-        body.and_then(|body| body["data"]["result"].as_array().cloned()).ok_or(response)
-    };
+    let prometheus = Prometheus::start(&site, &targets, &[shipped("prometheus-alerts.yaml")]);
+    let series = |query: &str| prometheus.query(&query.replace("$job", "kafka"));
     for query in queries("grafana-dashboard.json") {
         wait_for(&query, || series(&query)?.pop().ok_or_else(|| "no series".to_owned()));
     }

@@ -140,7 +140,7 @@ pub struct TaskOutput {
 }
 
 /// What a broker needs from the image of Apache Kafka 4.
-#[derive(Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct JavaNeeds {
     pub options: Vec<String>,
     pub classes: Vec<String>,

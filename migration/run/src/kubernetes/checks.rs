@@ -22,6 +22,17 @@ use crate::{
     world::Failure,
 };
 
+const ONLY_VERSION_CHECKED: &str =
+    "Every pod is restarting, so kafka4.image was checked without the brokers' JVM options and plugin classes.";
+
+/// The distinct needs of the brokers. It is never empty, so that the image's version is checked even if no broker could be asked.
+fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
+    if outputs.is_empty() {
+        return [JavaNeeds::default()].into();
+    }
+    outputs.values().map(|output| output.java.clone()).collect()
+}
+
 impl StatefulSet {
     pub(super) fn check_way_forward(
         &self,
@@ -62,8 +73,11 @@ impl StatefulSet {
         }
         let inventory = &self.workload.inventory;
         if inventory.kafka_4_image.is_some() {
-            let needs: BTreeSet<&JavaNeeds> = outputs.values().map(|output| &output.java).collect();
-            needs.into_iter().try_for_each(|it| trial.check_kafka_4(&inventory.kafka_4_home.to_string_lossy(), it))?;
+            let home = inventory.kafka_4_home.to_string_lossy();
+            java_needs(&outputs).iter().try_for_each(|needs| trial.check_kafka_4(&home, needs))?;
+            if let Some(id) = ids.first().filter(|_| outputs.is_empty()) {
+                outputs.entry(*id).or_default().warnings.push(ONLY_VERSION_CHECKED.to_owned());
+            }
         }
         Ok(outputs)
     }
@@ -109,5 +123,18 @@ impl StatefulSet {
             }
             false => Ok(()),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_image_is_tried_once_even_if_every_pod_is_restarting() {
+        assert_eq!(java_needs(&BTreeMap::new()), [JavaNeeds::default()].into());
+        let java = JavaNeeds { classes: vec!["com.example.Reporter".to_owned()], ..JavaNeeds::default() };
+        let outputs = [1, 2].map(|id| (id, TaskOutput { java: java.clone(), ..TaskOutput::default() }));
+        assert_eq!(java_needs(&outputs.into()), [java].into());
     }
 }

@@ -1,6 +1,9 @@
 //! The checks of a host before a run. They write only to a temporary directory.
 
-use std::{path::Path, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use kedge_config::{Found, client_keys, host_and_port, kraft::NodeFile};
 use kedge_inspect::{converted_file, tree};
@@ -11,9 +14,9 @@ use kedge_run::{
     child,
     host::script,
     inventory::Service,
-    protocol::{Check, Job, TaskOutput},
+    protocol::{Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
 };
-use kedge_tools::{ToolError, block_on, read_properties};
+use kedge_tools::{ToolError, block_on, in_file, read_properties};
 
 use super::{apache, report_problems, write_migration_file};
 use crate::migrate::{TREE_TIMEOUT, jvm_options, kraft_properties};
@@ -39,15 +42,31 @@ pub(super) fn check(
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
         match (script::apache_home(assignment, setup), &file) {
             // Only the driver can try the image.
-            (Some(_), _) if assignment.host.service == Service::Pod => {
-                output.java.options = apache::tuning_options(job)
-            }
+            (Some(_), _) if assignment.host.service == Service::Pod => {}
             (Some(home), _) => apache::check_installation(job, setup, home)?,
             (None, Some(file)) => check_with_kedge(job, file)?,
             (None, None) => {}
         }
     }
+    // The inventory may name another image in any run, and every new pod gets it.
+    if assignment.host.service == Service::Pod && assignment.setups.contains(&Setup::Apache4) {
+        let file = file.unwrap_or_else(|| latest_file(&assignment.files_dir()));
+        output.java = JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(&file)? };
+    }
     Ok(())
+}
+
+/// The file that Apache Kafka 4 starts with, or else the one that will be converted for it.
+fn latest_file(dir: &Path) -> PathBuf {
+    let converted = dir.join(KRAFT_FILE);
+    if converted.exists() { converted } else { dir.join(MIGRATION_FILE) }
+}
+
+fn plugin_classes(path: &Path) -> Result<Vec<String>, ToolError> {
+    let file = NodeFile::read(&read_properties(path)?).map_err(in_file(path))?;
+    let review = file.review(&kraft_properties::own_jaas_sections());
+    // Each class is followed by its place.
+    Ok(review.plugin_classes.iter().filter_map(|it| Some(it.split_once(" (")?.0.to_owned())).collect())
 }
 
 fn check_original(job: &Job) -> Result<(), ToolError> {
@@ -76,11 +95,6 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
     }
     if assignment.setups.contains(&Setup::Apache4) {
         let review = file.review(&kraft_properties::own_jaas_sections());
-        // Each class is followed by its place.
-        output
-            .java
-            .classes
-            .extend(review.plugin_classes.iter().filter_map(|it| Some(it.split_once(" (")?.0.to_owned())));
         let problems = converted_file::problems(review);
         report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)?;
     }
@@ -123,5 +137,22 @@ fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
         Ok(())
     } else {
         Err(ToolError(format!("Kedge would not start with its settings: {}", reason.trim())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restarted_broker_has_the_plugin_classes_of_its_latest_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let kraft = "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=2@c:1\ncontroller.listener.names=C";
+        for (name, mode, class) in
+            [(MIGRATION_FILE, "zookeeper.connect=zk:2181", "a.First"), (KRAFT_FILE, kraft, "a.Second")]
+        {
+            std::fs::write(dir.path().join(name), format!("{mode}\nmetric.reporters={class}")).unwrap();
+            assert_eq!(plugin_classes(&latest_file(dir.path())).unwrap(), [class]);
+        }
     }
 }

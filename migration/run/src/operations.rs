@@ -121,6 +121,8 @@ pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] 
     match (step, setup) {
         (StepName::StartControllers, Setup::Migration) => &[HostOperation::WriteMigrationFile, HostOperation::Format],
         (StepName::FirstBroker | StepName::OtherBrokers, Setup::Migration) => &[HostOperation::WriteMigrationFile],
+        // A broker's settings end with its container, and may have changed since they were checked.
+        (StepName::StopBrokers, Setup::Stopped) => &[HostOperation::WriteMigrationFile],
         (StepName::KraftBrokers, Setup::Apache4) => &[HostOperation::WriteKraftFile],
         _ => &[],
     }

@@ -99,6 +99,10 @@ pub trait World {
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure>;
     /// Succeeds if the node is registered, and has caught up with all its partitions and the quorum.
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure>;
+    /// Succeeds if clients are directed to a node that is in sync.
+    fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure>;
+    /// How long after its start others may look for a node at its former IP address.
+    fn dns_cache_time(&self) -> Duration;
     fn execute(&mut self, operation: Operation) -> Result<(), Failure>;
     /// Starts the canary if it is wanted, and returns what it has measured since the last call.
     fn canary(&mut self) -> CanaryTotals;

@@ -202,6 +202,14 @@ impl World for Model {
         Ok(())
     }
 
+    fn check_ready(&mut self, _: BrokerId) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn dns_cache_time(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
         if let Some((command, state)) = command_of(operation) {
             self.add(round(Action::Run(command, None)), state);

@@ -2,7 +2,7 @@
 //!
 //! Each part looks at what the node does now, so an interrupted restart continues with the same code. No process is ever killed.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::steps::{Pace, Phase, Setup, Step, StepName};
@@ -36,12 +36,14 @@ impl<W: World> Engine<'_, '_, W> {
             }
         }
         batch.iter().try_for_each(|id| self.start(*id, intent, observed.nodes[id].needs_stop_for(setup)))?;
+        let last_start = self.world.elapsed();
 
         let has_quorum = observed.has_quorum() || step.name == StepName::StartControllers;
         let running = batch.iter().filter(|id| self.procedure.nodes[id].runs_in(setup));
         let mut processes: BTreeMap<BrokerId, Option<ProcessId>> = running.map(|id| (*id, None)).collect();
         self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
         if processes.keys().any(|id| self.procedure.nodes[id].is_broker()) {
+            self.wait_for_dns_caches(last_start);
             self.execute(Operation::Cluster(ClusterOperation::ElectPreferredLeaders))?;
         }
         let quiet_period = self.options.quiet_period;
@@ -134,6 +136,16 @@ impl<W: World> Engine<'_, '_, W> {
         self.world.act(id, Action::Start(intent))
     }
 
+    /// A follower that has the leader's old address stays in the ISR, and holds up every write.
+    fn wait_for_dns_caches(&mut self, last_start: Duration) {
+        let left = self.world.dns_cache_time().saturating_sub(self.world.elapsed() - last_start);
+        if !left.is_zero() {
+            let reason = "DNS caches may still have the broker's old address".to_owned();
+            self.world.emit(Event::Waiting { reason, timeout_seconds: left.as_secs() });
+            self.world.sleep(left);
+        }
+    }
+
     fn wait_for_service(
         &mut self,
         id: BrokerId,
@@ -186,6 +198,10 @@ impl<W: World> Engine<'_, '_, W> {
             }
             while let Some(id) = waiting.last() {
                 world.check_in_sync(*id, has_quorum)?;
+                // The return to the original program must not wait for a fault that it is meant to end.
+                if setup != Setup::Original {
+                    world.check_ready(*id)?;
+                }
                 waiting.pop();
             }
             Ok(())

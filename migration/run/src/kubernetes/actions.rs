@@ -13,11 +13,7 @@ use super::{
     snapshot::Snapshot,
     stored::{Original, StoredNode},
 };
-use crate::{
-    protocol::{Request, Task},
-    state::Intent,
-    world::Failure,
-};
+use crate::{protocol::Request, state::Intent, world::Failure};
 
 /// Kubernetes always kills a pod in the end.
 const DEFAULT_STOP_TIMEOUT_SECONDS: u32 = 24 * 60 * 60;
@@ -34,10 +30,6 @@ impl StatefulSet {
         if setup == intent.setup && stopping.is_some_and(|stopping| stopping != uid) {
             // This is already the successor of the pod that an interrupted run has deleted.
             return self.begin(snapshot, id, intent, None);
-        }
-        if snapshot.stored.setup(id) == Setup::Original && intent.setup == Setup::Stopped {
-            // The broker's settings end with its container, and may have changed since they were checked.
-            self.perform_in(snapshot, id, Task::WriteMigrationFile)?;
         }
         self.begin(snapshot, id, intent, Some(uid.to_owned()))?;
         self.delete(&pod)?;

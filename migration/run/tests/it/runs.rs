@@ -262,3 +262,37 @@ fn brokers_that_have_crashed_go_back_together() {
     assert_ends(&plan, BACK, &mut world);
     assert!(world.now - began < START_TIME * 2);
 }
+
+#[test]
+fn only_the_return_to_the_original_program_does_not_wait_for_readiness() {
+    let plan = procedure(Route::Combined, 4);
+    let never_ready_after = |step| {
+        let mut world = Simulation::new(&plan, 1);
+        run(&plan, until(step), &mut world).unwrap();
+        world.is_never_ready = true;
+        world
+    };
+    assert_ends(&plan, BACK, &mut never_ready_after(StepName::OtherBrokers));
+    assert_fails(run(&plan, FORWARD, &mut never_ready_after(StepName::FirstBroker)), "not ready");
+    assert_fails(run(&plan, BACK, &mut never_ready_after(StepName::ReplaceBrokers)), "not ready");
+}
+
+#[test]
+fn leaders_are_elected_only_when_the_dns_caches_have_expired() {
+    for route in [Route::Combined, Route::Offline] {
+        let plan = procedure(route, 3);
+        let mut start = Simulation::new(&plan, 1);
+        start.dns_cache_time = START_TIME * 2;
+        killed(&plan, FORWARD, start).for_each(|mut world| assert_ends(&plan, FORWARD, &mut world));
+    }
+}
+
+#[test]
+fn settings_that_changed_after_the_check_are_saved_before_an_offline_stop() {
+    let plan = procedure(Route::Offline, 3);
+    let mut world = Simulation::new(&plan, 1);
+    run(&plan, until(StepName::CheckBrokers), &mut world).unwrap();
+    world.hosts.values_mut().for_each(|host| host.has_saved_settings = false);
+    run(&plan, until(StepName::StopBrokers), &mut world).unwrap();
+    assert!(world.hosts.values().all(|host| host.has_saved_settings));
+}

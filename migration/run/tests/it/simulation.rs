@@ -40,6 +40,7 @@ pub(crate) fn procedure(route: Route, n_brokers: i32) -> Procedure {
 pub(crate) struct Running {
     pub setup: Setup,
     pid: u32,
+    started_at: Duration,
     pub in_sync_at: Duration,
     exits_at: Option<Duration>,
 }
@@ -54,6 +55,8 @@ pub(crate) struct Host {
     pub stops: usize,
     pub starts: usize,
     is_adopted: bool,
+    /// Its migration file has the settings of the running broker.
+    pub has_saved_settings: bool,
 }
 
 #[derive(Clone)]
@@ -82,6 +85,9 @@ pub(crate) struct Simulation<'a> {
     pub on_sleep: fn(&mut Simulation<'_>),
     pub stop_order: Vec<i32>,
     pub lost_records: u64,
+    /// For example, a sidecar of every pod is failing.
+    pub is_never_ready: bool,
+    pub dns_cache_time: Duration,
 }
 
 impl<'a> Simulation<'a> {
@@ -123,6 +129,8 @@ impl<'a> Simulation<'a> {
             on_sleep: |_| (),
             stop_order: Vec::new(),
             lost_records: 0,
+            is_never_ready: false,
+            dns_cache_time: Duration::ZERO,
         };
         brokers.iter().for_each(|id| simulation.boot(*id));
         simulation.now += START_TIME;
@@ -138,7 +146,8 @@ impl<'a> Simulation<'a> {
         let setup = self.hosts[&id].configured;
         self.last_pid += 1;
         let exits_at = (self.broken_setup == Some(setup)).then(|| self.now + START_TIME / 2);
-        let process = Running { setup, pid: self.last_pid, in_sync_at: self.now + START_TIME, exits_at };
+        let process =
+            Running { setup, pid: self.last_pid, started_at: self.now, in_sync_at: self.now + START_TIME, exits_at };
         self.host(id).process = self.procedure.nodes[&id].runs_in(setup).then_some(process);
     }
 
@@ -250,6 +259,15 @@ impl<'a> Simulation<'a> {
                 self.released = Some(self.active);
                 self.active = self.voters().into_iter().find(|id| *id != self.active).unwrap();
                 self.phase = Phase::Final;
+            }
+            Operation::Cluster(C::ElectPreferredLeaders) => {
+                for process in self.hosts.values().filter_map(|host| host.process) {
+                    let age = self.now - process.started_at;
+                    assert!(age >= self.dns_cache_time, "an old address is still cached");
+                }
+            }
+            Operation::Host(id, HostOperation::WriteMigrationFile) if self.is_in_sync(id) => {
+                self.host(id).has_saved_settings = true;
             }
             Operation::Host(_, HostOperation::Export) => {
                 assert!(all_have(Setup::Stopped) && self.hosts.values().all(|host| host.process.is_none()));
@@ -363,6 +381,14 @@ impl World for Simulation<'_> {
 
     fn check_in_sync(&mut self, id: i32, _: bool) -> Result<(), Failure> {
         if self.seems_in_sync(id) { Ok(()) } else { Err(Failure::NotYet("not in sync".to_owned())) }
+    }
+
+    fn check_ready(&mut self, _: i32) -> Result<(), Failure> {
+        if self.is_never_ready { Err(Failure::NotYet("not ready".to_owned())) } else { Ok(()) }
+    }
+
+    fn dns_cache_time(&self) -> Duration {
+        self.dns_cache_time
     }
 
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {

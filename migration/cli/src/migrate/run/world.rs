@@ -46,7 +46,6 @@ pub(super) struct RealWorld<'a> {
     runtime: Runtime,
     canary: Option<Canary>,
     began: Instant,
-    last_start: Option<Instant>,
     /// Each warning is printed once, and a repeated command too.
     warnings: BTreeSet<String>,
     last_command: String,
@@ -102,7 +101,6 @@ impl<'a> RealWorld<'a> {
                 .map_err(failed)?,
             canary: None,
             began: Instant::now(),
-            last_start: None,
             warnings: BTreeSet::new(),
             last_command: String::new(),
             bundle: None,
@@ -183,20 +181,8 @@ impl<'a> RealWorld<'a> {
             .map_err(failed)
     }
 
-    /// A follower that has the leader's old address stays in the ISR, and holds up every write.
-    fn wait_for_dns_caches(&mut self) {
-        if let Some(left) = self.last_start.and_then(|start| self.hosts.dns_cache_time().checked_sub(start.elapsed())) {
-            let reason = "DNS caches may still have the broker's old address".to_owned();
-            self.emit(Event::Waiting { reason, timeout_seconds: left.as_secs() });
-            self.sleep(left);
-        }
-    }
-
     fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
         use ClusterOperation as C;
-        if operation == C::ElectPreferredLeaders {
-            self.wait_for_dns_caches();
-        }
         let words = self.commands.of_cluster(operation);
         let name = commands::name(&words);
         let output = self.kedge(&words)?;
@@ -320,9 +306,6 @@ impl World for RealWorld<'_> {
     }
 
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
-        if matches!(action, Action::Start(_)) {
-            self.last_start = Some(Instant::now());
-        }
         self.hosts.act(id, action)
     }
 
@@ -348,9 +331,15 @@ impl World for RealWorld<'_> {
     }
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
-        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))?;
-        // The way back must not wait for a fault that it is meant to end.
-        if self.args.back { Ok(()) } else { self.hosts.check_ready(id) }
+        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))
+    }
+
+    fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {
+        self.hosts.check_ready(id)
+    }
+
+    fn dns_cache_time(&self) -> Duration {
+        self.hosts.dns_cache_time()
     }
 
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {

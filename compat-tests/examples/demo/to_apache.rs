@@ -28,8 +28,8 @@ use crate::overhead::RunTimes;
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
-/// The records that each producer writes after each run.
-const RECORDS_PER_RUN: usize = 500;
+/// The records that each producer writes after each restart and each run.
+const RECORDS_PER_STEP: usize = 500;
 
 /// What differs between the demos.
 pub(crate) struct Variant {
@@ -103,7 +103,7 @@ pub(crate) fn run(variant: &Variant, say: impl crate::Say) -> ExitCode {
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], Box::new(say));
     recorder.brokers_restart();
     recorder.phase(&format!("{} on ZooKeeper", variant.program));
-    recorder.steady(RECORDS_PER_RUN, SOON, "");
+    recorder.steady(RECORDS_PER_STEP, SOON, "");
     let mut demo = Demo { cluster, recorder, times: RunTimes::default() };
     demo.migrate(variant, &mut operator);
     demo.replace_controllers();
@@ -138,8 +138,8 @@ impl Demo {
         for event in self.cluster.events(&format!("{APPROVE_ALL} {options}")) {
             show_event(&event, |line| self.recorder.say(line));
             if event["event"] == "ready" {
-                // The run does not wait for the demo, so one record of each producer has to show that it has got past this restart.
-                self.recorder.steady(1, SOON, "");
+                // The run does not wait for the demo, so the next restart may begin while these records are written.
+                self.recorder.steady(RECORDS_PER_STEP, SOON, "");
             }
             events.push(event);
         }
@@ -165,7 +165,7 @@ impl Demo {
                     }
                 }
             }
-            self.recorder.steady(RECORDS_PER_RUN, SOON, "");
+            self.recorder.steady(RECORDS_PER_STEP, SOON, "");
         }
     }
 
@@ -185,7 +185,7 @@ impl Demo {
         self.run("--until handover");
         let pause_ms = handover_watch.stop().longest_gap.as_millis() as u64;
         self.recorder.figure("longest pause of metadata changes at the handover, ms", json!(pause_ms));
-        self.recorder.steady(RECORDS_PER_RUN, SOON, "Apache Kafka leads the quorum");
+        self.recorder.steady(RECORDS_PER_STEP, SOON, "Apache Kafka leads the quorum");
         self.run("--until other-voters");
         let watched = whole_watch.stop();
         watched.assert_nothing_is_lost(&self.cluster.bootstrap);
@@ -197,6 +197,6 @@ impl Demo {
         self.run("");
         self.cluster.assert_on_apache_4();
         self.cluster.assert_kedge_has_stopped_cleanly();
-        self.recorder.steady(RECORDS_PER_RUN * 4, SOON, "no Kedge process is left");
+        self.recorder.steady(RECORDS_PER_STEP * 4, SOON, "no Kedge process is left");
     }
 }

@@ -141,6 +141,9 @@ pub struct BrokerStatus {
     /// It is running with `process.roles=broker`, so it cannot go back to ZooKeeper.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_kraft_only: bool,
+    /// Why it has refused to switch its metadata source: its description of each problem, by KM code.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub switch_problems: BTreeMap<String, String>,
 }
 
 impl BrokerStatus {

@@ -192,6 +192,7 @@ fn broker_status(evidence: Evidence<'_>) -> BrokerStatus {
         BrokerKind::ApacheMigration => is_alive,
         _ => registration.zip(description).is_some_and(|(known, node)| node.metadata_offset >= known.broker_epoch),
     };
+    let switch_problems = description.into_iter().flat_map(|known| &known.blocked);
     BrokerStatus {
         kind,
         apache_release: apache.map(|apache| apache.release_name()),
@@ -215,6 +216,7 @@ fn broker_status(evidence: Evidence<'_>) -> BrokerStatus {
         is_kraft_only: is_apache_on_kraft
             || kind == BrokerKind::ApacheKRaft
             || description.is_some_and(|known| known.is_kraft_only),
+        switch_problems: switch_problems.map(|problem| (problem.code.clone(), problem.title.clone())).collect(),
     }
 }
 
@@ -246,7 +248,11 @@ mod tests {
     use kedge_metadata_state::{Uuid, metadata_version::METADATA_VERSION_FEATURE, oldest_peer_version::Release};
 
     use super::*;
-    use crate::{apache_brokers::ApacheBroker, node_api::NodeDescription};
+    use crate::{
+        apache_brokers::ApacheBroker,
+        codes,
+        node_api::{NodeDescription, ProblemView},
+    };
 
     fn registration() -> BrokerRegistration {
         BrokerRegistration {
@@ -365,5 +371,13 @@ mod tests {
         }
         assert!(status(BrokerKind::ApacheKRaft, true).is_kraft_only);
         assert!(status(BrokerKind::ApacheKRaft, false).follows_log);
+    }
+
+    #[test]
+    fn the_status_has_a_brokers_reason_for_not_switching() {
+        let blocked = vec![ProblemView::new(codes::SWITCH_REPLICA, ["orders-0".to_owned()])];
+        let answer = Ok(NodeDescription { blocked: blocked.clone(), ..NodeDescription::default() });
+        let status = broker_status(Evidence { answer: Some(&answer), ..Evidence::default() });
+        assert_eq!(status.switch_problems["KM504"], blocked[0].title);
     }
 }

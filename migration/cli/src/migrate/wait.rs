@@ -2,7 +2,11 @@
 
 use std::{io::Write as _, time::Duration};
 
-use kedge_migration::{codes, node_api::MigrationStatus, state::MigrationState};
+use kedge_migration::{
+    codes,
+    node_api::{MigrationStatus, ProblemView},
+    state::MigrationState,
+};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{exit_code::Exit, view};
 use kedge_tools::ToolError;
@@ -75,6 +79,25 @@ impl Target {
             && self.still_missing(status).is_none()
     }
 
+    /// Why brokers that have to follow the quorum refuse to.
+    fn switch_problems(&self, status: &MigrationStatus) -> Vec<ProblemView> {
+        if self.follows_quorum != Some(true) || status.state_without_hold() != self.arrived {
+            return Vec::new();
+        }
+        let waited_for = status.brokers.iter().filter(|(_, broker)| broker.is_alive && !broker.follows_quorum());
+        let problems = waited_for.flat_map(|(id, broker)| {
+            broker.switch_problems.iter().map(move |(code, description)| ProblemView {
+                code: code.clone(),
+                title: description.clone(),
+                fix: codes::find(code).map_or("", |row| row.fix).to_owned(),
+                is_blocking: true,
+                count: 1,
+                places: vec![format!("broker {id}")],
+            })
+        });
+        problems.collect()
+    }
+
     /// What this target still waits for in its state, as far as the progress line does not show it.
     fn still_missing(&self, status: &MigrationStatus) -> Option<String> {
         if status.state_without_hold() != self.arrived {
@@ -83,6 +106,14 @@ impl Target {
         // A controller that has just become active has not asked the brokers yet. Any condition on them would hold.
         if status.brokers.is_empty() && (self.follows_quorum.is_some() || self.awaits_znodes) {
             return Some("the brokers are not known yet".to_owned());
+        }
+        let refusals: Vec<String> = self
+            .switch_problems(status)
+            .iter()
+            .map(|problem| format!("{} keeps {} on ZooKeeper", problem.code, problem.places.concat()))
+            .collect();
+        if !refusals.is_empty() {
+            return Some(refusals.join("; "));
         }
         if !self.awaits_znodes {
             return None;
@@ -147,7 +178,7 @@ pub(super) async fn follow(
             } else {
                 format!("Timed out after {timeout:?} waiting for state {}. The operation continues.", target.arrived)
             })?;
-            out.problems(&status.blocked)?;
+            out.problems(&[target.switch_problems(&status), status.blocked].concat())?;
             return Ok(Exit::Blocked);
         }
         tokio::time::sleep(LOOK_PAUSE).await;
@@ -202,5 +233,19 @@ mod tests {
         status.brokers.get_mut(&2).unwrap().has_ephemeral = false;
         assert!(!Target::UNDO.is_reached(&status));
         assert_eq!(Target::UNDO.still_missing(&status).unwrap(), "not yet registered in ZooKeeper: broker 2");
+    }
+
+    #[test]
+    fn a_start_names_the_problem_that_keeps_a_broker_on_zookeeper() {
+        let mut status = status("dual");
+        let broker = status.brokers.get_mut(&2).unwrap();
+        broker.follows_log = false;
+        broker.switch_problems.insert("KM504".to_owned(), "orders-0".to_owned());
+        assert_eq!(Target::START.still_missing(&status).unwrap(), "KM504 keeps broker 2 on ZooKeeper");
+        assert!(Target::START.switch_problems(&status)[0].fix.contains("restart the broker"));
+        assert_eq!(Target::ROLLBACK.switch_problems(&status), []);
+
+        status.brokers.values_mut().for_each(|broker| broker.follows_log = true);
+        assert!(Target::START.is_reached(&status));
     }
 }

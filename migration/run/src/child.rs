@@ -8,16 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(50);
 
 /// What a program reads from its standard input.
-#[derive(Clone, Copy)]
-pub(crate) enum Input<'a> {
-    Closed(&'a [u8]),
+pub(crate) enum Input {
+    Closed(Bytes),
     /// The input does not end before the program has exited.
-    KeptOpen(&'a [u8]),
+    KeptOpen(Bytes),
 }
 
 pub struct Output {
@@ -50,19 +50,19 @@ fn name(command: &Command) -> String {
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
 
-pub fn run(command: &mut Command, input: &[u8], timeout: Duration) -> Result<Output, ChildError> {
-    let output = run_to_end(command, Input::Closed(input), timeout)?;
+pub fn run(command: &mut Command, input: Vec<u8>, timeout: Duration) -> Result<Output, ChildError> {
+    let output = run_to_end(command, Input::Closed(input.into()), timeout)?;
     Ok(Output { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) })
 }
 
 /// The standard output of a program that has to succeed.
 pub fn stdout(command: &mut Command, timeout: Duration) -> Result<String, ChildError> {
-    let output = run(command, &[], timeout)?;
+    let output = run(command, Vec::new(), timeout)?;
     if output.code == Some(0) { Ok(output.stdout) } else { Err(ChildError::Failed(name(command), output.text())) }
 }
 
 /// As [`stdout`], for output that may be binary or secret, and never becomes part of an error.
-pub(crate) fn stdout_bytes(command: &mut Command, input: Input<'_>, timeout: Duration) -> Result<Vec<u8>, ChildError> {
+pub(crate) fn stdout_bytes(command: &mut Command, input: Input, timeout: Duration) -> Result<Vec<u8>, ChildError> {
     let output = run_to_end(command, input, timeout)?;
     match output.status.success() {
         true => Ok(output.stdout),
@@ -70,12 +70,12 @@ pub(crate) fn stdout_bytes(command: &mut Command, input: Input<'_>, timeout: Dur
     }
 }
 
-fn run_to_end(command: &mut Command, input: Input<'_>, timeout: Duration) -> Result<process::Output, ChildError> {
+fn run_to_end(command: &mut Command, input: Input, timeout: Duration) -> Result<process::Output, ChildError> {
     let output = try_run(command, input, timeout).map_err(|error| ChildError::Io(name(command), error))?;
     output.ok_or_else(|| ChildError::TimedOut(name(command), timeout))
 }
 
-fn try_run(command: &mut Command, input: Input<'_>, timeout: Duration) -> io::Result<Option<process::Output>> {
+fn try_run(command: &mut Command, input: Input, timeout: Duration) -> io::Result<Option<process::Output>> {
     // A pipe would stay open in a server that the program has started, and a container may have no writable directory.
     let in_memory = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
     let stdout = in_memory()?;
@@ -83,8 +83,8 @@ fn try_run(command: &mut Command, input: Input<'_>, timeout: Duration) -> io::Re
     let mut child = command.stdin(Stdio::piped()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
     let stdin = Arc::new(child.stdin.take().expect("it is piped"));
     let (bytes, _kept_open) = match input {
-        Input::Closed(bytes) => (bytes.to_vec(), None),
-        Input::KeptOpen(bytes) => (bytes.to_vec(), Some(stdin.clone())),
+        Input::Closed(bytes) => (bytes, None),
+        Input::KeptOpen(bytes) => (bytes, Some(stdin.clone())),
     };
     // The timeout has to cover a program that does not read. If it has failed before that, its own message says more.
     std::thread::spawn(move || stdin.as_ref().write_all(&bytes));

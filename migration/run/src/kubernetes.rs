@@ -137,7 +137,7 @@ impl StatefulSet {
             let kedge = self.assignments[&id].host.kedge.to_string_lossy();
             let line = json!(request).to_string();
             let arguments = [&*kedge, &line.len().to_string()];
-            let output = shell.bytes(r#"head -c "$2" | "$1" migrate host"#, &arguments, line.as_bytes())?;
+            let output = shell.bytes(r#"head -c "$2" | "$1" migrate host"#, &arguments, line.into())?;
             match String::from_utf8_lossy(&output).lines().find_map(parse_response) {
                 Some(response) => response.map_err(Failure::Failed),
                 None => Err(Failure::Unknown("the connection was lost".to_owned())),

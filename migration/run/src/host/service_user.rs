@@ -62,7 +62,7 @@ pub(super) fn enter_environment(job: Box<Job>) -> Result<TaskOutput, HostError> 
 
 /// There is no timeout, because the lock has to last as long as the task.
 fn call(mut command: Command, request: &Request) -> Result<TaskOutput, HostError> {
-    let output = child::run(command.args(["migrate", "host"]), json(request).to_string().as_bytes(), Duration::MAX)?;
+    let output = child::run(command.args(["migrate", "host"]), json(request).to_string().into_bytes(), Duration::MAX)?;
     match output.stdout.lines().find_map(parse_response) {
         Some(response) => response.map_err(HostError::Refused),
         None => refuse(format!("the service's user cannot run Kedge: {}", output.stderr.trim())),

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use bytes::Bytes;
+
 use super::{
     kubectl::Shell,
     template::{BINARY_VARIABLE, KEDGE_IN_IMAGE},
@@ -30,7 +32,7 @@ mv -f "$1.$$" "$1"
 sync "${1%/*}""#;
 
 /// The files, by name.
-pub(super) struct Installation(BTreeMap<String, Vec<u8>>);
+pub(super) struct Installation(BTreeMap<String, Bytes>);
 
 /// The program that starts the copy.
 pub(super) fn path(directory: &Path) -> PathBuf {
@@ -54,12 +56,12 @@ impl Installation {
         let libraries = image.text(r#"LD_TRACE_LOADED_OBJECTS=1 "$1""#, &[KEDGE_IN_IMAGE])?;
         let mut files = BTreeMap::new();
         for file in libraries.split_whitespace().filter(|word| word.starts_with('/')).chain([KEDGE_IN_IMAGE]) {
-            let output = image.bytes(r#"cat "$1"; printf complete"#, &[file], &[])?;
+            let output = Bytes::from(image.bytes(r#"cat "$1"; printf complete"#, &[file], Bytes::new())?);
             let content = output
                 .strip_suffix(b"complete")
                 .ok_or_else(|| Failure::Failed(format!("kubectl exec has returned only a part of {file}.")))?;
             let name = file.rsplit('/').next().expect("there is always a last part");
-            files.insert(if name.starts_with("ld") { "ld.so" } else { name }.to_owned(), content.to_vec());
+            files.insert(if name.starts_with("ld") { "ld.so" } else { name }.to_owned(), output.slice_ref(content));
         }
         Ok(Installation(files))
     }
@@ -69,9 +71,9 @@ impl Installation {
             "#!/bin/sh\n[ -z \"${BINARY_VARIABLE}\" ] || exec \"${BINARY_VARIABLE}\" \"$@\"\n\
              exec \"${{0%/*}}/ld.so\" --library-path \"${{0%/*}}\" \"${{0%/*}}/kedge\" \"$@\"\n"
         );
-        let files = self.0.iter().map(|(name, content)| (name.as_str(), content.as_slice()));
+        let files = self.0.iter().map(|(name, content)| (name.as_str(), content.clone()));
         // The wrapper comes last, because it marks the copy as complete.
-        for (name, content) in files.chain([(WRAPPER, wrapper.as_bytes())]) {
+        for (name, content) in files.chain([(WRAPPER, wrapper.into())]) {
             let target = path(directory).with_file_name(name);
             broker.bytes(WRITE, &[&target.to_string_lossy(), &content.len().to_string()], content)?;
         }

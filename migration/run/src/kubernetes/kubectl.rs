@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, process::Command, time::Duration};
 
+use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::{
@@ -45,7 +46,7 @@ impl Kubectl {
         Kubectl { context: inventory.context.clone(), namespace: inventory.namespace.clone(), exec_timeout }
     }
 
-    fn call(&self, verb: &str, arguments: &[&str], input: Input<'_>, timeout: Duration) -> Result<Vec<u8>, Failure> {
+    fn call(&self, verb: &str, arguments: &[&str], input: Input, timeout: Duration) -> Result<Vec<u8>, Failure> {
         // With --request-timeout, kubectl would ignore the service account of its pod.
         let mut command = Command::new("kubectl");
         command.arg(verb).arg(format!("--namespace={}", self.namespace));
@@ -57,13 +58,13 @@ impl Kubectl {
     }
 
     fn send(&self, verb: &str, arguments: &[&str], body: &Value) -> Result<Value, Failure> {
-        parse(&self.call(verb, arguments, Input::Closed(body.to_string().as_bytes()), REQUEST_TIMEOUT)?)
+        parse(&self.call(verb, arguments, Input::Closed(body.to_string().into()), REQUEST_TIMEOUT)?)
     }
 
     /// The objects that exist, by names such as `pod/kafka-0`.
     pub(super) fn get_all(&self, names: &[&str]) -> Result<BTreeMap<String, Value>, Failure> {
         let arguments = [&["--ignore-not-found", "--output=json"], names].concat();
-        let output = self.call("get", &arguments, Input::Closed(&[]), REQUEST_TIMEOUT)?;
+        let output = self.call("get", &arguments, Input::Closed(Bytes::new()), REQUEST_TIMEOUT)?;
         if output.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -113,7 +114,7 @@ impl Kubectl {
 impl Shell<'_> {
     /// The script is a constant, and gets every value as an argument. It has to know the length of its input, which stays open:
     /// containerd can silently lose input that ends before the process has started.
-    pub(super) fn bytes(&self, script: &'static str, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>, Failure> {
+    pub(super) fn bytes(&self, script: &'static str, arguments: &[&str], input: Bytes) -> Result<Vec<u8>, Failure> {
         let container = format!("--container={}", self.container);
         let stdin = format!("--stdin={}", !input.is_empty());
         let words = [&[self.pod, &container, &stdin, "--", "/bin/sh", "-ec", script, "sh"], arguments].concat();
@@ -121,6 +122,6 @@ impl Shell<'_> {
     }
 
     pub(super) fn text(&self, script: &'static str, arguments: &[&str]) -> Result<String, Failure> {
-        Ok(String::from_utf8_lossy(&self.bytes(script, arguments, &[])?).trim().to_owned())
+        Ok(String::from_utf8_lossy(&self.bytes(script, arguments, Bytes::new())?).trim().to_owned())
     }
 }

@@ -44,7 +44,7 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
         Task::WriteKraftFile(cluster) => write_kraft_file(&dir, cluster, output)?,
         Task::Kedge(words) => {
-            let result = child::run(Command::new(&job.assignment.host.kedge).args(words), &[], Duration::MAX)
+            let result = child::run(Command::new(&job.assignment.host.kedge).args(words), Vec::new(), Duration::MAX)
                 .map_err(ToolError::new)?;
             match result.code {
                 Some(0) => {}

@@ -177,7 +177,7 @@ impl<'a> RealWorld<'a> {
         // This fails if the run has lost its lock, for example while its machine was suspended.
         self.inspect(&[self.hosts.first_broker()])?;
         self.announce(commands::name(words));
-        child::run(Command::new(std::env::current_exe().map_err(failed)?).args(words), &[], Duration::MAX)
+        child::run(Command::new(std::env::current_exe().map_err(failed)?).args(words), Vec::new(), Duration::MAX)
             .map_err(failed)
     }
 

@@ -36,7 +36,7 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
     let logs = tempfile::tempdir()?;
     let mut command = Command::new(script::apache_script(home, name));
     command.arg(argument).env_clear().envs(variables).env("LOG_DIR", logs.path());
-    let output = child::run(&mut command, &[], JVM_TIMEOUT).map_err(ToolError::new)?;
+    let output = child::run(&mut command, Vec::new(), JVM_TIMEOUT).map_err(ToolError::new)?;
     // The JVM repeats the options from its environment, which may contain passwords.
     let text = output.text().lines().filter(|line| !line.contains("Picked up ")).collect::<Vec<_>>().join("\n");
     match output.code {

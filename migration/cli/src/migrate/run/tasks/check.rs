@@ -130,8 +130,8 @@ fn check_voter_port(job: &Job) -> Result<(), ToolError> {
 
 fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
     let mut command = Command::new(&job.assignment.host.kedge);
-    let output =
-        child::run(command.args(["server", "--check-config"]).arg(file), &[], TREE_TIMEOUT).map_err(ToolError::new)?;
+    let output = child::run(command.args(["server", "--check-config"]).arg(file), Vec::new(), TREE_TIMEOUT)
+        .map_err(ToolError::new)?;
     let reason = output.stderr.replace(&format!("{}: ", file.display()), "");
     if output.code == Some(0) {
         Ok(())

@@ -142,10 +142,13 @@ pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Cho
     let mut candidates = copies.clone();
     candidates.sort_by_key(|(source, it)| (it.position(), source.backup.broker.is_none(), it.sidecar.len()));
     let mut passed_over: Vec<&Source> = Vec::new();
-    let (source, metadata) = loop {
+    let (source, metadata, image) = loop {
         let (source, metadata) = candidates.pop().ok_or(Refusal::NoMetadata)?;
-        if applied.map_or(Ok(true), |applied| continues(metadata, applied, &brokers, request))? {
-            break (source, metadata);
+        if applied.is_none_or(|applied| metadata.may_include(applied)) {
+            let image = metadata.image()?;
+            if applied.map_or(Ok(true), |applied| has_applied_topics(metadata, &image, applied, &brokers, request))? {
+                break (source, metadata, image);
+            }
         }
         passed_over.push(source);
     };
@@ -155,7 +158,7 @@ pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Cho
     Ok(Choice {
         source,
         metadata,
-        image: metadata.image()?,
+        image,
         passed_over,
         migration: with_facts.max_by_key(|(position, _)| *position).map(|(_, facts)| facts),
         is_confirmed: with_replicas().any(|broker| broker.metadata().is_some())
@@ -165,17 +168,15 @@ pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Cho
     })
 }
 
-/// Whether `later` has everything that the brokers have applied. It may lack a topic only if they have deleted that topic's replicas,
+/// Whether `later` has every topic that the brokers have applied. It may lack one only if they have deleted that topic's replicas,
 /// which they can do before they have updated their copies of the metadata.
-fn continues(
+fn has_applied_topics(
     later: &Metadata,
+    later_image: &Image,
     applied: &Metadata,
     brokers: &BTreeMap<BrokerId, &Source>,
     request: &Request,
 ) -> Result<bool, Refusal> {
-    if !later.may_include(applied) {
-        return Ok(false);
-    }
     if later.fingerprint.has_topics_of(&applied.fingerprint) {
         return Ok(true);
     }
@@ -186,7 +187,7 @@ fn continues(
         [Some(topic.topic_id), None].iter().all(|id| !stored.contains(&(&*topic.name, *id)))
             && topic.partitions.values().flat_map(|partition| &partition.replicas).all(is_accounted_for)
     };
-    let kept = later.image()?.topics;
+    let kept = &later_image.topics;
     Ok(applied.image()?.topics.by_id.iter().all(|(id, topic)| kept.by_id.contains_key(id) || is_deleted(topic)))
 }
 

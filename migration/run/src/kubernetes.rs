@@ -186,7 +186,7 @@ impl Hosts for StatefulSet {
         let snapshot = self.snapshot(ids)?;
         let is_configured = snapshot.is_configured(&self.workload)?;
         // One restart repairs the template of all nodes.
-        let is_any_restarting = snapshot.stored.nodes.values().any(|node| node.is_restarting);
+        let is_any_restarting = snapshot.stored.is_any_restarting();
         let mut nodes = Nodes::new();
         for &id in ids {
             let stored = snapshot.stored.nodes.get(&id);
@@ -211,12 +211,13 @@ impl Hosts for StatefulSet {
     }
 
     fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
-        Ok(self.store.read()?.journal)
+        self.store.read_with_journal().map(|(_, journal)| journal)
     }
 
     fn record(&mut self, entry: Entry) -> Result<(), Failure> {
-        let mut stored = self.store.read()?;
-        stored.journal.push(entry);
+        let (mut stored, mut journal) = self.store.read_with_journal()?;
+        journal.push(entry);
+        stored.new_journal = Some(journal);
         self.store.write(&stored)
     }
 

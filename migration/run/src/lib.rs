@@ -5,6 +5,7 @@
 //!
 //! The real world has [`hosts`] of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says, and the two
 //! exchange the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. [`child`] runs other programs.
+//! Both kinds store their state with a `stamp`.
 
 pub mod child;
 mod connection;
@@ -17,5 +18,6 @@ pub mod machines;
 pub mod next;
 pub mod operations;
 pub mod protocol;
+mod stamp;
 pub mod state;
 pub mod world;

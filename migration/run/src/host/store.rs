@@ -21,15 +21,14 @@ use super::{
 };
 use crate::{
     protocol::{Assignment, Launch},
+    stamp::{Found, Stamp},
     state::{Entry, Intent, ProcessId, is_taken_back},
 };
 
-const FORMAT: u32 = 1;
-
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Stored {
-    format: u32,
-    plan_id: String,
+    #[serde(flatten)]
+    stamp: Stamp,
     pub intent: Option<Intent>,
     pub is_restarting: bool,
     pub stopping: Option<ProcessId>,
@@ -50,7 +49,7 @@ impl Stored {
 
 pub(super) struct Store {
     dir: PathBuf,
-    plan_id: String,
+    stamp: Stamp,
     lock: Option<File>,
 }
 
@@ -66,7 +65,7 @@ impl Store {
                 ));
             }
         }
-        Ok(Store { dir, plan_id: assignment.plan_id.clone(), lock: None })
+        Ok(Store { dir, stamp: Stamp::new(assignment.plan_id.clone()), lock: None })
     }
 
     /// False if another run has the lock.
@@ -92,15 +91,17 @@ impl Store {
 
     pub(super) fn read(&self) -> Result<Stored, HostError> {
         let path = self.path();
-        let new = Stored { format: FORMAT, plan_id: self.plan_id.clone(), ..Stored::default() };
+        let new = Stored { stamp: self.stamp.clone(), ..Stored::default() };
         let Some(text) = read_optional(&path)? else { return Ok(new) };
-        match serde_json::from_str::<Stored>(&text).ok().filter(|stored| stored.format == FORMAT) {
-            Some(stored) if stored.plan_id == self.plan_id => Ok(stored),
-            Some(stored) if stored.is_original() => Ok(new),
-            Some(_) => {
+        match self.stamp.parse(&text, |stored: &Stored| &stored.stamp) {
+            Found::ThisPlan(stored) => Ok(stored),
+            Found::OtherPlan(stored) if stored.is_original() => Ok(new),
+            Found::OtherPlan(_) => {
                 refuse("another plan has changed this node. Continue with that plan, or take it back with --back")
             }
-            None => refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display())),
+            Found::Unreadable => {
+                refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display()))
+            }
         }
     }
 

@@ -13,15 +13,15 @@ use serde_json::{Value, json};
 use super::{
     kubectl::{Kubectl, Mode},
     objects::text,
-    stored::Stored,
+    stored::{Stored, Unusable},
 };
 use crate::{
     protocol::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
-    state::is_taken_back,
+    stamp::Stamp,
+    state::Entry,
     world::Failure,
 };
 
-const FORMAT: u32 = 1;
 const HOLDER: &str = "/data/holder";
 
 struct Lock {
@@ -34,7 +34,7 @@ pub(super) struct Store {
     kubectl: Kubectl,
     /// Such as `configmap/kafka-kedge-run`.
     pub name: String,
-    plan_id: String,
+    stamp: Stamp,
     run_id: Value,
     lock: Option<Lock>,
     /// The last version that another holder has written, and when this run first saw it. The machines' clocks may differ.
@@ -44,7 +44,7 @@ pub(super) struct Store {
 impl Store {
     pub(super) fn new(kubectl: Kubectl, stateful_set: &str, plan_id: String, run_id: String) -> Store {
         let name = format!("configmap/{stateful_set}-kedge-run");
-        Store { kubectl, name, plan_id, run_id: run_id.into(), lock: None, last_heartbeat: None }
+        Store { kubectl, name, stamp: Stamp::new(plan_id), run_id: run_id.into(), lock: None, last_heartbeat: None }
     }
 
     /// False if another run has the lock.
@@ -101,33 +101,33 @@ impl Store {
         if self.lock.is_some() && data["holder"] != self.run_id {
             return Err(Failure::Failed(format!("This run has lost its lock in {}.", self.name)));
         }
-        let new = Stored { format: FORMAT, plan_id: self.plan_id.clone(), ..Stored::default() };
-        let Some(state) = data["state"].as_str() else { return Ok(new) };
-        match serde_json::from_str::<Stored>(state).ok().filter(|stored| stored.format == FORMAT) {
-            Some(stored) if stored.plan_id == self.plan_id => Ok(stored),
-            Some(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal) => {
-                Ok(Stored { original: stored.original, ..new })
-            }
-            Some(_) => Err(Failure::Failed(
+        Stored::parse(data, &self.stamp).map_err(|reason| self.failure(reason))
+    }
+
+    fn failure(&self, reason: Unusable) -> Failure {
+        Failure::Failed(match reason {
+            Unusable::OtherPlan => {
                 "Another plan has changed this StatefulSet. Continue with that plan, or take it back with --back."
-                    .to_owned(),
-            )),
-            None => {
-                Err(Failure::Failed(format!("{} is damaged, or was written by a later version of Kedge.", self.name)))
+                    .to_owned()
             }
-        }
+            Unusable::Unreadable => format!("{} is damaged, or was written by a later version of Kedge.", self.name),
+        })
     }
 
-    pub(super) fn read(&self) -> Result<Stored, Failure> {
-        self.parse(self.kubectl.get(&self.name)?.as_ref())
+    pub(super) fn read_with_journal(&self) -> Result<(Stored, Vec<Entry>), Failure> {
+        let object = self.kubectl.get(&self.name)?.unwrap_or_default();
+        let stored = self.parse(Some(&object))?;
+        let journal = stored.journal(&object["data"]).map_err(|reason| self.failure(reason))?;
+        Ok((stored, journal))
     }
 
-    fn set(&self, pointer: &str, value: String) -> Result<Value, Failure> {
-        self.kubectl.patch(&self.name, &[(HOLDER, &self.run_id)], &[(pointer, &value.into())], Mode::Execute)
+    fn set(&self, changes: &[(&str, Value)]) -> Result<Value, Failure> {
+        let changes: Vec<(&str, &Value)> = changes.iter().map(|(pointer, value)| (*pointer, value)).collect();
+        self.kubectl.patch(&self.name, &[(HOLDER, &self.run_id)], &changes, Mode::Execute)
     }
 
     pub(super) fn write(&self, stored: &Stored) -> Result<(), Failure> {
-        self.set("/data/state", json!(stored).to_string()).map(drop)
+        self.set(&stored.changes()).map(drop)
     }
 }
 
@@ -137,7 +137,7 @@ impl Drop for Store {
         let Some(Lock { keep_beating, heartbeats }) = self.lock.take() else { return };
         drop(keep_beating);
         let _ = heartbeats.join();
-        if let Ok(object) = self.set(HOLDER, String::new())
+        if let Ok(object) = self.set(&[(HOLDER, "".into())])
             && object["data"]["state"].is_null()
         {
             let unchanged = json!({"preconditions": {"resourceVersion": object["metadata"]["resourceVersion"]}});

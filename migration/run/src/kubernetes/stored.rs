@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use kedge_metadata_state::BrokerId;
 use kedge_plan::steps::Setup;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::template::User;
-use crate::state::{Entry, Intent};
+use crate::{
+    stamp::{Found, Stamp},
+    state::{Entry, Intent, is_taken_back},
+};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct StoredNode {
@@ -27,14 +30,53 @@ pub(super) struct Original {
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Stored {
-    pub format: u32,
-    pub plan_id: String,
+    #[serde(flatten)]
+    pub stamp: Stamp,
     pub original: Option<Original>,
     pub nodes: BTreeMap<BrokerId, StoredNode>,
-    pub journal: Vec<Entry>,
+    /// The journal, if the next write has to replace the key `journal`. Earlier versions stored it here, in the key `state`.
+    #[serde(rename = "journal", skip_serializing)]
+    pub new_journal: Option<Vec<Entry>>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Unusable {
+    OtherPlan,
+    Unreadable,
 }
 
 impl Stored {
+    /// Reads the `data` of the ConfigMap. The journal has its own key, because polls do not need it.
+    pub(super) fn parse(data: &Value, stamp: &Stamp) -> Result<Stored, Unusable> {
+        let new = Stored { stamp: stamp.clone(), new_journal: Some(Vec::new()), ..Stored::default() };
+        let Some(state) = data["state"].as_str() else { return Ok(new) };
+        match stamp.parse(state, |stored: &Stored| &stored.stamp) {
+            Found::ThisPlan(stored) => Ok(stored),
+            Found::OtherPlan(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal(data)?) => {
+                Ok(Stored { original: stored.original, ..new })
+            }
+            Found::OtherPlan(_) => Err(Unusable::OtherPlan),
+            Found::Unreadable => Err(Unusable::Unreadable),
+        }
+    }
+
+    /// `data` is what this state was parsed from.
+    pub(super) fn journal(&self, data: &Value) -> Result<Vec<Entry>, Unusable> {
+        let of_own_key = || serde_json::from_str(data["journal"].as_str()?).ok();
+        self.new_journal.clone().or_else(of_own_key).ok_or(Unusable::Unreadable)
+    }
+
+    /// The values that one patch of the ConfigMap has to set, by their JSON pointers.
+    pub(super) fn changes(&self) -> Vec<(&'static str, Value)> {
+        let mut changes = vec![("/data/state", json!(self).to_string().into())];
+        changes.extend(self.new_journal.iter().map(|journal| ("/data/journal", json!(journal).to_string().into())));
+        changes
+    }
+
+    pub(super) fn is_any_restarting(&self) -> bool {
+        self.nodes.values().any(|node| node.is_restarting)
+    }
+
     pub(super) fn setup(&self, id: BrokerId) -> Setup {
         self.nodes.get(&id).map_or(Setup::Original, |node| node.intent.setup)
     }
@@ -42,8 +84,61 @@ impl Stored {
     /// A broker that goes back gets the original template, so that the way back depends on nothing that a run has added. All later
     /// steps have been taken back by then, so another pod that restarts at that time can run its original program too.
     pub(super) fn needs_original_template(&self) -> bool {
-        let is_any_restarting = self.nodes.values().any(|node| node.is_restarting);
+        let is_any_restarting = self.is_any_restarting();
         let mut deciding = self.nodes.values().filter(|node| node.is_restarting || !is_any_restarting);
         deciding.all(|node| node.intent.setup == Setup::Original)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(data: &Value, plan_id: &str) -> Result<Stored, Unusable> {
+        Stored::parse(data, &Stamp::new(plan_id.to_owned()))
+    }
+
+    fn write(data: &mut Value, stored: &Stored) {
+        for (pointer, value) in stored.changes() {
+            data[pointer.strip_prefix("/data/").unwrap()] = value;
+        }
+    }
+
+    /// The data of an earlier version, after a step of the plan `a`.
+    fn with_journal_in_state(direction: &str, nodes: Value) -> Value {
+        let entry = json!({"at_ms": 1, "step": "prepare", "direction": direction, "fact": "completed"});
+        json!({"state": json!({"format": 1, "plan_id": "a", "nodes": nodes, "journal": [entry]}).to_string()})
+    }
+
+    #[test]
+    fn the_first_write_moves_the_journal_to_its_key_and_later_ones_leave_it() {
+        let node = json!({"intent": {"step": "first-broker", "setup": Setup::Migration}, "is_restarting": true});
+        let mut data = with_journal_in_state("forward", json!({"1": node}));
+        for changed_keys in [2, 1, 1] {
+            let stored = parse(&data, "a").unwrap();
+            assert_eq!(stored.setup(1), Setup::Migration);
+            assert_eq!(stored.journal(&data).unwrap().len(), 1);
+            assert_eq!(stored.changes().len(), changed_keys);
+            write(&mut data, &stored);
+        }
+        data["journal"].take();
+        assert_eq!(parse(&data, "a").unwrap().journal(&data), Err(Unusable::Unreadable));
+    }
+
+    #[test]
+    fn another_plan_begins_only_after_the_way_back_and_with_an_empty_journal() {
+        assert_eq!(parse(&with_journal_in_state("forward", json!({})), "b").err(), Some(Unusable::OtherPlan));
+        let mut data = with_journal_in_state("back", json!({}));
+        for (plan_id, entries) in [("a", 1), ("b", 0), ("b", 0)] {
+            let stored = parse(&data, plan_id).unwrap();
+            assert_eq!(stored.journal(&data).unwrap().len(), entries);
+            write(&mut data, &stored);
+        }
+    }
+
+    #[test]
+    fn a_later_format_is_refused() {
+        let data = json!({"state": r#"{"format": 2, "plan_id": "a", "nodes": {}}"#});
+        assert_eq!(parse(&data, "a").err(), Some(Unusable::Unreadable));
     }
 }

@@ -139,6 +139,10 @@ impl Procedure {
         self.steps.iter().position(|step| step.name == name)
     }
 
+    pub fn node_ids(&self) -> Vec<BrokerId> {
+        self.nodes.keys().copied().collect()
+    }
+
     pub fn voters(&self) -> impl Iterator<Item = (BrokerId, &str)> {
         self.nodes.iter().filter_map(|(id, node)| Some((*id, node.voter_address.as_deref()?)))
     }

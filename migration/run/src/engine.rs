@@ -82,7 +82,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
 
     pub fn observe(&mut self) -> Result<Observation<'a>, Failure> {
         let procedure = self.procedure;
-        let ids: Vec<BrokerId> = procedure.nodes.keys().copied().collect();
+        let ids = procedure.node_ids();
         let nodes = self.world.inspect(&ids)?;
         let mut observed = Observation { procedure, nodes, journal: self.world.journal()?, cluster: None };
         let has_quorum = observed.has_quorum();

@@ -112,7 +112,7 @@ impl<'a> RealWorld<'a> {
         self.announce("checking every host".to_owned());
         let is_prepared = recorded_progress(&observed.journal, StepName::Prepare) > Progress::NotBegun;
         let check = Check { is_prepared, is_going_back: self.args.back };
-        let mut ids: Vec<BrokerId> = self.procedure.nodes.keys().copied().collect();
+        let mut ids = self.procedure.node_ids();
         // An untouched broker that is down must not keep another node from returning.
         if observed.interrupted_step().is_some() {
             let down = observed.down_nodes();
@@ -129,7 +129,7 @@ impl<'a> RealWorld<'a> {
 
     /// Cleans up after the last step, and says what configuration management has to adopt.
     pub(super) fn finish(&mut self) -> Result<String, Failure> {
-        let ids: Vec<BrokerId> = self.procedure.nodes.keys().copied().collect();
+        let ids = self.procedure.node_ids();
         if self.procedure.route == Route::Offline {
             ids.iter().try_for_each(|id| self.task(*id, Task::DeleteBundle).map(drop))?;
         }

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_config::{KafkaConfig, Properties};
+use kedge_config::{Effect, KafkaConfig, Properties, key_spec};
 use kedge_metadata_state::BrokerId;
 use kedge_security::{
     ListenerKeys, Secret,
@@ -12,6 +12,8 @@ use kedge_security::{
 };
 
 use super::cluster::{Broker, Refusal};
+
+const QUOTA_CALLBACK: &str = "client.quota.callback.class";
 
 /// The reasons why Kedge would not start with the file of `--from`.
 pub fn of_file(name: &str, properties: &Properties) -> Vec<Refusal> {
@@ -61,5 +63,14 @@ pub fn of_broker(broker_id: BrokerId, broker: &Broker) -> Vec<Refusal> {
             concerns_controllers: inter_broker == Some(name),
         })
     });
-    refusals.collect()
+    refusals.chain(of_quota_callback(broker_id, broker)).collect()
+}
+
+/// Preflight does not report it, because Apache Kafka brokers can keep it under Kedge controllers.
+fn of_quota_callback(broker_id: BrokerId, broker: &Broker) -> Option<Refusal> {
+    let Effect::Refused(reason) = key_spec(QUOTA_CALLBACK)?.effect else { return None };
+    broker.settings.get(QUOTA_CALLBACK).map(|_| Refusal {
+        text: format!("Kedge does not start in place of broker {broker_id}: {QUOTA_CALLBACK}: {reason}"),
+        concerns_controllers: false,
+    })
 }

@@ -330,3 +330,13 @@ fn a_dynamic_keystore_is_a_warning() {
     assert_eq!(plan.problems[0].places, ["broker 2 (listener.name.client.ssl.keystore.location)"]);
     assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code.code(), 2);
 }
+
+#[test]
+fn a_quota_callback_that_a_broker_reports_rules_out_kedge_brokers() {
+    let key = "client.quota.callback.class";
+    let mut cluster = cluster(3, 3, 9);
+    set_everywhere(&mut cluster, key, "com.example.Plugin");
+    cluster.refusals = refusals::of_broker(1, &cluster.brokers[&1]);
+    let routes = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
+    assert_eq!(routes.map(|route| obstacles(&cluster, route).contains(key)), [false, true, true, false]);
+}

@@ -29,7 +29,9 @@ pub use self::{
 use super::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol, Warning,
     directories::escaped,
-    is_sensitive, key_spec,
+    is_sensitive,
+    jvm_monitoring::JMX_REPORTER,
+    key_spec,
     key_spec::list,
     listener_keys::hidden,
     old_spellings,
@@ -41,7 +43,6 @@ use super::{
 
 pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer";
-const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const VOTERS: &str = "controller.quorum.voters";
 /// Its default is unlimited in Kedge and Apache Kafka 3.9, and one hour in Apache Kafka 4.

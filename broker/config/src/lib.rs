@@ -9,6 +9,7 @@
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
 //! [`kraft`] derives KRaft properties from those of a ZooKeeper-mode broker, for Kedge and for Apache Kafka 4.
+//! [`jvm_monitoring`] names the [`java_agents`], reporters and JMX ports that stop working on Kedge.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
@@ -18,6 +19,7 @@ mod descriptions;
 mod directories;
 mod effective;
 pub mod java_agents;
+pub mod jvm_monitoring;
 mod kafka_config;
 mod key_spec;
 mod keys;

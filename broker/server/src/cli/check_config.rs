@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process::ExitCode};
 
-use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
+use kedge_config::{
+    ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines,
+    jvm_monitoring::{self, Loss},
+};
 use kedge_security::tls::ServerTls;
 use kedge_tools::ToolError;
 
@@ -63,7 +66,25 @@ fn checked(
             "built-in configuration: one combined broker and controller".to_owned(),
         ),
     };
-    Ok(report(&properties, overrides, &title, canonical_host_name, detail))
+    let (text, problem) = report(&properties, overrides, &title, canonical_host_name, detail);
+    // These warnings would distract from the reason why a node does not start.
+    if problem.is_none() {
+        for loss in lost_monitoring(&properties, overrides, |name| std::env::var(name).ok()) {
+            eprintln!("WARN: {loss}");
+        }
+    }
+    Ok((text, problem))
+}
+
+fn lost_monitoring(
+    properties: &Properties,
+    overrides: &[(String, String)],
+    variable: impl Fn(&str) -> Option<String>,
+) -> BTreeSet<Loss> {
+    let overridden = |key: &str| overrides.iter().rfind(|(name, _)| name == key).map(|(_, value)| value.as_str());
+    let mut losses = jvm_monitoring::in_settings(|key| overridden(key).or(properties.get(key)));
+    losses.extend(jvm_monitoring::in_environment(variable));
+    losses
 }
 
 /// The report, and why a node would not start.
@@ -266,5 +287,14 @@ mod tests {
         ] {
             assert_eq!(problem(line).unwrap().key, key);
         }
+    }
+
+    #[test]
+    fn lost_monitoring_is_found_in_the_file_the_overrides_and_the_environment() {
+        let properties = Properties::parse("metric.reporters=a.Overridden\nkafka.metrics.reporters=a.Csv").unwrap();
+        let overrides = [("metric.reporters".to_owned(), String::new())];
+        let losses = lost_monitoring(&properties, &overrides, |name| (name == "JMX_PORT").then(|| "9999".to_owned()));
+        let reporter = Loss::Reporter { key: "kafka.metrics.reporters", class: Some("a.Csv".to_owned()) };
+        assert_eq!(losses, [Loss::RemoteJmx(9999), reporter].into());
     }
 }

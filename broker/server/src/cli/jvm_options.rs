@@ -1,18 +1,7 @@
 //! Reports security options for a JVM that have no effect on this node. Values are never shown: some are passwords.
 
+use kedge_config::java_agents::JVM_VARIABLES;
 use kedge_security::sasl::jaas::jvm_property;
-
-/// Variables whose options reach Kafka's JVM. Only the first is read here.
-const VARIABLES: [&str; 8] = [
-    "KAFKA_OPTS",
-    "EXTRA_ARGS",
-    "KAFKA_HEAP_OPTS",
-    "KAFKA_JMX_OPTS",
-    "KAFKA_JVM_PERFORMANCE_OPTS",
-    "JAVA_TOOL_OPTIONS",
-    "JDK_JAVA_OPTIONS",
-    "_JAVA_OPTIONS",
-];
 
 /// Prefixes of the system properties that affect authentication or trust.
 const SECURITY: [&str; 13] = [
@@ -57,7 +46,7 @@ const CHECK_REVOCATION: &str = "com.sun.net.ssl.checkRevocation";
 /// One warning for each security option without effect, or why the node must not start.
 pub(super) fn check(variable: impl Fn(&str) -> Option<String>) -> Result<Vec<String>, String> {
     let mut warnings = Vec::new();
-    for name in VARIABLES {
+    for name in JVM_VARIABLES {
         let Some(options) = variable(name) else { continue };
         if jvm_property(&options, CHECK_REVOCATION).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
             return Err(format!(
@@ -66,7 +55,7 @@ pub(super) fn check(variable: impl Fn(&str) -> Option<String>) -> Result<Vec<Str
         }
         for property in options.split_whitespace().filter_map(|option| option.strip_prefix("-D")?.split('=').next()) {
             let advice = match READ.contains(&property) {
-                true if name == VARIABLES[0] => continue,
+                true if name == "KAFKA_OPTS" => continue,
                 true => "move it to KAFKA_OPTS",
                 false if property.starts_with("javax.net.ssl.") => {
                     "set ssl.truststore.* and ssl.keystore.*; without a truststore, the operating system's CAs are trusted"

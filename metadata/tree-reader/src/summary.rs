@@ -146,6 +146,9 @@ pub struct BrokerSummary {
     pub endpoints: Vec<EndpointSummary>,
     /// Lowest and highest level of each feature that it says it supports.
     pub features: BTreeMap<String, (i32, i32)>,
+    /// Its port for remote JMX, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub jmx_port: Option<u16>,
 }
 
 /// A listener of a broker.

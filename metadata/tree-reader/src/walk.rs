@@ -129,6 +129,7 @@ fn migration(node: &RawNode, data: &[u8]) -> Result<MigrationSummary, DecodeErro
 /// Version 1 knows one plain listener; every later one lists its endpoints, protocols by name from version 4 on.
 fn broker(data: &[u8], broker: &mut BrokerSummary) -> Result<(), DecodeError> {
     let json = document(data)?;
+    broker.jmx_port = json.get("jmx_port").and_then(Value::as_u64).and_then(|port| port.try_into().ok());
     if number(&json, "version")? < 2 {
         let host = json.get("host").and_then(Value::as_str).ok_or("host is missing or not a string")?;
         let plain = "PLAINTEXT".to_owned();
@@ -362,7 +363,7 @@ mod tests {
             ("/brokers/ids/1", r#"{"version":1,"host":"old","port":9092,"jmx_port":-1,"timestamp":"1"}"#),
             (
                 "/brokers/ids/2",
-                r#"{"version":5,"host":null,"port":-1,"endpoints":["SSL://[::1]:9093","in://b:1"],
+                r#"{"version":5,"host":null,"port":-1,"jmx_port":9999,"endpoints":["SSL://[::1]:9093","in://b:1"],
                     "listener_security_protocol_map":{"in":"PLAINTEXT"},"features":{"f":{"min_version":1,"max_version":4}}}"#,
             ),
             ("/brokers/ids/3", ""),
@@ -376,6 +377,7 @@ mod tests {
         assert_eq!(shown(1), ["PLAINTEXT old:9092 PLAINTEXT"]);
         assert_eq!(shown(2), ["SSL [::1]:9093 SSL", "IN b:1 PLAINTEXT"]);
         assert_eq!(summary.brokers[&2].features["f"], (1, 4));
+        assert_eq!([1, 2].map(|id| summary.brokers[&id].jmx_port), [None, Some(9999)]);
         // Registered all the same.
         assert_eq!((shown(3).len(), summary.brokers[&3].czxid, summary.bad.len()), (0, 42, 1));
     }

@@ -1,8 +1,8 @@
 //! What a plan knows about a cluster. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_config::SecurityProtocol;
+use kedge_config::{SecurityProtocol, jvm_monitoring::Loss};
 use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 use kedge_migration::{apache_brokers::ApacheSettings, readiness::Problem};
 
@@ -24,6 +24,8 @@ pub struct Cluster {
     pub problems: Vec<Problem>,
     /// The settings with which Kedge would not start.
     pub refusals: Vec<Refusal>,
+    /// The monitoring that was found on the machine of `kedge migrate plan`, by a description of its place.
+    pub local_monitoring: BTreeMap<&'static str, BTreeSet<Loss>>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,6 +43,8 @@ pub struct Broker {
     pub address: String,
     pub endpoints: Vec<Endpoint>,
     pub settings: ApacheSettings,
+    /// The port for remote JMX that it has registered in ZooKeeper.
+    pub jmx_port: Option<u16>,
 }
 
 /// An advertised listener.

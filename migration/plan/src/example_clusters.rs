@@ -30,6 +30,7 @@ pub fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protoco
                 address: format!("kafka{id}:{}", endpoint.port),
                 endpoints: vec![endpoint],
                 settings,
+                jmx_port: None,
             },
         )
     };
@@ -44,6 +45,7 @@ pub fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protoco
         has_secrets: false,
         problems: vec![Problem::new(codes::BROKER_NOT_KEDGE, ["broker 1".to_owned()])],
         refusals: Vec::new(),
+        local_monitoring: Default::default(),
     }
 }
 

@@ -3,6 +3,7 @@
 //!
 //! Start with [`cluster`], the input, and [`routes`], which compares the routes and recommends one. [`refusals`] finds settings that Kedge
 //! cannot run, [`layout`] places the voters, and `controller_listener` secures them. [`steps`] lists what has to be done.
+//! [`monitoring`] says what changes for dashboards and alerts.
 //! [`files`], [`procedure`] and [`runbook`] produce what `--out` writes, and [`screen`] what is printed.
 
 pub mod cluster;
@@ -11,6 +12,7 @@ pub mod controller_listener;
 pub mod example_clusters;
 pub mod files;
 pub mod layout;
+pub mod monitoring;
 pub mod procedure;
 pub mod refusals;
 pub mod routes;

@@ -13,7 +13,7 @@ use kedge_migration::{
 use kedge_report::{exit_code::Exit, format::thousands, view::counted};
 use serde::{Deserialize, Serialize};
 
-use super::{cluster::Cluster, controller_listener};
+use super::{cluster::Cluster, controller_listener, monitoring::Monitoring, steps::Target};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
@@ -103,6 +103,7 @@ pub struct Plan {
     pub route: Route,
     pub routes: Vec<Comparison>,
     pub problems: Vec<ProblemView>,
+    pub monitoring: Monitoring,
     pub written: Vec<String>,
     /// What the operator must add to the written files.
     pub to_do: Vec<String>,
@@ -110,6 +111,10 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(cluster: &Cluster, chosen: Option<Route>) -> Plan {
+        Plan::for_target(cluster, chosen, Target::default())
+    }
+
+    pub fn for_target(cluster: &Cluster, chosen: Option<Route>, target: Target) -> Plan {
         let routes: Vec<Comparison> = Route::value_variants().iter().map(|route| compare(cluster, *route)).collect();
         let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
         let (recommended, reason) = recommend(cluster, is_possible);
@@ -117,7 +122,12 @@ impl Plan {
         let mut problems: Vec<ProblemView> =
             problems_of(cluster, route).iter().map(|it| problem_view(it, route)).collect();
         problems.extend(dynamic_security(cluster));
-        let exit_code = if is_possible(route) { Exit::of(&problems) } else { Exit::Blocked };
+        let monitoring = Monitoring::new(cluster, route, target);
+        let exit_code = match Exit::of(&problems) {
+            _ if !is_possible(route) => Exit::Blocked,
+            Exit::Success if !monitoring.warnings.is_empty() => Exit::WarningsOnly,
+            exit_code => exit_code,
+        };
         let program =
             |release: Option<_>| release.map_or_else(|| "Kedge".to_owned(), |it| format!("Apache Kafka {it}"));
         let running = cluster.brokers.iter().map(|(id, broker)| (*id, program(broker.apache_release)));
@@ -133,6 +143,7 @@ impl Plan {
             route,
             routes,
             problems,
+            monitoring,
             written: Vec::new(),
             to_do: Vec::new(),
         }

@@ -5,6 +5,7 @@
 
 mod handover;
 mod live;
+mod monitoring;
 mod offline;
 
 use kedge_metadata_state::BrokerId;
@@ -56,6 +57,7 @@ pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
     let mut book = Runbook { layout, files, text: String::new(), phase: "prepare", condition: String::new() };
     book.introduction(plan);
     book.preparations(plan);
+    book.monitoring(&plan.monitoring);
     for (number, step) in (1..).zip(steps::steps(layout)) {
         book.heading(&format!("{number}. {} (`{}`)", step.name.title(), step.name));
         book.step(&step);

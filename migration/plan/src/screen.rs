@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kedge_report::view;
 
 use super::{
+    monitoring::Monitoring,
     routes::{Comparison, Plan},
     runbook,
 };
@@ -27,6 +28,7 @@ pub fn screen(plan: &Plan) -> String {
     if !plan.problems.is_empty() {
         text.push_str(view::EXPLAIN_HINT);
     }
+    text.push_str(&monitoring(&plan.monitoring));
     let is_shown = |path: &&String| plan.written.len() <= FILES_SHOWN || path.ends_with(runbook::FILE_NAME);
     text.extend(plan.written.iter().filter(is_shown).map(|path| format!("wrote    {}\n", view::printable(path))));
     text.extend(plan.to_do.iter().map(|to_do| view::wrapped("to do    ", &to_do.replace('`', ""))));
@@ -42,6 +44,13 @@ pub fn screen(plan: &Plan) -> String {
     };
     text.push_str(&view::wrapped("next     ", next));
     text + &format!("exit {}  (0 possible · 2 warnings only · 3 blocked · 4 could not check)\n", plan.exit_code)
+}
+
+fn monitoring(monitoring: &Monitoring) -> String {
+    let warnings = monitoring.warnings.iter().map(|warning| ("warn     ", warning.to_string()));
+    let notes = [("metrics  ", monitoring.notes.join(" "))];
+    let targets = monitoring.scrape_targets.iter().map(|target| ("scrape   ", target.to_string()));
+    warnings.chain(notes).chain(targets).map(|(label, text)| view::wrapped(label, &text.replace('`', ""))).collect()
 }
 
 fn route(plan: &Plan, it: &Comparison) -> String {

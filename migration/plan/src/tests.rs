@@ -1,5 +1,7 @@
 //! Tests the plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
+mod monitoring;
+
 use kedge_config::{
     KafkaConfig, Properties,
     kraft::{NodeFile, Role, ZooKeeperBroker},

@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::Args;
-use kedge_config::{Properties, create_private_file, kraft::NodeFile, quorum_voters};
+use kedge_config::{Properties, create_private_file, jvm_monitoring, kraft::NodeFile, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::{random_bytes, random_uuid};
@@ -21,6 +21,7 @@ use kedge_plan::{
     files::{Inputs, Login},
     layout,
     layout::{Layout, Paths},
+    monitoring,
     procedure::{self, Procedure},
     refusals,
     routes::{Plan, Route},
@@ -81,12 +82,15 @@ pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<Exit, T
     let broker_file = from.map(read_properties).transpose()?;
     if let Some((path, properties)) = from.zip(broker_file.as_ref()) {
         cluster.refusals.extend(refusals::of_file(&path.display().to_string(), properties));
+        cluster.local_monitoring.insert("the file of --from", jvm_monitoring::in_settings(|key| properties.get(key)));
         // If the file cannot be read here, the refusal above says why.
         if let Ok(file) = NodeFile::read(properties) {
             cluster.problems.extend(converted_file::problems(file.review(&own_jaas_sections())));
         }
     }
-    let mut plan = Plan::new(&cluster, args.route);
+    let in_environment = jvm_monitoring::in_environment(|name| std::env::var(name).ok());
+    cluster.local_monitoring.insert("the environment of kedge migrate plan", in_environment);
+    let mut plan = Plan::for_target(&cluster, args.route, args.to);
     if let Some(directory) = args.out.as_deref().filter(|_| !plan.is_blocked()) {
         write_files(args, directory, &cluster, broker_file.as_ref(), &mut plan)?;
     }
@@ -115,6 +119,7 @@ fn write_files(
     for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
         comparison.set_separate_controllers(layout.separate_controllers().len());
     }
+    plan.monitoring.scrape_targets = monitoring::scrape_targets(&layout);
     let client_file = command_config.as_deref().map(read_properties).transpose()?;
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
     let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
@@ -181,5 +186,12 @@ mod tests {
         let jaas = "-Djava.security.auth.login.config=/etc/kafka/jaas.conf";
         let options = login_options(&format!("{jaas} -Dzookeeper.ssl.keyStore.password=hunter2")).unwrap();
         assert_eq!(options, [jaas]);
+    }
+
+    /// The login options are the default of `controller.kafka.opts`, and a controller may share a broker's host.
+    #[test]
+    fn a_separate_controller_does_not_get_the_ports_of_a_broker() {
+        let options = "-javaagent:/jmx_prometheus.jar=7071:/rules.yml -Dcom.sun.management.jmxremote.port=9999";
+        assert!(login_options(options).unwrap().is_empty());
     }
 }

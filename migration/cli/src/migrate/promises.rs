@@ -18,7 +18,7 @@ use kedge_migration::{
     state::MigrationState,
     verify::{ClassProof, ObjectDifference, Proof, Verdict},
 };
-use kedge_plan::{example_clusters, routes::Plan};
+use kedge_plan::{example_clusters, layout::Layout, monitoring, routes::Plan};
 use kedge_report::document::Report;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -187,6 +187,9 @@ fn tagged(request: Value) -> Value {
 fn plan_document() -> Value {
     let mut cluster = example_clusters::cluster(3, 2, 0);
     cluster.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
-    let plan = Plan::new(&cluster, None);
+    cluster.brokers.values_mut().for_each(|broker| broker.jmx_port = Some(9999));
+    let mut plan = Plan::new(&cluster, None);
+    let layout = Layout::new(&cluster, plan.route, Default::default(), None, Default::default()).unwrap();
+    plan.monitoring.scrape_targets = monitoring::scrape_targets(&layout);
     serde_json::to_value(kedge_report::exit_code::CheckReport::new(plan.exit_code, plan)).unwrap()
 }

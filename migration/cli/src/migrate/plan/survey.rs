@@ -18,7 +18,7 @@ use kedge_plan::{
     refusals,
 };
 use kedge_tools::ToolError;
-use kedge_tree_reader::{EndpointSummary, Summary};
+use kedge_tree_reader::{BrokerSummary, EndpointSummary, Summary};
 
 use crate::migrate::{Places, preflight};
 
@@ -37,7 +37,7 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
     let mut findings = tree::findings(&summary, &brokers::descriptions(&asked), None);
     findings.arming_follows = true;
     let connectors = places.to_brokers();
-    let answers = summary.brokers.iter().map(|(id, broker)| ask(&connectors, *id, &broker.endpoints, &asked[id]));
+    let answers = summary.brokers.iter().map(|(id, broker)| ask(&connectors, *id, broker, &asked[id]));
     let mut brokers = BTreeMap::new();
     for (broker_id, answer) in summary.brokers.keys().zip(join_all(answers).await) {
         let (broker, apache) = answer.map_err(|why| ToolError(format!("cannot read broker {broker_id}: {why}")))?;
@@ -58,6 +58,7 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
         has_secrets: !summary.delegation_tokens.is_empty() || summary.configs.iter().any(has_passwords),
         problems: topic_checks::with_kedge_brokers(readiness::check(&findings), &findings),
         refusals: brokers.iter().flat_map(|(id, broker)| refusals::of_broker(*id, broker)).collect(),
+        local_monitoring: BTreeMap::new(),
         brokers,
     })
 }
@@ -66,9 +67,10 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
 async fn ask(
     connectors: &Connectors,
     broker_id: BrokerId,
-    endpoints: &[EndpointSummary],
+    registered: &BrokerSummary,
     asked: &AskedBroker,
 ) -> Result<(Broker, Option<ApacheBroker>), String> {
+    let endpoints = &registered.endpoints;
     let mut errors = Vec::new();
     for (protocol, connector) in connectors {
         for address in endpoints.iter().filter(|it| it.security_protocol == *protocol).map(EndpointSummary::address) {
@@ -83,6 +85,7 @@ async fn ask(
                             address,
                             endpoints: endpoints.iter().map(endpoint).collect(),
                             settings,
+                            jmx_port: registered.jmx_port,
                         },
                         apache,
                     ));

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_config::{java_agents::JVM_VARIABLES, jvm_monitoring::has_monitoring};
 use rustix::io::Errno;
 
 use super::{HostError, refuse, script::has_broker_jar};
@@ -27,6 +28,7 @@ pub(super) struct CommandLine {
     pub file: Option<PathBuf>,
     overrides: BTreeMap<String, String>,
     login_options: Vec<String>,
+    monitoring_options: Vec<String>,
     class_path: Option<String>,
     reads_environment: bool,
 }
@@ -45,7 +47,9 @@ impl CommandLine {
         let is_login_option = |word: &&String| LOGIN_OPTIONS.iter().any(|start| word.starts_with(start));
         let login_options = words.iter().filter(is_login_option).cloned().collect();
         let class_path = words.iter().skip_while(|word| !matches!(word.as_str(), "-cp" | "-classpath")).nth(1).cloned();
-        let mut line = CommandLine { is_java, login_options, class_path, ..CommandLine::default() };
+        let monitoring_options =
+            words.iter().take(first_argument).filter(|word| has_monitoring(word)).cloned().collect();
+        let mut line = CommandLine { is_java, login_options, monitoring_options, class_path, ..CommandLine::default() };
         let mut arguments = words.iter().skip(first_argument).map(String::as_str);
         while let Some(word) = arguments.next() {
             let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };
@@ -57,6 +61,17 @@ impl CommandLine {
             }
         }
         Some(line)
+    }
+
+    /// Adds the agents and the JMX port that no variable has. They go into `EXTRA_ARGS`, which only Kedge gets: an edited start script
+    /// of Apache Kafka would add them a second time.
+    fn add_monitoring_options(&self, environment: &mut BTreeMap<String, String>) {
+        for option in &self.monitoring_options {
+            let mut values = JVM_VARIABLES.iter().filter_map(|name| environment.get(*name));
+            if !values.any(|value| value.contains(option)) {
+                environment.entry("EXTRA_ARGS".to_owned()).or_default().extend([" ", option]);
+            }
+        }
     }
 }
 
@@ -148,6 +163,7 @@ impl NodeProcess {
                 *options = format!("{option} {options}");
             }
         }
+        line.add_monitoring_options(&mut environment);
         let link = PathBuf::from(format!("/proc/{pid}/cwd"));
         let working_dir = PathBuf::from(fs::read_link(&link).map_err(HostError::at(&link))?.to_string_lossy().as_ref());
         let class_path = line.class_path.as_ref().or(environment.get("CLASSPATH")).filter(|_| line.is_java);
@@ -195,5 +211,14 @@ mod tests {
     fn a_start_script_and_zookeeper_are_not_nodes() {
         assert!(parse("/bin/bash kafka-run-class.sh kafka.Kafka s.properties").is_none());
         assert!(parse("java org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg").is_none());
+    }
+
+    #[test]
+    fn monitoring_options_that_only_the_command_line_has_are_kept() {
+        let own = "-javaagent:/b.jar=7071:/r.yml -Dcom.sun.management.jmxremote.port=9999";
+        let line = parse(&format!("java -Xmx1G -javaagent:/a.jar {own} kafka.Kafka s.properties")).unwrap();
+        let mut environment = [("KAFKA_JMX_OPTS".to_owned(), "-javaagent:/a.jar".to_owned())].into();
+        line.add_monitoring_options(&mut environment);
+        assert_eq!(environment["EXTRA_ARGS"].trim(), own);
     }
 }

@@ -23,6 +23,23 @@ fn is_separator(c: char) -> bool {
     c.is_whitespace() || "\"'=:,;{}".contains(c)
 }
 
+/// Makes the paths in the `-javaagent` options absolute, because the working directory changes with the image.
+pub(super) fn with_absolute_agent_paths(options: &str, working_dir: &Path) -> String {
+    let mut result = String::new();
+    for option in options.split_inclusive(char::is_whitespace) {
+        for part in option.split_inclusive(is_separator) {
+            let word = part.trim_end_matches(is_separator);
+            let path = working_dir.join(word);
+            // A user name, such as `kafka`, may also be the name of a file.
+            match option.starts_with("-javaagent:") && word.contains(['.', '/']) && path.is_file() {
+                true => result += &part.replacen(word, &path.to_string_lossy(), 1),
+                false => result += part,
+            }
+        }
+    }
+    result
+}
+
 impl<'a> SavedFiles<'a> {
     pub(super) fn new(facts: &'a PodFacts, dir: PathBuf) -> SavedFiles<'a> {
         SavedFiles { facts, dir, copies: BTreeMap::new() }

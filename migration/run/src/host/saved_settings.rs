@@ -9,10 +9,15 @@ use std::{
 
 use kedge_config::{
     Properties,
+    java_agents::JVM_VARIABLES,
+    jvm_monitoring::has_monitoring,
     kraft::{NodeFile, property_line},
 };
 
-use super::{HostError, refuse, saved_files::SavedFiles};
+use super::{
+    HostError, refuse,
+    saved_files::{SavedFiles, with_absolute_agent_paths},
+};
 use crate::protocol::{Launch, POD_LOG_DIR, PodFacts, Volume};
 
 /// Start scripts add to these. The other variables of the process come from the StatefulSet, or belong to the original image.
@@ -66,7 +71,9 @@ fn save_environment(
     saved: &mut SavedFiles<'_>,
 ) -> Result<BTreeMap<String, String>, HostError> {
     let mut variables = launch.environment.clone();
-    variables.retain(|name, _| SAVED_VARIABLES.contains(&name.as_str()));
+    variables.retain(|name, value| {
+        SAVED_VARIABLES.contains(&name.as_str()) || (JVM_VARIABLES.contains(&name.as_str()) && has_monitoring(value))
+    });
     // The broker uses these files of its image without naming them.
     if let Some(file) = CA_FILES.iter().find(|file| Path::new(file).is_file()) {
         variables.entry("SSL_CERT_FILE".to_owned()).or_insert_with(|| (*file).to_owned());
@@ -81,7 +88,8 @@ fn save_environment(
             word.strip_prefix("-Djava.rmi.server.hostname=")
                 .is_some_and(|host| facts.changing_addresses.iter().any(|it| it == host))
         };
-        *value = saved.redirect(&value.split(' ').filter(|word| !is_outdated(word)).collect::<Vec<_>>().join(" "))?;
+        let current = value.split(' ').filter(|word| !is_outdated(word)).collect::<Vec<_>>().join(" ");
+        *value = saved.redirect(&with_absolute_agent_paths(&current, &launch.working_dir))?;
     }
     variables.insert("LOG_DIR".to_owned(), POD_LOG_DIR.to_owned());
     // Java 17 does not start with Java 8's options for the GC log.
@@ -154,5 +162,32 @@ mod tests {
         assert!(check_setting(&facts(), "advertised.listeners", "B://10.0.0.12:2").is_ok());
         assert!(check_setting(&facts(), "ssl.keystore.location", "certs/a.jks").is_err());
         assert!(check_setting(&facts(), "ssl.keystore.location", "${env:STORE}").is_ok());
+    }
+
+    #[test]
+    fn an_agent_is_saved_with_its_rules_and_its_keystore() {
+        let dir = tempfile::tempdir().unwrap();
+        let image = dir.path().display();
+        fs::write(dir.path().join("agent.jar"), [0xff]).unwrap();
+        fs::write(dir.path().join("store.jks"), [0xfe]).unwrap();
+        fs::write(dir.path().join("rules.yml"), format!("filename: {image}/store.jks\n")).unwrap();
+        let agent = format!("-javaagent:{image}/agent.jar=7071:rules.yml");
+        let environment = JVM_VARIABLES.map(|name| (name.to_owned(), agent.clone())).into();
+        let launch = Launch { environment, working_dir: dir.path().to_owned(), ..Launch::default() };
+        let facts = facts();
+        let saved = save_environment(&facts, &launch, &mut SavedFiles::new(&facts, dir.path().join("saved"))).unwrap();
+
+        let copies = format!("{image}/saved/root{image}");
+        for name in JVM_VARIABLES {
+            assert!(
+                saved[name].starts_with(&format!("-javaagent:{copies}/agent.jar=7071:{copies}/rules.yml")),
+                "{name}"
+            );
+        }
+        assert_eq!(
+            fs::read_to_string(format!("{copies}/rules.yml")).unwrap(),
+            format!("filename: {copies}/store.jks\n")
+        );
+        assert_eq!(fs::read(format!("{copies}/store.jks")).unwrap(), [0xfe]);
     }
 }

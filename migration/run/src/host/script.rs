@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_config::java_agents::JavaAgent;
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
 
@@ -60,6 +61,11 @@ pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
     }
 }
 
+/// Whether the script of this setup starts Kedge.
+pub fn runs_kedge(assignment: &Assignment, setup: Setup) -> bool {
+    setup > Setup::Stopped && apache_home(assignment, setup).is_none()
+}
+
 /// Reads the output of `kafka-server-start --version`. Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
 pub fn parse_apache_version(output: &str) -> Option<(u8, u8)> {
     output.lines().find_map(|line| {
@@ -90,6 +96,13 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
     };
     let mut variables = launch.environment.clone();
     variables.retain(|name, _| is_shell_name(name) && !NOT_COPIED.contains(&name.as_str()));
+    // Kedge serves the ports of the agents in this variable, and `kedge server` ignores its flags.
+    if let Some(options) = launch.environment.get("EXTRA_ARGS")
+        && runs_kedge(assignment, setup)
+        && !JavaAgent::in_options(options).is_empty()
+    {
+        variables.insert("EXTRA_ARGS".to_owned(), options.clone());
+    }
     if let Some(class_path) = variables.get_mut("CLASSPATH") {
         // An empty value stays, because it overrides that of the unit.
         *class_path = plugins(class_path, launch);
@@ -134,7 +147,11 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
 
 #[cfg(test)]
 mod tests {
+    use kedge_config::{Properties, java_agents::JVM_VARIABLES};
+    use kedge_plan::{example_clusters, layout::Layout, procedure::Procedure, routes::Route};
+
     use super::*;
+    use crate::inventory;
 
     #[test]
     fn the_version_is_found_among_log_lines() {
@@ -144,5 +161,34 @@ mod tests {
         );
         assert_eq!(parse_apache_version("7.9.1-ccs"), Some((3, 9)));
         assert_eq!(parse_apache_version("USAGE: kafka-server-start.sh"), None);
+    }
+
+    fn broker() -> Assignment {
+        let cluster = example_clusters::cluster(1, 2, 8);
+        let layout = Layout::new(&cluster, Route::Combined, Default::default(), None, Default::default()).unwrap();
+        let plan = Procedure::new(&layout, &Default::default(), "plan".to_owned());
+        let hosts = inventory::read(&Properties::parse(&inventory::template(&plan)).unwrap(), &plan).unwrap();
+        Assignment {
+            node_id: 1,
+            node: plan.nodes[&1].clone(),
+            host: hosts[&1].clone(),
+            setups: plan.setups(1).collect(),
+            settings: BTreeMap::new(),
+            secret_file: None,
+            route: plan.route,
+            plan_id: plan.id,
+            cluster_id: plan.cluster_id,
+        }
+    }
+
+    #[test]
+    fn kedge_gets_the_agents_of_every_variable() {
+        let options = "-daemon -javaagent:/jmx_prometheus.jar=7071:/rules.yml";
+        for name in JVM_VARIABLES {
+            let launch = Launch { environment: [(name.to_owned(), options.to_owned())].into(), ..Launch::default() };
+            let is_exported = |setup| text(&broker(), &launch, setup).contains(&format!("export {name}='{options}'"));
+            assert!(is_exported(Setup::Migration) && is_exported(Setup::KedgeKraft), "{name}");
+            assert_eq!(is_exported(Setup::Apache4), name != "EXTRA_ARGS");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{path::Path, process::Command, time::Duration};
 
+use kedge_config::jvm_monitoring::has_monitoring;
 use kedge_metadata_state::metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE};
 use kedge_plan::steps::Setup;
 use kedge_run::{child, host::script, protocol::Job};
@@ -17,9 +18,11 @@ fn is_taken(option: &str) -> bool {
 
 /// The options that a later Java may reject. Unlike system properties, they contain no password.
 pub(super) fn tuning_options(job: &Job) -> Vec<String> {
-    let values = ["KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS"]
-        .into_iter()
-        .filter_map(|name| job.launch.environment.get(name));
+    let variable = |name: &str| job.launch.environment.get(name);
+    let of_kafka = ["KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS"].into_iter().filter_map(variable);
+    // A pod saves these only for their monitoring options, but Apache Kafka 4 then gets their other options too.
+    let of_java = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"].into_iter().filter_map(variable);
+    let values = of_kafka.chain(of_java.filter(|value| has_monitoring(value)));
     let options = values.flat_map(|value| value.split_whitespace());
     options.filter(|option| option.starts_with("-X") && !is_taken(option)).map(str::to_owned).collect()
 }

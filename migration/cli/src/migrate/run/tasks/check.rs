@@ -5,7 +5,7 @@ use std::{
     process::Command,
 };
 
-use kedge_config::{Found, client_keys, host_and_port, kraft::NodeFile};
+use kedge_config::{Found, client_keys, host_and_port, jvm_monitoring, kraft::NodeFile};
 use kedge_inspect::{converted_file, tree};
 use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
@@ -97,6 +97,12 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
         let review = file.review(&kraft_properties::own_jaas_sections());
         let problems = converted_file::problems(review);
         report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)?;
+    }
+    let becomes_kedge = assignment.setups.iter().any(|setup| script::runs_kedge(assignment, *setup));
+    if becomes_kedge && assignment.node.apache_release.is_some() {
+        let of_process = jvm_monitoring::in_environment(|name| job.launch.environment.get(name).cloned());
+        let of_file = jvm_monitoring::in_settings(|key| properties.get(key));
+        output.warnings.extend(of_process.union(&of_file).map(ToString::to_string));
     }
     // A broker that ran Kedge from the start is still untouched when ZooKeeper has been retired.
     if assignment.node.is_broker() && assignment.node.apache_release.is_none() {

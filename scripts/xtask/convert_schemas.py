@@ -152,6 +152,11 @@ def write(name, definitions):
         # Version 2 is of Kafka 4.0. A voter whose pre-vote is not understood starts a real election.
         text = text.replace("versions=0-1 ", "versions=0-2 ")
         text = text.replace("      LastOffset int64 0+\n", "      LastOffset int64 0+\n      PreVote bool 2+\n")
+    if name.startswith("api_74_"):
+        # Version 1 is of Kafka 4.1, which calls this API ListConfigResources.
+        text = text.replace("versions=0 ", "versions=0-1 ")
+        text = text.replace("listeners=broker\n", "listeners=broker\n  ResourceTypes []int8 1+\n")
+        text += "    ResourceType int8 1+ default=16 ignorable\n"
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {KAFKA}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 

@@ -909,7 +909,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::LIST_CLIENT_METRICS_RESOURCES,
         name: "ListClientMetricsResources",
         min_version: 0,
-        max_version: 0,
+        max_version: 1,
         first_flexible: 0,
         zk_broker: false,
         broker: true,

@@ -2420,7 +2420,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ListClientMetricsResourcesResponse.ClientMetricsResources",
         lazy: false,
         element_bytes: size_of::<messages::list_client_metrics_resources_response::ClientMetricsResource>(),
-        least: &[least(0, 0, 3, 1)],
+        least: &[least(0, 0, 3, 1), least(1, 1, 4, 1)],
     },
     ArrayEntry {
         message: "DescribeTopicPartitionsRequest",

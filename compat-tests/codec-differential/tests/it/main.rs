@@ -240,8 +240,10 @@ fn values_survive_both_codecs_both_ways() {
     let mut checked = 0;
     for theirs in THEIRS {
         let ours = MESSAGES.iter().find(|entry| entry.name == theirs.name).expect("the list names messages of ours");
-        // Their newest versions are of Kafka 4.0. The real-process tests have librdkafka and Apache Kafka speak them.
-        let is_newer = ["ConsumerGroupHeartbeat", "VoteRe"].iter().any(|prefix| ours.name.starts_with(prefix));
+        // Their newest versions are of Kafka 4. The real-process tests have librdkafka and Apache Kafka speak them.
+        let is_newer = ["ConsumerGroupHeartbeat", "ListClientMetricsResources", "VoteRe"]
+            .iter()
+            .any(|prefix| ours.name.starts_with(prefix));
         let max_version = ours.max_version - i16::from(is_newer);
         assert_eq!((ours.min_version, max_version), theirs.versions, "{}", ours.name);
         for version in ours.min_version..=max_version {

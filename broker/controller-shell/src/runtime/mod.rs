@@ -13,6 +13,7 @@ mod driver;
 mod gate;
 mod item;
 mod metrics;
+mod state_changes;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -588,6 +589,8 @@ impl Runtime {
                 self.config.listener.observed(&before, &active_term.image, &touched, active_term.position)
             }
         }
+        // Last, so that the brokers do not wait for these lines.
+        state_changes::log(&before, &active_term.image, &touched);
     }
 }
 

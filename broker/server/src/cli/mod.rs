@@ -6,6 +6,7 @@ mod examples;
 mod help;
 mod host_name;
 mod jvm_options;
+mod log_args;
 mod metadata_quorum;
 mod sd_notify;
 mod server_args;

@@ -5,16 +5,12 @@ use std::{
     path::{Path, PathBuf},
     pin::pin,
     process::ExitCode,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use kedge_config::{ConfigError, FirstStart, Found, KafkaConfig, Properties, Warning};
 use kedge_log::META_PROPERTIES;
-use kedge_net::clock::SystemClock;
 use kedge_tools::{ToolError, in_file, read_properties};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -27,17 +23,17 @@ use super::{
     check_config::{self, Detail},
     environment::{self, FromEnvironment},
     jvm_options,
+    log_args::LogArgs,
     sd_notify::{self, SdState},
 };
 use crate::{
     descriptors::raise_limit,
-    logging::{self, LogFile, LogFormat},
+    logging,
     node::Ending,
     node::{ControllerThreads, Threads},
     startup,
 };
 
-const DEFAULT_LOG_LEVEL: &str = "info";
 /// The properties of a container, where Apache's image has them.
 const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
 /// Where a container's logs are if nothing says so: in a folder of its volume, whose root may hold `lost+found`; or in the root, where
@@ -64,25 +60,8 @@ pub struct ServerArgs {
     /// 0 if the configuration is valid, and 1 if it is not.
     #[arg(long, value_enum, value_name = "DETAIL", num_args = 0..=1, require_equals = true, default_missing_value = "changed")]
     check_config: Option<Detail>,
-    /// Appends the log to this file instead of writing it to standard output. SIGHUP reopens the file, for logrotate.
-    #[arg(long, value_name = "FILE")]
-    log_file: Option<PathBuf>,
-    /// Format of the log lines.
-    #[arg(long, value_enum, default_value_t = Format::Text)]
-    log_format: Format,
-    /// Log level: off, error, warn, info, debug or trace. To set the level of individual loggers, add LOGGER=LEVEL pairs,
-    /// separated by commas [env: KEDGE_LOG] [default: info].
-    #[arg(long)]
-    log_level: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, Default, ValueEnum)]
-enum Format {
-    /// Log4j's pattern: [time] LEVEL message (logger).
-    #[default]
-    Text,
-    /// One JSON object per line.
-    Json,
+    #[command(flatten)]
+    log: LogArgs,
 }
 
 pub(super) fn parse_override(text: &str) -> Result<(String, String), String> {
@@ -197,24 +176,13 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     }
     let of_container = environment.as_ref().ok().and_then(|found| found.as_ref()?.log_level);
     let loaded = environment.and_then(|environment| load(&args, environment.as_ref()));
-    let format = match args.log_format {
-        Format::Text => LogFormat::Text,
-        Format::Json => LogFormat::Json,
-    };
-    let chosen_level = args.log_level.or_else(|| std::env::var("KEDGE_LOG").ok());
-    let log_level =
-        logging::with_library_defaults(chosen_level.as_deref().or(of_container).unwrap_or(DEFAULT_LOG_LEVEL));
-    let log_file = match args.log_file.as_deref().map(LogFile::open).transpose() {
-        Ok(log_file) => log_file,
+    let _flush_on_return = match args.log.start(of_container) {
+        Ok(guard) => guard,
         Err(problem) => {
-            eprintln!("--log-file: {problem}");
+            eprintln!("{problem}");
             return ExitCode::FAILURE;
         }
     };
-    if let Err(problem) = logging::init(format, &log_level, Arc::new(SystemClock), log_file.clone()) {
-        eprintln!("--log-level: {problem}");
-        return ExitCode::FAILURE;
-    }
     // First, because they may explain why the node does not start.
     for warning in &environment_warnings {
         warn!(target: "kafka.server.KafkaConfig", "{warning}");
@@ -238,7 +206,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
         }
     }
     raise_limit();
-    match serve(config, log_file) {
+    match serve(config) {
         Ok(Ending::Stopped(_) | Ending::Abandoned) => ExitCode::SUCCESS,
         Ok(Ending::Failed) => ExitCode::FAILURE,
         Err(problem) => {
@@ -248,11 +216,11 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     }
 }
 
-fn serve(config: KafkaConfig, log_file: Option<Arc<LogFile>>) -> Result<Ending, ToolError> {
+fn serve(config: KafkaConfig) -> Result<Ending, ToolError> {
     let threads = Threads::start(config.log_dirs.len())?;
     let ended = threads.serving.block_on(async {
         // Installed before anything is started, so that a signal in between is not lost.
-        let stop = StopSignals::install(log_file)?;
+        let stop = StopSignals::install()?;
         run_until(config, &threads.of_controller(), stop.wait()).await
     });
     if let Ok(ending) = ended {
@@ -296,11 +264,10 @@ struct StopSignals {
     terminate: Signal,
     interrupt: Option<Signal>,
     hang_up: Option<Signal>,
-    log_file: Option<Arc<LogFile>>,
 }
 
 impl StopSignals {
-    fn install(log_file: Option<Arc<LogFile>>) -> std::io::Result<StopSignals> {
+    fn install() -> std::io::Result<StopSignals> {
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let unless_ignored = |kind: SignalKind| {
             if is_ignored(&status, kind.as_raw_value()) { Ok(None) } else { signal(kind).map(Some) }
@@ -309,7 +276,6 @@ impl StopSignals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: unless_ignored(SignalKind::interrupt())?,
             hang_up: unless_ignored(SignalKind::hangup())?,
-            log_file,
         })
     }
 
@@ -320,24 +286,12 @@ impl StopSignals {
                 _ = self.terminate.recv() => "SIGTERM",
                 () = received(&mut self.interrupt) => "SIGINT",
                 () = received(&mut self.hang_up) => {
-                    self.hung_up();
+                    logging::reopen();
                     continue;
                 }
             };
             info!("Terminating process due to signal {name}");
             return;
-        }
-    }
-
-    fn hung_up(&self) {
-        match &self.log_file {
-            None => info!("SIGHUP received; there is no log file to reopen, because the log goes to standard output"),
-            Some(log_file) => match log_file.reopen() {
-                Ok(()) => info!("SIGHUP received; reopened the log file {}", log_file.path().display()),
-                Err(problem) => {
-                    error!(%problem, "SIGHUP received; cannot reopen the log file {}", log_file.path().display())
-                }
-            },
         }
     }
 }

@@ -19,6 +19,8 @@ use rustix::{
     process::{Pid, Signal, kill_process},
 };
 
+use super::log_args::{FILES_DIR_VARIABLE, LOG4J_OPTION, LOG4J_VARIABLE};
+
 const USAGE: &str = "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*";
 
 /// Arguments of `kedge start-node`.
@@ -71,11 +73,20 @@ pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), To
     let words: Vec<OsString> = words.collect();
     let mut server = Command::new(std::env::current_exe()?);
     server.arg("server").args(&words);
+    let log_dir =
+        std::env::var_os("LOG_DIR").filter(|dir| !dir.is_empty()).map_or_else(|| args.tree.join("logs"), PathBuf::from);
+    if std::env::var_os(FILES_DIR_VARIABLE).is_none() {
+        server.env(FILES_DIR_VARIABLE, &log_dir);
+    }
+    // Apache Kafka's script has the same default.
+    let log4j_file = args.tree.join("config/log4j.properties");
+    if std::env::var_os(LOG4J_VARIABLE).is_none_or(|options| options.is_empty()) && log4j_file.is_file() {
+        server.env(LOG4J_VARIABLE, format!("{LOG4J_OPTION}{}", log4j_file.display()));
+    }
     if !is_daemon {
         note(&args.tree, std::process::id(), &file);
         return Err(ToolError::new(server.exec()));
     }
-    let log_dir = std::env::var_os("LOG_DIR").map_or_else(|| args.tree.join("logs"), PathBuf::from);
     name.push(".out");
     let log_path = log_dir.join(name);
     let in_log = |error: std::io::Error| ToolError(format!("{}: {error}", log_path.display()));
@@ -83,7 +94,7 @@ pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), To
     keep_earlier_log(&args.tree, &log_path);
     // For appending: the node's log goes to the same file, so that SIGHUP opens it anew.
     let log = OpenOptions::new().create(true).append(true).open(&log_path).map_err(in_log)?;
-    if !words.iter().any(|word| word.as_encoded_bytes().starts_with(b"--log-file")) {
+    if !words.iter().any(|word| word == "--log-file" || word.as_encoded_bytes().starts_with(b"--log-file=")) {
         server.arg("--log-file").arg(&log_path);
     }
     server.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);

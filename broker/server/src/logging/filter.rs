@@ -3,6 +3,11 @@
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{EnvFilter, filter::ParseError};
 
+use super::{
+    levels::{Levels, LogLevel},
+    names::ROOT,
+};
+
 /// Logger names of released versions, and the names that these loggers have now. A name includes the loggers below it.
 const RENAMED_LOGGERS: &[(&str, &str)] = &[
     ("kedge_controller_shell::lookout", "kedge_controller_shell::crash_detector"),
@@ -36,23 +41,14 @@ const RAFT_WARNINGS_ONLY: &str = ",openraft=warn";
 /// the caller also receives. The others report an unreachable voter 20 times a second, and `kedge_raft` reports it once.
 const NOISY_RAFT_LOGGERS: &str = ",openraft::raft::raft_inner=off,openraft::replication=off,\
     openraft::engine::handler::replication_handler=off";
-/// This ZooKeeper client logs its session's password at INFO, so no filter may raise its level.
-const LOGGER_WITH_SECRETS: &str = "zookeeper_async";
 
 /// Why a log filter is refused.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum LogFilterError {
+pub enum LogFilterError {
     #[error("unknown level {0:?}; the levels are off, error, warn, info, debug and trace")]
     UnknownLevel(String),
     #[error(transparent)]
     Syntax(#[from] ParseError),
-}
-
-/// Adds the levels that a node sets for the loggers of its libraries.
-pub fn with_library_defaults(filter: &str) -> String {
-    // A directive for one of its modules would take precedence over the one that is added here.
-    let allowed: Vec<&str> = filter.split(',').filter(|it| !it.trim().starts_with(LOGGER_WITH_SECRETS)).collect();
-    format!("{},{LOGGER_WITH_SECRETS}=warn", with_quiet_raft(&allowed.join(",")))
 }
 
 /// Adds the quiet defaults for the Raft library to a user's log filter, unless the filter names that library or its level is debug or trace.
@@ -71,27 +67,26 @@ fn with_quiet_raft(filter: &str) -> String {
     }
 }
 
-pub(super) fn parse(filter: &str) -> Result<EnvFilter, LogFilterError> {
-    let mut directives = Vec::new();
+pub(super) fn parse(filter: &str) -> Result<Levels, LogFilterError> {
+    let mut named = Vec::new();
     let mut inherited = Vec::new();
-    for directive in filter.split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
-        // The library would take a mistyped level for the only logger to enable, and nothing would be logged.
-        let is_word = directive.bytes().all(|byte| byte.is_ascii_alphabetic());
-        if is_word && directive.parse::<LevelFilter>().is_err() && !ONE_WORD_LOGGERS.contains(&directive) {
+    for directive in with_quiet_raft(filter).split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
+        if let Ok(level) = directive.parse::<LevelFilter>() {
+            named.push((ROOT.to_owned(), LogLevel::from(level)));
+            continue;
+        }
+        // A mistyped level would be taken for the only logger to enable, and nothing would be logged.
+        if directive.bytes().all(|byte| byte.is_ascii_alphabetic()) && !ONE_WORD_LOGGERS.contains(&directive) {
             return Err(LogFilterError::UnknownLevel(directive.to_owned()));
         }
-        // Kafka's logger names have dots. The others are module paths, which the log prints with dots too.
-        let (logger, rest) = directive.split_at(directive.find(['=', '[']).unwrap_or(directive.len()));
-        let module = logger.replace('.', "::");
-        inherited.extend(moved_out_of(&module).map(|new| format!("{new}{rest}")));
-        let module = present_name(module);
-        directives.push(directive.to_owned());
-        if module != logger {
-            directives.push(format!("{module}{rest}"));
-        }
+        let level = EnvFilter::try_new(directive)?.max_level_hint().map_or(LogLevel::Trace, LogLevel::from);
+        let module = directive.split_once('=').map_or(directive, |(logger, _)| logger).replace('.', "::");
+        inherited.extend(moved_out_of(&module).map(|new| (new.to_owned(), level)));
+        named.push((present_name(module), level));
     }
-    // Of two directives for one logger the later wins, so a level that is only inherited comes first.
-    Ok(EnvFilter::try_new([inherited, directives].concat().join(","))?)
+    // Of two levels for one logger the later wins, so a level that is only inherited comes first.
+    let levels = inherited.into_iter().chain(named).map(|(module, level)| (module.replace("::", "."), level));
+    Ok(Levels::new(levels.collect()))
 }
 
 /// The rest of `module` after `parent`, if it is that logger or one below it.
@@ -114,23 +109,14 @@ fn moved_out_of(module: &str) -> impl Iterator<Item = &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use kedge_net::lines_for_test::LinesForTest;
     use tracing::{debug, error, info, warn};
 
     use super::*;
-
-    /// The last word of each line that passes the filter.
-    fn passing(filter: impl Into<tracing_subscriber::EnvFilter>, events: impl FnOnce()) -> Vec<String> {
-        let written = LinesForTest::default();
-        let sink = written.clone();
-        let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(move || sink.clone());
-        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), events);
-        written.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
-    }
+    use crate::logging::tests::passing;
 
     /// The messages that pass the filter, of one debug line from each of three loggers.
     fn logged(filter: &str) -> Vec<String> {
-        passing(parse(filter).unwrap(), || {
+        passing(filter, |_| {
             debug!(target: "kedge_net::listener", "listener");
             debug!(target: "kafka.authorizer.logger", "authorizer");
             debug!(target: "kedge_log::manager::bulk", "bulk");
@@ -153,11 +139,7 @@ mod tests {
 
     #[test]
     fn a_logger_that_has_moved_follows_the_levels_of_its_former_parents() {
-        let is_on = |filter: &str| {
-            let subscriber = tracing_subscriber::fmt().with_env_filter(parse(filter).unwrap()).finish();
-            let is_enabled = || tracing::enabled!(target: "kedge_server::zookeeper_mode::boot", tracing::Level::DEBUG);
-            tracing::subscriber::with_default(subscriber, is_enabled)
-        };
+        let is_on = |filter: &str| parse(filter).unwrap().of("kedge_server.zookeeper_mode.boot") == LogLevel::Debug;
         assert!(is_on("info,kedge_server.startup=debug"));
         assert!(is_on("info,kedge_server.startup.zookeeper=debug"));
         assert!(is_on("info,kedge_server.startup.zookeeper.boot=debug"));
@@ -168,7 +150,7 @@ mod tests {
     #[test]
     fn no_filter_shows_the_zookeeper_session_password() {
         for filter in ["trace", "zookeeper=trace", "info,zookeeper_async::io=info", "info, zookeeper_async.io=debug"] {
-            let messages = passing(parse(&with_library_defaults(filter)).unwrap(), || {
+            let messages = passing(filter, |_| {
                 info!(target: "zookeeper_async::io", "password");
                 warn!(target: "zookeeper_async::io", "disconnected");
             });
@@ -184,7 +166,7 @@ mod tests {
 
     /// The messages of the Raft library that are logged with a user's filter.
     fn raft_messages(filter: &str) -> Vec<String> {
-        passing(with_quiet_raft(filter), || {
+        passing(filter, |_| {
             error!(target: "openraft::replication", "retry");
             warn!(target: "openraft::engine::handler::replication_handler", "progress");
             info!(target: "openraft::core::raft_core", "step");

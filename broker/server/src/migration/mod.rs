@@ -123,6 +123,7 @@ fn run(config: MigrationConfig) -> MigrationHandle {
                 "[Migration] the migration driver reached an invalid state; this process exits so that another \
                  controller can take over"
             );
+            crate::logging::flush();
             std::process::abort();
         }
     });

@@ -209,13 +209,12 @@
     - ServerStartupTest#testRemoteStorageEnabled
     - ServerStartupTest#testRemoteStorageEnabledWithoutSettingListener
 
-- kind: limit
-  reason: Kedge has no broker logger configs.
+- kind: jvm
+  reason: The test changes loggers that it has created in its own JVM. Kedge has only the loggers that it lists.
   fails_with:
-    - "resource type 8"
+    - "does not exist!"
   tests:
     - KRaftClusterTest#testSetLog4jConfigurations
-    - PlaintextAdminIntegrationTest#testDescribeConfigsForLog4jLogLevels
 
 - kind: limit
   reason: Kedge does not offer client telemetry, UpdateFeatures on ZooKeeper, or the consumer protocol without group.version=1.

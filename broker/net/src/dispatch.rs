@@ -153,6 +153,11 @@ impl ApiTable {
         self.at_times.push(AtTimes { keys: keys.into(), are_served: Box::new(are_served) });
     }
 
+    /// Removes the handler of an API, so that another can take its place.
+    pub fn remove(&mut self, key: ApiKey) {
+        self.entries.remove(&key.0);
+    }
+
     fn is_there(&self, key: ApiKey) -> bool {
         self.at_times.iter().all(|some| !some.keys.contains(&key) || (some.are_served)())
     }

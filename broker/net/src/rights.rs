@@ -55,7 +55,11 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::CREATE_PARTITIONS, &[(Alter, Topic)]),
     (ApiKey::DESCRIBE_CONFIGS, &[(DescribeConfigs, Topic), (DescribeConfigs, Cluster), (DescribeConfigs, Group)]),
     (ApiKey::ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster), (AlterConfigs, Group)]),
-    (ApiKey::INCREMENTAL_ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster), (AlterConfigs, Group)]),
+    // A controller requires ClusterAction to change its log levels.
+    (
+        ApiKey::INCREMENTAL_ALTER_CONFIGS,
+        &[(ClusterAction, Cluster), (AlterConfigs, Topic), (AlterConfigs, Cluster), (AlterConfigs, Group)],
+    ),
     // Groups.
     (ApiKey::FIND_COORDINATOR, &[(Describe, Group), (Describe, TransactionalId), (ClusterAction, Cluster)]),
     (ApiKey::JOIN_GROUP, &[(Read, Group)]),

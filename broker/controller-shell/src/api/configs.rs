@@ -39,7 +39,8 @@ pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<Config
     }
 }
 
-pub(crate) async fn incremental_alter_configs(
+/// Changes the configs that are stored in the metadata.
+pub async fn incremental_alter_configs(
     controller: ControllerHandle,
     context: RequestContext,
     request: IncrementalAlterConfigsRequest,

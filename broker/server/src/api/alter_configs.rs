@@ -1,6 +1,7 @@
 //! AlterConfigs (key 33), versions 0–2, and IncrementalAlterConfigs (key 44), versions 0–1.
 //!
 //! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts.
+//! It changes its log levels by itself.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use kedge_protocol::messages::{
     alter_configs_response, incremental_alter_configs_response,
 };
 
-use super::forward;
+use super::{broker_loggers, forward};
 use crate::services::Broker;
 
 pub(crate) async fn handle(
@@ -51,6 +52,16 @@ pub(crate) async fn handle(
 }
 
 pub(crate) async fn handle_incremental(
+    broker: Arc<Broker>,
+    context: RequestContext,
+    request: IncrementalAlterConfigsRequest,
+) -> Answer<IncrementalAlterConfigsResponse> {
+    let node_id = broker.broker_id;
+    let alter_others = |context, request| forward_incremental(broker, context, request);
+    broker_loggers::alter(node_id, Operation::AlterConfigs, context, request, alter_others).await
+}
+
+async fn forward_incremental(
     broker: Arc<Broker>,
     context: RequestContext,
     mut request: IncrementalAlterConfigsRequest,

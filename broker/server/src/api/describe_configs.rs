@@ -1,4 +1,4 @@
-//! DescribeConfigs (key 32), versions 0–4: topics, brokers and groups, on the listeners of brokers and of controllers.
+//! DescribeConfigs (key 32), versions 0–4: topics, brokers, loggers and groups, on the listeners of brokers and of controllers.
 //!
 //! - v1: source and synonyms. v3: type and documentation.
 //! - A topic's value falls back to this broker's dynamic configs, the cluster default, the properties file, Kafka's default. Synonyms
@@ -28,7 +28,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{config_documentation::documentation, metadata};
+use super::{broker_loggers, config_documentation::documentation, metadata};
 use crate::{services::Broker, settings};
 
 pub(crate) async fn handle(
@@ -62,7 +62,13 @@ fn respond(
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
     let results = request.resources.iter().map(|asked| {
-        let described = describe(node, context, image, settings, &asked);
+        let described = match asked.resource_type {
+            broker_loggers::RESOURCE_TYPE => broker_loggers::describe(node.node_id, context, &asked)
+                .map_err(|error| (error.error_code, error.message.unwrap_or_default())),
+            _ => describe(node, context, image, settings, &asked).map(|configs| {
+                configs.into_iter().map(|config| shown(config, context, request.include_synonyms)).collect()
+            }),
+        };
         let mut result = DescribeConfigsResult {
             resource_type: asked.resource_type,
             resource_name: asked.resource_name.clone(),
@@ -70,8 +76,7 @@ fn respond(
         };
         match described {
             Ok(configs) => {
-                result.configs =
-                    configs.into_iter().map(|config| shown(config, context, request.include_synonyms)).collect();
+                result.configs = configs;
                 for config in result.configs.iter_mut().filter(|_| request.include_documentation) {
                     config.documentation = documentation(asked.resource_type, &config.name);
                 }

@@ -5,6 +5,7 @@ mod add_partitions_to_txn;
 mod alter_configs;
 mod alter_replica_log_dirs;
 mod auto_creation;
+pub(crate) mod broker_loggers;
 mod config_documentation;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
@@ -27,6 +28,7 @@ mod init_producer_id;
 mod join_group;
 mod leader_and_isr;
 mod leave_group;
+mod list_config_resources;
 mod list_groups;
 mod list_transactions;
 pub(crate) mod metadata;
@@ -63,10 +65,10 @@ use kedge_protocol::{
         DescribeTopicPartitionsRequest, DescribeTransactionsRequest, DescribeUserScramCredentialsRequest,
         ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest,
         HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
-        ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
-        MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-        RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest,
-        UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
+        ListClientMetricsResourcesRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
+        ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+        OffsetForLeaderEpochRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest,
+        TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
 };
 
@@ -115,6 +117,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(DescribeTopicPartitionsRequest, 0..=0, describe_topic_partitions::handle);
     serve!(OffsetForLeaderEpochRequest, offset_for_leader_epoch::VERSIONS, of_leaders::offset_for_leader_epoch);
     serve!(DescribeConfigsRequest, 0..=4, describe_configs::handle);
+    serve!(ListClientMetricsResourcesRequest, 0..=1, list_config_resources::handle);
     serve!(DescribeLogDirsRequest, 0..=4, describe_log_dirs::handle);
     serve!(AlterReplicaLogDirsRequest, 0..=2, alter_replica_log_dirs::handle);
     serve!(ScrubRequest, scrub::VERSIONS, of_leaders::scrub);
@@ -144,7 +147,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(ExpireDelegationTokenRequest, 0..=2, forward::handle);
     serve!(DescribeDelegationTokenRequest, 0..=3, security::describe_tokens);
     table.report_features(features::of_broker(broker.image.clone()));
-    // Kafka's ZooKeeper-mode brokers do not have the first five. There, the ephemeral is the registration: to take it away from a
+    // Kafka's ZooKeeper-mode brokers do not have the first six. There, the ephemeral is the registration: to take it away from a
     // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.
     let image = broker.image.clone();
     let is_kraft = move || image.load().image.dialect.authority == Authority::KRaft;
@@ -154,6 +157,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
         ApiKey::ADD_RAFT_VOTER,
         ApiKey::REMOVE_RAFT_VOTER,
         ApiKey::DESCRIBE_TOPIC_PARTITIONS,
+        ApiKey::LIST_CLIENT_METRICS_RESOURCES,
         ApiKey::UPDATE_FEATURES,
     ];
     table.serve_only_while(is_kraft, on_quorum);

@@ -24,7 +24,7 @@ use tracing::info;
 
 use super::{balance, crash_detectors};
 use crate::{
-    api::{describe_configs, features},
+    api::{broker_loggers, describe_configs, features},
     bootstrap::Bootstrap,
     log_id_api,
     migration::{
@@ -158,6 +158,7 @@ pub(crate) async fn start(
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum::new(&raft, cluster_id, &voters, directory_id));
     tasks.push(tokio::spawn(voters.clone().keep_recorded(handle.clone())));
     let mut apis = controller_api::controller_apis(&handle, &quorum);
+    broker_loggers::serve_on_controller(&mut apis, config.node_id, handle.clone());
     let log = raft.metadata_log().clone();
     describe_configs::serve_on_controller(&mut apis, config.clone(), cluster_id, move || log.image());
     let log = raft.metadata_log().clone();

@@ -46,6 +46,7 @@ impl Authorizer for Judge {
 /// ConfigResource.Type.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const BROKER_LOGGER: i8 = 8;
 const GROUP: i8 = 32;
 
 /// A request that can be written in any version, and the error codes of its answer.
@@ -298,6 +299,9 @@ fn administration() -> Vec<(ApiKey, Sample)> {
             resources: vec![changed(TOPIC, "orders"), changed(BROKER, "1"), changed(GROUP, "g")],
             ..Default::default()
         }),
+        one(IncrementalAlterConfigsRequest { resources: vec![changed(BROKER_LOGGER, "1")], ..Default::default() }),
+        one(DescribeConfigsRequest { resources: vec![all_configs(BROKER_LOGGER, "1")].into(), ..Default::default() }),
+        one(ListClientMetricsResourcesRequest::default()),
         one(ElectLeadersRequest::default()),
         one(AlterPartitionReassignmentsRequest::default()),
         one(ListPartitionReassignmentsRequest::default()),

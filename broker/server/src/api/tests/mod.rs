@@ -2,6 +2,7 @@
 
 mod admin;
 mod authorization;
+mod config_resources;
 mod configuration_page;
 mod described;
 mod every_version;
@@ -172,7 +173,11 @@ impl TestNode {
         }
         let quorum: Arc<dyn Quorum> = Arc::new(OneVoter);
         let controller_apis = Arc::new(match dialect.authority {
-            Authority::KRaft => controller_api::controller_apis(&controller, &quorum),
+            Authority::KRaft => {
+                let mut apis = controller_api::controller_apis(&controller, &quorum);
+                super::broker_loggers::serve_on_controller(&mut apis, 1, controller.clone());
+                apis
+            }
             Authority::ZooKeeper => controller_api::zookeeper_admin_apis(&controller),
         });
         link.store(Linked { link: Arc::new(OwnController(controller_apis.clone(), dialect.authority)), broker_epoch });

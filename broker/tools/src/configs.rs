@@ -1,22 +1,26 @@
-//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for topics, brokers, users, clients and addresses, and Kafka 4's for groups.
+//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for topics, brokers, loggers, users, clients and addresses, and Kafka 4's for groups.
 //!
 //! Unlike there, a broker's config is changed by IncrementalAlterConfigs, as Apache 4 does it: two operators at once do not undo
-//! each other's change. No error repeats a password. Loggers and client metrics are refused by name: no broker of Kedge has them.
+//! each other's change. No error repeats a password. Client metrics are refused by name: no broker of Kedge has them.
 
 mod clients;
 mod entities;
 mod zookeeper;
 
-use std::{io::Write, path::PathBuf};
+use std::{collections::BTreeSet, io::Write, path::PathBuf};
 
 use clap::Args;
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_config::is_sensitive;
-use kedge_protocol::messages::{
-    DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    describe_configs_request::DescribeConfigsResource,
-    describe_configs_response::DescribeConfigsResourceResult,
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+use kedge_protocol::{
+    ErrorCode,
+    messages::{
+        DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+        ListClientMetricsResourcesRequest,
+        describe_configs_request::DescribeConfigsResource,
+        describe_configs_response::DescribeConfigsResourceResult,
+        incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+    },
 };
 
 use self::{
@@ -24,14 +28,16 @@ use self::{
     entities::EntityNames,
     zookeeper::InTree,
 };
-use super::{Connection, ToolError, block_on, check, first_conflict, groups::list::listed, usage};
+use super::{Connection, ToolError, block_on, check, connector_by, first_conflict, groups::list::listed, usage};
 use crate::client_properties;
 
 const TOOL: &str = "configs";
+const CLIENT_ID: &str = "kedge-configs";
 /// A topic among config resources.
 pub(crate) const TOPIC_RESOURCE: i8 = 2;
 /// A broker, or with an empty name the default of all brokers.
 pub(crate) const BROKER_RESOURCE: i8 = 4;
+const LOGGER_RESOURCE: i8 = 8;
 const GROUP_RESOURCE: i8 = 32;
 /// Source code of what was set on a topic.
 pub(crate) const TOPIC_CONFIG_SOURCE: i8 = 1;
@@ -51,7 +57,7 @@ const SOURCES: [&str; 9] = [
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 /// Kafka's entity types that this tool does not serve.
-const ABSENT_TYPES: [&str; 2] = ["broker-loggers", "client-metrics"];
+const ABSENT_TYPES: [&str; 1] = ["client-metrics"];
 
 /// Arguments of `kedge configs`.
 #[derive(Debug, Args)]
@@ -68,8 +74,8 @@ pub struct ConfigsArgs {
     /// With --describe, shows all configs instead of only the dynamic ones.
     #[arg(long)]
     all: bool,
-    /// Entity type: topics, brokers, groups, users, clients or ips. Give both users and clients to select a client ID
-    /// of one user.
+    /// Entity type: topics, brokers, broker-loggers, groups, users, clients or ips. Give both users and clients to
+    /// select a client ID of one user.
     #[arg(long, value_name = "TYPE")]
     entity_type: Vec<String>,
     #[command(flatten)]
@@ -105,13 +111,13 @@ pub struct ConfigsArgs {
     /// Properties file with the zookeeper.ssl.* settings for --zookeeper.
     #[arg(long, value_name = "FILE")]
     zk_tls_config_file: Option<PathBuf>,
-    /// Rejected: use --bootstrap-server. Brokers forward changes to the controllers.
-    #[arg(long, value_name = "SERVERS", hide = true)]
+    /// Controllers to connect to, to describe or change the log levels of a controller. Only for broker-loggers.
+    #[arg(long, value_name = "SERVERS", conflicts_with = "zookeeper")]
     bootstrap_controller: Option<String>,
     #[command(flatten)]
     clients: ClientFlags,
-    /// Refused: see [`ABSENT_TYPES`].
-    #[arg(long, value_name = "ID", hide = true)]
+    /// Short for --entity-type broker-loggers --entity-name ID.
+    #[arg(long, value_name = "ID")]
     broker_logger: Option<String>,
 }
 
@@ -162,6 +168,8 @@ enum Entity {
     Broker(i32),
     BrokerDefault,
     EveryBroker,
+    /// The loggers of a broker or a controller.
+    Loggers(i32),
     Group(String),
     EveryGroup,
 }
@@ -171,6 +179,7 @@ impl Entity {
         match self {
             Entity::Topic(_) | Entity::EveryTopic => TOPIC_RESOURCE,
             Entity::Broker(_) | Entity::BrokerDefault | Entity::EveryBroker => BROKER_RESOURCE,
+            Entity::Loggers(_) => LOGGER_RESOURCE,
             Entity::Group(_) | Entity::EveryGroup => GROUP_RESOURCE,
         }
     }
@@ -178,14 +187,14 @@ impl Entity {
     fn resource_name(&self) -> String {
         match self {
             Entity::Topic(name) | Entity::Group(name) => name.clone(),
-            Entity::Broker(id) => id.to_string(),
+            Entity::Broker(id) | Entity::Loggers(id) => id.to_string(),
             Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => String::new(),
         }
     }
 
     /// A broker alone knows what is set on it; of the rest any broker does.
     fn target(&self) -> Target<'_> {
-        if let Entity::Broker(id) = self { Target::Broker(*id) } else { Target::Any }
+        if let Entity::Broker(id) | Entity::Loggers(id) = self { Target::Broker(*id) } else { Target::Any }
     }
 
     /// The source of values set while brokers run.
@@ -194,6 +203,7 @@ impl Entity {
             Entity::Topic(_) | Entity::EveryTopic => 1,
             Entity::Broker(_) => 2,
             Entity::BrokerDefault | Entity::EveryBroker => 3,
+            Entity::Loggers(_) => 6,
             Entity::Group(_) | Entity::EveryGroup => 8,
         }
     }
@@ -220,7 +230,14 @@ pub fn run(args: &ConfigsArgs, out: &mut impl Write) -> Result<(), ToolError> {
         let text = block_on(InTree::of(&action)?.run(connect, args.zk_tls_config_file.as_deref()))?;
         return Ok(out.write_all(text.as_bytes())?);
     }
-    let Some(mut client) = args.connection.client("kedge-configs")? else {
+    let client = match &args.bootstrap_controller {
+        Some(controllers) => {
+            let connector = connector_by(args.connection.command_config.as_deref())?;
+            Some(AdminClient::of_controllers(controllers, CLIENT_ID)?.by(connector))
+        }
+        None => args.connection.client(CLIENT_ID)?,
+    };
+    let Some(mut client) = client else {
         return Err(ToolError::new("One of the required --bootstrap-server arguments must be specified"));
     };
     let text = block_on(async {
@@ -260,8 +277,12 @@ impl ConfigsArgs {
         if let Some(text) = first_conflict(&[("describe", self.describe, &changes)]) {
             return Err(usage(TOOL, text));
         }
-        if self.bootstrap_controller.is_some() {
-            return Err(ToolError::new("--bootstrap-controller is not supported: use --bootstrap-server instead"));
+        if self.bootstrap_controller.is_some() && !matches!(self.entity(), Ok(Entity::Loggers(_))) {
+            let text = "--bootstrap-controller is supported only for the broker-loggers of one node: use --bootstrap-server instead";
+            return Err(ToolError::new(text));
+        }
+        if self.bootstrap_controller.is_some() && self.connection.bootstrap_server.is_some() {
+            return Err(ToolError::new("Only one of --bootstrap-server and --bootstrap-controller can be specified"));
         }
         if self.zookeeper.is_some() && self.connection.bootstrap_server.is_some() {
             return Err(ToolError::new("Only one of --bootstrap-server and --zookeeper can be specified"));
@@ -273,7 +294,8 @@ impl ConfigsArgs {
         }
         let clients = self.clients()?;
         let entity = if clients.is_none() { Some(self.entity()?) } else { None };
-        if self.connection.bootstrap_server.is_none() && self.zookeeper.is_none() {
+        if self.connection.bootstrap_server.is_none() && self.bootstrap_controller.is_none() && self.zookeeper.is_none()
+        {
             return Err(ToolError::new("One of the required --bootstrap-server arguments must be specified"));
         }
         let nameless =
@@ -352,22 +374,29 @@ impl ConfigsArgs {
             _ => return Err(ToolError::new("Only 'users' and 'clients' entity types may be specified together")),
         };
         let name = self.entity_names.0.first().or(self.topic.as_ref()).or(self.broker.as_ref()).or(self.group.as_ref());
-        match (kind, name.map(String::as_str)) {
+        let node_id = |id: &str| {
+            id.parse().map_err(|_| {
+                ToolError(format!("The entity name for {kind} must be a valid integer broker id, but it is: {id}"))
+            })
+        };
+        match (kind, name.or(self.broker_logger.as_ref()).map(String::as_str)) {
             ("topics", Some("") | None) => Ok(Entity::EveryTopic),
             ("topics", Some(name)) => Ok(Entity::Topic(name.to_owned())),
             ("groups", Some("") | None) => Ok(Entity::EveryGroup),
             ("groups", Some(name)) => Ok(Entity::Group(name.to_owned())),
             ("brokers", None) if !self.broker_defaults => Ok(Entity::EveryBroker),
             ("brokers", Some("") | None) => Ok(Entity::BrokerDefault),
-            ("brokers", Some(id)) => id.parse().map(Entity::Broker).map_err(|_| {
-                let text = "The entity name for brokers must be a valid integer broker id, but it is:";
-                ToolError(format!("{text} {id}"))
-            }),
+            ("brokers", Some(id)) => node_id(id).map(Entity::Broker),
+            ("broker-loggers", Some("") | None) => {
+                let action = if self.describe { "describe" } else { "alter" };
+                Err(ToolError(format!("an entity name must be specified with --{action} of broker-loggers")))
+            }
+            ("broker-loggers", Some(id)) => node_id(id).map(Entity::Loggers),
             (kind, _) if ABSENT_TYPES.contains(&kind) => Err(ToolError(format!(
-                "Entity type {kind} is not supported: use topics, brokers, groups, users, clients or ips"
+                "Entity type {kind} is not supported: use topics, brokers, broker-loggers, groups, users, clients or ips"
             ))),
             (kind, _) => Err(ToolError(format!(
-                "Invalid entity type {kind}, the entity type must be one of topics, brokers, groups, users, clients, ips with a --bootstrap-server argument"
+                "Invalid entity type {kind}, the entity type must be one of topics, brokers, broker-loggers, groups, users, clients, ips with a --bootstrap-server argument"
             ))),
         }
     }
@@ -385,7 +414,9 @@ impl ConfigsArgs {
             }
             (None, None) => Vec::new(),
         };
-        let is_key = |key: &str| key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-'));
+        // The logger of a Scala object has a name that ends in `$`.
+        let punctuation = if matches!(self.entity(), Ok(Entity::Loggers(_))) { "._-$" } else { "._-" };
+        let is_key = |key: &str| key.chars().all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c));
         if let Some((key, _)) = set.iter().find(|(key, _)| !is_key(key)) {
             return Err(ToolError(format!("Invalid character found for config key: {key}")));
         }
@@ -438,7 +469,7 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
             ids.sort_unstable();
             ids.into_iter().map(Entity::Broker).chain([Entity::BrokerDefault]).collect()
         }
-        Entity::EveryGroup => listed(client).await?.into_iter().map(|group| Entity::Group(group.name)).collect(),
+        Entity::EveryGroup => group_ids(client).await?.into_iter().map(Entity::Group).collect(),
         one => vec![one.clone()],
     };
     let mut text = String::new();
@@ -449,11 +480,32 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
     Ok(text)
 }
 
+/// The groups that exist, and those that only have configs.
+async fn group_ids(client: &mut AdminClient) -> Result<BTreeSet<String>, ToolError> {
+    let mut ids: BTreeSet<String> = listed(client).await?.into_iter().map(|group| group.name).collect();
+    if !client.is_served::<ListClientMetricsResourcesRequest>(Target::Any).await? {
+        return Ok(ids);
+    }
+    // Version 0 cannot carry the types, and lists only client metrics.
+    let make = |api_version| ListClientMetricsResourcesRequest {
+        resource_types: if api_version == 0 { Vec::new() } else { vec![GROUP_RESOURCE] },
+    };
+    let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
+    // A user without permissions on the cluster can still describe the groups that exist.
+    if answer.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 {
+        check(answer.error_code, None)?;
+    }
+    let groups = answer.client_metrics_resources.into_iter().filter(|it| it.resource_type == GROUP_RESOURCE);
+    ids.extend(groups.map(|group| group.name));
+    Ok(ids)
+}
+
 fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], all: bool) -> String {
     let which = if all { "All" } else { "Dynamic" };
     let mut text = match entity {
         Entity::Topic(name) => format!("{which} configs for topic {name} are:\n"),
         Entity::Broker(id) => format!("{which} configs for broker {id} are:\n"),
+        Entity::Loggers(id) => format!("{which} configs for broker-logger {id} are:\n"),
         Entity::Group(name) => format!("{which} configs for group {name} are:\n"),
         Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => {
             "Default configs for brokers in the cluster are:\n".to_owned()
@@ -506,18 +558,23 @@ async fn alter(client: &mut AdminClient, entity: &Entity, changes: &Changes) -> 
     let is_set = |key: &&String| {
         present.iter().any(|config| config.name == **key && config.config_source == entity.dynamic_source())
     };
-    let unknown: Vec<&str> = changes.delete.iter().filter(|key| !is_set(key)).map(String::as_str).collect();
+    let is_loggers = matches!(entity, Entity::Loggers(_));
+    let must_exist = changes.delete.iter().chain(changes.set.iter().map(|(name, _)| name).filter(|_| is_loggers));
+    let unknown: Vec<&str> = must_exist.filter(|key| !is_set(key)).map(String::as_str).collect();
     if !unknown.is_empty() {
-        return Err(ToolError(format!("Invalid config(s): {}", unknown.join(","))));
+        let kind = if is_loggers { "broker logger" } else { "config" };
+        return Err(ToolError(format!("Invalid {kind}(s): {}", unknown.join(","))));
     }
     let changed = changes.set.iter().map(|(name, value)| set(name, value.clone()));
     let changed = changed.chain(changes.delete.iter().map(|name| delete(name)));
     let resource = resource(entity.resource_type(), &entity.resource_name(), changed);
-    let target = if matches!(entity, Entity::Broker(_)) { entity.target() } else { Target::Controller };
+    let target =
+        if matches!(entity, Entity::Broker(_) | Entity::Loggers(_)) { entity.target() } else { Target::Controller };
     alter_resources(client, target, vec![resource]).await?;
     Ok(match entity {
         Entity::Topic(name) => format!("Completed updating config for topic {name}.\n"),
         Entity::Broker(id) => format!("Completed updating config for broker {id}.\n"),
+        Entity::Loggers(id) => format!("Completed updating config for broker-logger {id}.\n"),
         Entity::Group(name) => format!("Completed updating config for group {name}.\n"),
         _ => "Completed updating default config for brokers in the cluster.\n".to_owned(),
     })

@@ -41,7 +41,9 @@ fn wrong_combinations_are_refused_in_kafkas_words() {
         "--describe --entity-type users --entity-name a --entity-name b",
         "--describe --entity-type users --user a",
         "--describe --user a --topic t",
-        "--describe --broker-logger 1",
+        "--describe --broker-logger one",
+        "--describe --entity-type broker-loggers",
+        "--describe --entity-type client-metrics",
     ];
     insta::assert_snapshot!(answers(&lines, action));
 }

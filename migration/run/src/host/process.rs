@@ -14,8 +14,8 @@ use super::{HostError, refuse, script::has_broker_jar};
 use crate::{protocol::Launch, state::ProcessId};
 
 const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.SupportedKafka"];
-/// The options of `kedge server` whose value may be the next argument, besides `--override`.
-const OPTIONS_WITH_VALUE: [&str; 4] = ["--log-file", "--log-format", "--log-level", "-name"];
+/// The options of `kedge server` whose value may be the next argument, besides `--override` and `--log-files-dir`.
+const OPTIONS_WITH_VALUE: [&str; 5] = ["--log-file", "--log-files-max-mb", "--log-format", "--log-level", "-name"];
 /// Kedge reads these system properties from `KAFKA_OPTS` alone, wherever the JVM had them from.
 const LOGIN_OPTIONS: [&str; 2] = ["-Djava.security.", "-Dzookeeper."];
 /// The position of the start time in `/proc/PID/stat`, counted from the state.
@@ -30,6 +30,8 @@ pub(super) struct CommandLine {
     login_options: Vec<String>,
     monitoring_options: Vec<String>,
     class_path: Option<String>,
+    /// Where Apache Kafka writes `server.log`, `kafka-authorizer.log` and its other log files.
+    log_files_dir: Option<String>,
     reads_environment: bool,
 }
 
@@ -49,12 +51,14 @@ impl CommandLine {
         let class_path = words.iter().skip_while(|word| !matches!(word.as_str(), "-cp" | "-classpath")).nth(1).cloned();
         let monitoring_options =
             words.iter().take(first_argument).filter(|word| has_monitoring(word)).cloned().collect();
-        let mut line = CommandLine { is_java, login_options, monitoring_options, class_path, ..CommandLine::default() };
+        let log_files_dir = words.iter().rev().find_map(|it| it.strip_prefix("-Dkafka.logs.dir=")).map(str::to_owned);
+        let mut line = CommandLine { is_java, login_options, monitoring_options, class_path, log_files_dir, ..CommandLine::default() };
         let mut arguments = words.iter().skip(first_argument).map(String::as_str);
         while let Some(word) = arguments.next() {
             let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };
             match setting.map(|setting| setting.split_once('=').unwrap_or((setting, ""))) {
                 Some((key, value)) => _ = line.overrides.insert(key.to_owned(), value.to_owned()),
+                None if word == "--log-files-dir" => line.log_files_dir = arguments.next().map(str::to_owned),
                 None if OPTIONS_WITH_VALUE.contains(&word) => _ = arguments.next(),
                 None if word.starts_with('-') => line.reads_environment |= word == "--from-environment",
                 None => _ = line.file.get_or_insert(word.into()),
@@ -156,6 +160,10 @@ impl NodeProcess {
         let variables = variables.split('\0').filter_map(|entry| entry.split_once('='));
         let mut environment: BTreeMap<String, String> =
             variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        if let Some(dir) = &line.log_files_dir {
+            // Kedge continues these files, because log shippers and audit pipelines read them.
+            environment.entry("KEDGE_LOG_FILES_DIR".to_owned()).or_insert_with(|| dir.clone());
+        }
         for option in &line.login_options {
             let options = environment.entry("KAFKA_OPTS".to_owned()).or_default();
             if !options.contains(option) {
@@ -204,6 +212,14 @@ mod tests {
             let parsed = parse(line).unwrap();
             assert_eq!(parsed.file, Some("s.properties".into()), "{line}");
             assert_eq!(format!("{:?}", parsed.overrides), r#"{"a": "1", "b": "x=y"}"#);
+        }
+    }
+
+    #[test]
+    fn the_directory_of_the_log_files_is_found_in_both_programs() {
+        for line in ["java -Dkafka.logs.dir=/a -Dkafka.logs.dir=/b kafka.Kafka s", "kedge server --log-files-dir /b s"]
+        {
+            assert_eq!(parse(line).unwrap().log_files_dir.as_deref(), Some("/b"), "{line}");
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use kedge_real_parts::{JavaTool, TestSite, eventually, skipped};
 
 mod load_tools;
+mod logs;
 mod package;
 pub(crate) mod tree;
 
@@ -307,7 +308,9 @@ fn queries(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     for ((script, class), line) in always.into_iter().chain(rest.into_iter().filter(|_| is_long())) {
         let args: Vec<&str> = ["--bootstrap-server", &bootstrap].into_iter().chain(line.split_whitespace()).collect();
         let (code, ours, _) = tree.run(script, &args, "");
-        let java = tree::outcome(JavaTool::new(site, class).args(args));
+        let mut java = tree::outcome(JavaTool::new(site, class).args(args));
+        // Kedge's tools know version 1 of ListConfigResources, and those of Kafka 3.9 do not.
+        java.1 = java.1.replace("(74): 0 to 1 [usable: 0]", "(74): 0 to 1 [usable: 1]");
         differences.note(&format!("{script} {line}"), &(code, ours), &java);
     }
     let cluster = tree.run("kafka-cluster.sh", &["cluster-id", "--bootstrap-server", &bootstrap], "");

@@ -227,7 +227,7 @@ fn no_secret_is_printed() {
     let zookeeper =
         ZooKeeperEnsemble::start_with_logins(&site, ZooKeeperVersion::V3_9_5, jaas, &Properties::new()).unwrap();
     plant_in_the_tree(&site, &zookeeper);
-    site.set_variable("KEDGE_LOG", "trace");
+    site.set_variable("KEDGE_LOG", "trace,kafka.request.logger=trace,zookeeper_async=trace");
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 2, n_brokers: 1 };
     let mut subject = ClusterBuilder::new(&site, Route::Separate, shape)
         .zookeeper(zookeeper)

@@ -62,6 +62,10 @@ impl Tree {
         format!("localhost:{}", self.ports.0)
     }
 
+    pub(crate) fn bootstrap_controller(&self) -> String {
+        format!("localhost:{}", self.ports.1)
+    }
+
     /// The stock file of a combined node with its ports and its directory edited.
     pub(crate) fn combined_node(&self, node_id: i32) -> String {
         let file = self.path("config/kraft/server.properties");

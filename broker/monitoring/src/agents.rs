@@ -4,7 +4,7 @@
 
 use std::{
     io,
-    net::{Ipv6Addr, SocketAddr, ToSocketAddrs},
+    net::{SocketAddr, ToSocketAddrs},
     path::Path,
     sync::Arc,
 };
@@ -68,6 +68,18 @@ impl Jvm<'_> {
     pub(crate) fn property(self, name: &str) -> Option<String> {
         JVM_VARIABLES.into_iter().find_map(|variable| jvm_property(&self.variable(variable)?, name))
     }
+
+    /// The address on which it would listen. For a JVM, `0.0.0.0` normally includes IPv6, and a name prefers IPv4.
+    pub(crate) fn resolve(self, host: &str, port: u16) -> Result<SocketAddr, AgentError> {
+        let is_ipv4_only = self.property("java.net.preferIPv4Stack").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        let host = match host {
+            "*" | "0.0.0.0" if is_ipv4_only => "0.0.0.0",
+            "*" | "0.0.0.0" => "::",
+            host => host.trim_matches(['[', ']']),
+        };
+        let addresses = (host, port).to_socket_addrs().into_iter().flatten();
+        addresses.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| AgentError::Host(host.to_owned()))
+    }
 }
 
 /// The endpoints in place of a node's agents.
@@ -110,18 +122,26 @@ impl Agents {
         admin_port: Option<u16>,
         registry: &Arc<Registry>,
     ) -> Result<(), AgentError> {
-        let (address, file) = exporter::parse_arguments(&agent.arguments)?;
+        let (address, file) = exporter::parse_arguments(&agent.arguments, jvm)?;
         let is_on_admin_port = admin_port == Some(address.port());
-        let text = read_file(file)?;
-        let source = exporter::Source { agent, file, text: &text };
-        match Exporter::load(source, jvm, is_on_admin_port, registry.clone(), &mut self.warnings) {
+        let text = read_file(file);
+        let may_require_protection = match &text {
+            Ok(text) => exporter::may_require_protection(text),
+            Err(_) => !matches!(std::fs::exists(file), Ok(false)),
+        };
+        let loaded = text.and_then(|text| {
+            let source = exporter::Source { agent, file, text: &text };
+            Exporter::load(source, jvm, is_on_admin_port, registry.clone(), &mut self.warnings)
+                .map_err(|error| error.in_file(file))
+        });
+        match loaded {
             Ok((exporter, protection)) => self.add(exporter::NAME, address, protection, exporter),
             Err(error) => {
                 // The admin port would otherwise serve the metrics there without the protection that the file may ask for.
-                if is_on_admin_port && exporter::may_require_protection(&text) {
+                if is_on_admin_port && may_require_protection {
                     self.add(exporter::NAME, address, Protection::default(), Unavailable { path: "/metrics" })?;
                 }
-                Err(error.in_file(file))
+                Err(error)
             }
         }
     }
@@ -133,9 +153,9 @@ impl Agents {
         registry: &Arc<Registry>,
         clock: &SharedClock,
     ) -> Result<(), AgentError> {
-        let options = jolokia::Options::read(&agent.arguments, jvm)?;
+        let options = jolokia::Options::read(agent, jvm)?;
         let service = Jolokia::new(agent, &options, registry.clone(), clock.clone());
-        self.add(jolokia::NAME, options.address()?, options.protection()?, service)
+        self.add(jolokia::NAME, options.address(jvm)?, options.protection()?, service)
     }
 
     fn add(
@@ -159,15 +179,6 @@ pub fn check_environment() -> Vec<String> {
     Agents::load(|name| std::env::var(name).ok(), None, &Arc::default(), &clock).warnings
 }
 
-/// The address on which a JVM would listen. For it, `0.0.0.0` includes IPv6, and a name prefers IPv4.
-pub(crate) fn resolve(host: &str, port: u16) -> Result<SocketAddr, AgentError> {
-    if ["*", "0.0.0.0"].contains(&host) {
-        return Ok((Ipv6Addr::UNSPECIFIED, port).into());
-    }
-    let addresses = (host.trim_matches(['[', ']']), port).to_socket_addrs();
-    addresses.into_iter().flatten().min_by_key(SocketAddr::is_ipv6).ok_or_else(|| AgentError::Host(host.to_owned()))
-}
-
 pub(crate) fn read_file(file: &str) -> Result<String, AgentError> {
     let read = std::fs::metadata(file).and_then(|metadata| match metadata.len() {
         _ if !metadata.is_file() => Err(io::Error::other("it is not a regular file")),
@@ -175,6 +186,12 @@ pub(crate) fn read_file(file: &str) -> Result<String, AgentError> {
         _ => Err(io::Error::other("it is larger than 1 MiB")),
     });
     read.map_err(|source| AgentError::Unreadable { file: file.to_owned(), source })
+}
+
+/// Whether a JAR file has an entry whose name contains `name`. A JAR stores its names uncompressed, and lists them at its end.
+pub(crate) fn jar_lists(jar: &Path, name: &str) -> bool {
+    let contains_name = |bytes: Vec<u8>| bytes.windows(name.len()).rev().any(|window| window == name.as_bytes());
+    jar.is_file() && std::fs::read(jar).is_ok_and(contains_name)
 }
 
 /// The major and minor version in the name of an agent's JAR file, or of the file that it links to.

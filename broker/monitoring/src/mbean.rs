@@ -94,13 +94,16 @@ impl MBeans {
     }
 
     fn rates<'a>(&self, meter: &MeterReading) -> impl Iterator<Item = (&'static str, Value<'a>)> {
-        let (event_type, unit, units_per_second) = match self.kind {
-            Kind::TimeMeter(event_type) => (event_type, "NANOSECONDS", 1e9),
-            Kind::Meter(event_type) => (event_type, "SECONDS", 1.0),
-            _ => ("calls", "SECONDS", 1.0),
+        let (event_type, unit) = match self.kind {
+            Kind::TimeMeter(event_type) => (event_type, "NANOSECONDS"),
+            Kind::Meter(event_type) => (event_type, "SECONDS"),
+            _ => ("calls", "SECONDS"),
         };
+        let is_fraction = matches!(self.kind, Kind::TimeMeter(_));
+        // A late tick covers more than its share of the time.
+        let in_unit = move |per_second: f64| if is_fraction { (per_second / 1e9).min(1.0) } else { per_second };
         let rates = [("MeanRate", meter.mean_rate)].into_iter().chain(MOVING_RATES.into_iter().zip(meter.moving_rates));
-        let rates = rates.map(move |(name, rate)| (name, Value::Double(rate / units_per_second)));
+        let rates = rates.map(move |(name, rate)| (name, Value::Double(in_unit(rate))));
         rates.chain([("EventType", Value::Text(event_type)), ("RateUnit", Value::Text(unit))])
     }
 }
@@ -113,6 +116,20 @@ fn distribution<'a>(histogram: &HistogramReading) -> impl Iterator<Item = (&'sta
     let HistogramReading { min, max, mean, standard_deviation, percentiles, .. } = *histogram;
     let values = [("Min", min), ("Max", max), ("Mean", mean), ("StdDev", standard_deviation)];
     values.into_iter().chain(PERCENTILES.into_iter().zip(percentiles)).map(|(name, value)| (name, Value::Double(value)))
+}
+
+/// `OneMinuteRate` becomes `one_minute_rate`.
+pub(crate) fn snake_case(name: &str) -> String {
+    let mut snake = String::new();
+    let mut is_in_word = false;
+    for c in name.chars() {
+        if is_in_word && c.is_ascii_uppercase() {
+            snake.push('_');
+        }
+        snake.push(c.to_ascii_lowercase());
+        is_in_word = !c.is_ascii_uppercase() && c != '_';
+    }
+    snake
 }
 
 #[cfg(test)]

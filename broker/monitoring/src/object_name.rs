@@ -60,7 +60,7 @@ pub(crate) fn quoted_if_needed(value: &str) -> Cow<'_, str> {
 /// Why a text is no object name.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MalformedName {
-    #[error("{0:?} is not an object name of the form domain:key=value,...")]
+    #[error("{0:?} is not an object name of the form domain:key=value")]
     Syntax(String),
     #[error("an object name is longer than {PATTERN_BYTES_MAX} bytes")]
     TooLong,

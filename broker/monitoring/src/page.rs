@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use kedge_metrics::{HistogramReading, Instrument, MeterReading};
+use kedge_metrics::{HistogramReading, Instrument, MeterReading, TICK};
+use kedge_net::blocking::elsewhere;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, interval_at},
+};
 
 use crate::{Family, prometheus};
 
@@ -176,10 +181,24 @@ impl Registry {
         self.of_instruments.push(Box::new(collector));
     }
 
-    /// Ticks every instrument. Call it every [`kedge_metrics::TICK`].
-    pub fn tick(&self) {
-        let mut page = Page { is_tick: true, ..Page::default() };
-        self.of_instruments.iter().for_each(|collector| collector(&mut page));
+    /// Ticks every instrument, counting from `began`, until the result is dropped. Each collector has its own task, so one that
+    /// waits for a disk does not hold up the others.
+    pub fn start_ticks(self: &Arc<Self>, began: Instant) -> JoinSet<()> {
+        (0..self.of_instruments.len()).map(|index| self.clone().tick_forever(index, began)).collect()
+    }
+
+    async fn tick_forever(self: Arc<Self>, collector_index: usize, began: Instant) {
+        // The instruments count ticks instead of reading a clock, so the interval has to make up for those that it misses.
+        let mut ticks = interval_at(began + TICK, TICK);
+        loop {
+            ticks.tick().await;
+            let registry = self.clone();
+            elsewhere(move || registry.tick(collector_index)).await.expect("a collector does not panic");
+        }
+    }
+
+    pub(crate) fn tick(&self, collector_index: usize) {
+        self.of_instruments[collector_index](&mut Page { is_tick: true, ..Page::default() });
     }
 
     /// All metrics.

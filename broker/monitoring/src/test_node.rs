@@ -50,6 +50,6 @@ pub(crate) fn registry() -> Arc<Registry> {
         page.with_mbeans_if(false, |page| page.measure(&BYTES, &["unused"], &meters[2]));
         page.measure(&TIMES, &["Produce"], &times);
     });
-    registry.tick();
+    registry.tick(0);
     Arc::new(registry)
 }

@@ -45,7 +45,7 @@ use crate::{
     progress::{Later, Progress},
     quotas::Payer,
     request_log::LogEntry,
-    request_metrics::{Buffer, Connected, ListenerMetrics, Phase, RequestTimer, SentBytes},
+    request_metrics::{Connected, ConnectionTask, ListenerMetrics, Phase, RequestTimer, SentBytes},
     wrong_node::WrongNodeDetector,
 };
 
@@ -91,6 +91,28 @@ enum Response {
     Waiting(Later<Handled>),
 }
 
+/// The reply of a request, if it has one. Otherwise the request is over, and is recorded.
+fn reply_to_send(handled: Handled, mut timer: RequestTimer) -> Result<Option<(Reply, RequestTimer)>, Ended> {
+    match handled {
+        Handled::Reply(mut reply) => {
+            timer.sending(&mut reply);
+            Ok(Some((reply, timer)))
+        }
+        Handled::Nothing => {
+            timer.finish(SentBytes::default());
+            Ok(None)
+        }
+        Handled::Close(reason) => {
+            timer.closed();
+            Err(Ended::Refused(reason))
+        }
+        Handled::Failed(reason, errors) => {
+            timer.failed(errors);
+            Err(Ended::Refused(reason))
+        }
+    }
+}
+
 pub(super) struct Connection {
     pub(super) stream: Stream,
     pub(super) peer: SocketAddr,
@@ -110,8 +132,7 @@ pub(super) struct Connection {
     pub(super) read_ahead: BytesMut,
     pub(super) pipeline: Pipeline,
     pub(super) counted: Connected,
-    /// Takes the measurements of its requests.
-    pub(super) samples: Arc<Buffer>,
+    pub(super) task: Arc<ConnectionTask>,
 }
 
 impl Connection {
@@ -142,7 +163,7 @@ impl Connection {
 
     /// Serves requests until one side ends it.
     pub(super) async fn serve(mut self) -> Ended {
-        let ended = self.serve_requests().await;
+        let ended = self.task.clone().run(pin!(self.serve_requests())).await;
         // These requests have taken effect. A client that is not told so would send them again.
         let _ = self.drain_pipeline().await;
         if matches!(self.stream, Stream::Tls(_) | Stream::KernelTls(_)) {
@@ -213,15 +234,15 @@ impl Connection {
         let rest = self.payer.take_rest();
         let throttled_from = (!rest.is_zero()).then(Instant::now);
         match response {
-            Response::Ready(Handled::Nothing) => timer.finish(SentBytes::default()),
-            Response::Ready(Handled::Close(reason)) => {
-                timer.closed();
-                return Err(Ended::Refused(reason));
-            }
-            Response::Ready(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, timer).await?,
-            Response::Ready(reply) => {
+            Response::Ready(reply @ Handled::Reply(_)) if !self.pipeline.is_empty() => {
                 timer.enter(Phase::ResponseQueue);
                 self.pipeline.push(Box::pin(ready(reply)), size_bytes, partitions, timer);
+            }
+            Response::Ready(handled) => {
+                timer.throttled_for(rest);
+                if let Some((reply, timer)) = reply_to_send(handled, timer)? {
+                    self.send_reply(reply, timer).await?;
+                }
             }
             Response::Waiting(later) => {
                 timer.enter(Phase::Remote);
@@ -239,8 +260,7 @@ impl Connection {
         self.wait_for_room_in_pipeline().await.map(|()| is_elsewhere)
     }
 
-    async fn send_reply(&mut self, mut reply: Reply, mut timer: RequestTimer) -> Result<(), Ended> {
-        timer.sending(&mut reply);
+    async fn send_reply(&mut self, reply: Reply, timer: RequestTimer) -> Result<(), Ended> {
         let is_large = |part: &Part| matches!(part, Part::File(range) if range.size_bytes >= KERNEL_TLS_FROM_BYTES);
         if let Some(tls) = &self.shared.tls
             && reply.parts.iter().any(is_large)
@@ -327,8 +347,7 @@ impl Connection {
         let is_unknown =
             api_key == ApiKey::API_VERSIONS && !(0..=ApiVersionsRequest::MAX_VERSION).contains(&api_version);
         let counted_version = if is_unknown { 0 } else { api_version };
-        let mut timer =
-            RequestTimer::start(self.samples.clone(), api_key, counted_version, input.remaining(), log_entry);
+        let mut timer = RequestTimer::start(self.task.clone(), api_key, counted_version, input.remaining(), log_entry);
         let mut progress =
             self.beside_pipeline(timer.step(Phase::Remote, pin!(shared.apis.begin(context, input)))).await?;
         let mut partitions = Vec::new();

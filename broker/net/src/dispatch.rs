@@ -58,6 +58,8 @@ pub enum Answer<R> {
     Nothing,
     /// The connection is closed; the reason goes to the log.
     Close(String),
+    /// Like `Close`, for a request without a response that has failed. The error codes are counted.
+    Failed(String, ErrorCounts),
 }
 
 impl<R> From<R> for Answer<R> {
@@ -75,6 +77,8 @@ pub enum Handled {
     Nothing,
     /// Close the connection; nothing is sent. Kafka does this for what it cannot parse or does not serve.
     Close(String),
+    /// See [`Answer::Failed`].
+    Failed(String, ErrorCounts),
 }
 
 type Handler = Box<dyn Fn(RequestContext, Decoder) -> Later<Progress<Handled>> + Send + Sync>;
@@ -508,6 +512,7 @@ where
             return Handled::Nothing;
         }
         Answer::Close(reason) => return Handled::Close(reason),
+        Answer::Failed(reason, errors) => return Handled::Failed(reason, errors),
     };
     settle(body.throttle_time_ms());
     let mut out = Encoder::new();

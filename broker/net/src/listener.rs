@@ -379,7 +379,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     principal,
                     session: None,
                     counted,
-                    samples: shared.requests.next_buffer(),
+                    task: shared.requests.new_task(),
                     shared,
                     shutdown,
                     last_request_ms,

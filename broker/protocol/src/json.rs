@@ -77,22 +77,14 @@ impl Reader<'_> {
                 *value = Some(self.field(field, input)?);
             }
         }
-        let tags_count = if self.is_flexible() { input.uvarint() } else { 0 };
+        let tags_count = if self.is_flexible() { input.tag_count() } else { 0 };
         for _ in 0..tags_count {
-            let tag = input.uvarint();
-            let size_bytes = input.uvarint();
+            let (tag, end) = input.tag();
             input.check()?;
             let known = |field: &Field| field.tag == Some(tag) && field.versions.contains(self.version);
             match fields.iter().position(known) {
                 Some(index) => values[index] = Some(self.field(&fields[index], input)?),
-                // A field of a later version. Its length has not been checked, so it may run past the end.
-                None => {
-                    self.spend(1 + size_bytes as usize)?;
-                    for _ in 0..size_bytes {
-                        input.i8();
-                        input.check()?;
-                    }
-                }
+                None => input.tag_skip(end),
             }
         }
         input.check()?;

@@ -9,9 +9,8 @@ use hyper::{Method, StatusCode, header};
 use kedge_config::AdminListen;
 use kedge_monitoring::{
     PROMETHEUS_CONTENT_TYPE, Registry,
-    http::{self, Endpoint, Protection, Request, Response, RunningPort, Service, text, typed},
+    http::{self, Endpoint, Protection, Request, Response, RunningPort, Service, blocking, text, typed},
 };
-use kedge_net::blocking::may_block;
 use kedge_report::dashboard::CONTENT_SECURITY_POLICY;
 use tokio::sync::{Notify, watch};
 use tracing::{info, warn};
@@ -101,30 +100,34 @@ impl fmt::Debug for Admin {
 /// The admin port cannot be opened. It is only a warning if its default address is in use, because several nodes may share a host.
 pub fn start(admin: Option<Admin>, agents: Vec<Endpoint>) -> io::Result<Vec<RunningPort>> {
     let is_explicit = admin.as_ref().is_some_and(|admin| admin.listen.explicit);
-    let mut admin = admin.map(|admin| Endpoint {
+    let admin = admin.map(|admin| Endpoint {
         name: "admin",
         address: admin.listen.address,
         protection: Protection::default(),
         service: Arc::new(admin),
     });
+    // The endpoints of the admin port, until an agent's port has taken them.
+    let mut on_admin_port = Vec::from_iter(admin);
     let mut ports = Vec::new();
     for agent in agents {
         let Endpoint { name, address, .. } = agent;
-        let sharing = admin.take_if(|admin| admin.address.port() == address.port());
-        match http::start([agent].into_iter().chain(sharing.clone()).collect()) {
+        let admin = on_admin_port.pop_if(|admin| admin.address.port() == address.port());
+        match http::start([agent.clone()].into_iter().chain(admin.clone()).collect()) {
             Ok(port) => {
                 info!("listening on {address} in place of the {name} agent");
                 ports.push(port);
             }
             Err(error) => {
                 warn!("the port of the {name} agent is not served: {address} cannot be opened: {error}");
-                admin = admin.or(sharing);
+                // The agent's TLS and password still have to protect its paths.
+                if let Some(admin) = admin {
+                    on_admin_port = vec![Endpoint { address: admin.address, ..agent }, admin];
+                }
             }
         }
     }
-    let Some(admin) = admin else { return Ok(ports) };
-    let address = admin.address;
-    match http::start(vec![admin]) {
+    let Some(address) = on_admin_port.last().map(|admin| admin.address) else { return Ok(ports) };
+    match http::start(on_admin_port) {
         Err(error) if !is_explicit && error.kind() == io::ErrorKind::AddrInUse => warn!(
             "admin port {address} is in use, so this node does not serve /metrics; set kedge.admin.listen to a free \
              address"
@@ -140,27 +143,26 @@ impl Service for Admin {
         true
     }
 
-    async fn answer(&self, request: Request) -> Response {
+    async fn answer(self: Arc<Self>, request: Request) -> Response {
         answer(self, request.method(), request.uri().path()).await
     }
 }
 
-async fn answer(admin: &Admin, method: &Method, path: &str) -> Response {
+async fn answer(admin: Arc<Admin>, method: &Method, path: &str) -> Response {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
     }
     let status = |health: &Health, ready| if health.is_ready { ready } else { StatusCode::SERVICE_UNAVAILABLE };
+    let probe = move |health: Health| text(status(&health, StatusCode::OK), format!("{}\n", health.reason));
     let not_found = || text(StatusCode::NOT_FOUND, "not found\n".to_owned());
     let path = path.trim_end_matches('/');
     let page = ROUTES.iter().find(|(route, _)| *route == path).map(|(_, page)| *page);
     match page {
         Some(Page::Metrics) => {
-            typed(StatusCode::OK, PROMETHEUS_CONTENT_TYPE, may_block(|| admin.registry.page().to_text()))
+            blocking(move || typed(StatusCode::OK, PROMETHEUS_CONTENT_TYPE, admin.registry.page().to_text())).await
         }
-        Some(page @ (Page::Health | Page::Serving)) => {
-            let health = if matches!(page, Page::Health) { (admin.health)() } else { may_block(|| (admin.serving)()) };
-            text(status(&health, StatusCode::OK), format!("{}\n", health.reason))
-        }
+        Some(Page::Health) => probe((admin.health)()),
+        Some(Page::Serving) => blocking(move || probe((admin.serving)())).await,
         // As Strimzi's agent.
         Some(Page::Ready) => text(status(&(admin.health)(), StatusCode::NO_CONTENT), String::new()),
         Some(Page::BrokerState) => {

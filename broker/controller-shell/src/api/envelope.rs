@@ -50,7 +50,7 @@ pub(crate) async fn handle(
             EnvelopeResponse { response_data: Some(response_bytes(reply)), error_code: ErrorCode::NONE.0 }.into()
         }
         Handled::Nothing => refused(ErrorCode::UNKNOWN_SERVER_ERROR),
-        Handled::Close(reason) => {
+        Handled::Close(reason) | Handled::Failed(reason, _) => {
             debug!(reason, "cannot parse a forwarded request");
             refused(ErrorCode::UNSUPPORTED_VERSION)
         }

@@ -32,6 +32,7 @@ fn load(agent: &str, contents: &str, admin_port: Option<u16>) -> Loaded {
         format!("-javaagent:{agent}").replace("STORES", STORES).replace("FILE", file.path().to_str().unwrap());
     let variable = |name: &str| match name {
         "KAFKA_OPTS" => Some(options.clone()),
+        "CLASSPATH" => Some(file.path().display().to_string()),
         "SECRET" => Some("tiger12".to_owned()),
         _ => None,
     };
@@ -82,8 +83,8 @@ async fn status(port: &RunningPort, client: Client, path: &str, credentials: &st
 async fn nothing_is_served_without_the_configured_tls_and_password() {
     let exporter = serve(EXPORTER, &format!("httpServer: {{{TLS}, {USER}}}"));
     let jolokia = serve(
-        "jolokia.jar=port=0,config=FILE -Djolokia.user=monitor",
-        "password=${env:SECRET}\nprotocol=https\nserverCert=STORES/a.crt\nserverKey=STORES/a.key\nbacklog=1",
+        "jolokia-2.2.0.jar=port=0,config=FILE -Djolokia.user=monitor -Djolokia.protocol=https",
+        "password=${env:SECRET}\nuser=other\nserverCert=STORES/a.crt\nserverKey=STORES/a.key\nbacklog=1",
     );
     for (port, path) in [(&exporter, "/metrics"), (&exporter, "/"), (&jolokia, "/jolokia/read/*:*")] {
         assert_eq!(status(port, Client::Plain, path, "monitor:tiger12").await, Some(400));
@@ -148,7 +149,9 @@ fn settings_that_cannot_be_applied_give_a_warning_and_no_port() {
         ("jolokia.jar=protocol=https", ""),
         ("jolokia.jar=authMode=jaas", ""),
         ("jolokia.jar=config=FILE", "clientPrincipal.1=CN=a"),
-        ("jolokia.jar -Djolokia.policyLocation=file:/policy.xml", ""),
+        ("jolokia-2.6.0.jar -Djolokia.policyLocation=file:/policy.xml", ""),
+        ("jolokia.jar -Djolokia.protocol=https", ""),
+        ("jolokia.jar", "a JAR on the class path with jolokia-access.xml"),
     ] {
         let Loaded { agents, file } = load(agent, contents, None);
         assert!(agents.endpoints.is_empty() && agents.warnings.len() == 1, "{agents:?}");
@@ -166,7 +169,7 @@ impl Service for AdminPages {
         true
     }
 
-    async fn answer(&self, _request: Request) -> Response {
+    async fn answer(self: Arc<Self>, _request: Request) -> Response {
         http::text(hyper::StatusCode::ACCEPTED, "")
     }
 }
@@ -198,6 +201,8 @@ async fn on_the_admin_port_each_endpoint_keeps_its_address_and_protection() {
     assert_eq!(status(&port, Client::Plain, "/ui", "").await, Some(404));
     let port = share_admin_port("127.0.0.1:0", &format!("httpServer: {{{USER}}}\nrules: ["));
     assert_eq!(status(&port, Client::Plain, "/metrics", "").await, Some(503));
+    let unreadable = share_admin_port("127.0.0.1:0", &"#".repeat(2 << 20));
+    assert_eq!(status(&unreadable, Client::Plain, "/metrics", "").await, Some(503));
     let port = share_admin_port("127.0.0.1:0", "rules: [");
     assert_eq!(status(&port, Client::Plain, "/metrics", "").await, Some(202));
 }

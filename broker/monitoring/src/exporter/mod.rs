@@ -12,7 +12,7 @@ mod scrape;
 mod tests;
 mod yaml;
 
-use std::{io::Write as _, net::SocketAddr, sync::Arc};
+use std::{io::Write as _, net::SocketAddr, path::Path, sync::Arc};
 
 use async_trait::async_trait;
 use flate2::{Compression, write::GzEncoder};
@@ -21,7 +21,6 @@ use hyper::{
     header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue},
 };
 use kedge_config::java_agents::JavaAgent;
-use kedge_net::blocking::may_block;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -29,8 +28,8 @@ use tracing::{info, warn};
 use self::{output::Naming, rules::Rules, scrape::Scraper, yaml::Document};
 use crate::{
     Registry,
-    agents::{AgentError, Jvm, read_file, resolve, version_of},
-    http::{Protection, Request, Response, Service, query_values, text, typed},
+    agents::{AgentError, Jvm, jar_lists, read_file, version_of},
+    http::{Protection, Request, Response, Service, blocking, query_values, text, typed},
     prometheus::{self, write_header, write_sample},
 };
 
@@ -40,7 +39,7 @@ const HEALTH_PATH: &str = "/-/healthy";
 const IGNORED_KEYS: [&str; 2] = ["metricCustomizers", "openTelemetry"];
 
 /// The address and the file in `[HOST:]PORT:FILE`.
-pub(crate) fn parse_arguments(arguments: &str) -> Result<(SocketAddr, &str), AgentError> {
+pub(crate) fn parse_arguments<'a>(arguments: &'a str, jvm: Jvm<'_>) -> Result<(SocketAddr, &'a str), AgentError> {
     fn port_and_file(text: &str) -> Option<(u16, &str)> {
         let (port, file) = text.split_once(':')?;
         Some((port.parse().ok()?, file))
@@ -51,7 +50,7 @@ pub(crate) fn parse_arguments(arguments: &str) -> Result<(SocketAddr, &str), Age
     };
     let parsed = with_host().or_else(|| Some(("0.0.0.0", port_and_file(arguments)?)));
     let (host, (port, file)) = parsed.ok_or(AgentError::Arguments("[HOST:]PORT:FILE"))?;
-    Ok((resolve(host, port)?, file))
+    Ok((jvm.resolve(host, port)?, file))
 }
 
 /// Whether a file may ask for TLS or a password. It need not be valid YAML.
@@ -152,6 +151,20 @@ impl Exporter {
         }
     }
 
+    fn respond(&self, request: &Request) -> Response {
+        if request.uri().path() == HEALTH_PATH {
+            return text(StatusCode::OK, "Exporter is healthy.\n");
+        }
+        let body = self.scrape(&query_values(request, "name[]"));
+        let encodings = request.headers().get(ACCEPT_ENCODING).and_then(|header| header.to_str().ok());
+        if !encodings.unwrap_or_default().split(',').any(|encoding| encoding.trim() == "gzip") {
+            return typed(StatusCode::OK, prometheus::CONTENT_TYPE, body);
+        }
+        let mut response = typed(StatusCode::OK, prometheus::CONTENT_TYPE, gzip(&body));
+        response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        response
+    }
+
     /// The metrics with these names, or all if there are none.
     fn scrape(&self, names: &[String]) -> String {
         let mut state = self.state.lock();
@@ -184,11 +197,8 @@ fn naming_of(agent: &JavaAgent) -> Option<Naming> {
     if let Some((major, _)) = version_of(agent) {
         return Some(if major == 0 { Naming::Version0 } else { Naming::Version1 });
     }
-    std::fs::metadata(&agent.jar).ok().filter(std::fs::Metadata::is_file)?;
-    let jar = std::fs::read(&agent.jar).ok()?;
     let packages = [("io/prometheus/metrics/", Naming::Version1), ("io/prometheus/client/", Naming::Version0)];
-    let lists = |package: &str| jar.windows(package.len()).rev().any(|bytes| bytes == package.as_bytes());
-    packages.into_iter().find(|(package, _)| lists(package)).map(|(_, naming)| naming)
+    packages.into_iter().find(|(package, _)| jar_lists(Path::new(&agent.jar), package)).map(|(_, naming)| naming)
 }
 
 #[async_trait]
@@ -200,18 +210,8 @@ impl Service for Exporter {
             || self.metrics_path.as_ref().is_some_and(|own| own.trim_end_matches('/') == path)
     }
 
-    async fn answer(&self, request: Request) -> Response {
-        if request.uri().path() == HEALTH_PATH {
-            return text(StatusCode::OK, "Exporter is healthy.\n");
-        }
-        let body = may_block(|| self.scrape(&query_values(&request, "name[]")));
-        let encodings = request.headers().get(ACCEPT_ENCODING).and_then(|header| header.to_str().ok());
-        if !encodings.unwrap_or_default().split(',').any(|encoding| encoding.trim() == "gzip") {
-            return typed(StatusCode::OK, prometheus::CONTENT_TYPE, body);
-        }
-        let mut response = typed(StatusCode::OK, prometheus::CONTENT_TYPE, may_block(|| gzip(&body)));
-        response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-        response
+    async fn answer(self: Arc<Self>, request: Request) -> Response {
+        blocking(move || self.respond(&request)).await
     }
 }
 

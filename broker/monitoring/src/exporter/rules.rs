@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     agents::AgentError,
+    mbean::snake_case,
     object_name::{ObjectName, Pattern},
     prometheus::label_text,
 };
@@ -250,18 +251,4 @@ fn safe_name(name: &str, is_lowercase: bool) -> String {
         }
     }
     safe
-}
-
-/// `OneMinuteRate` becomes `one_minute_rate`.
-fn snake_case(name: &str) -> String {
-    let mut snake = String::new();
-    let mut is_in_word = false;
-    for c in name.chars() {
-        if is_in_word && c.is_ascii_uppercase() {
-            snake.push('_');
-        }
-        snake.push(c.to_ascii_lowercase());
-        is_in_word = !c.is_ascii_uppercase() && c != '_';
-    }
-    snake
 }

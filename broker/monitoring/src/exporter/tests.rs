@@ -113,7 +113,13 @@ fn arguments_have_an_optional_host() {
     for (arguments, address) in
         [("7071:a.yml", "[::]:7071"), ("127.0.0.1:7071:a.yml", "127.0.0.1:7071"), ("[::1]:1:a.yml", "[::1]:1")]
     {
-        assert_eq!(parse_arguments(arguments).unwrap(), (address.parse().unwrap(), "a.yml"));
+        assert_eq!(parse_arguments(arguments, Jvm(&|_| None)).unwrap(), (address.parse().unwrap(), "a.yml"));
     }
-    assert!(["", "a.yml", "7071", "70710:a.yml"].into_iter().all(|arguments| parse_arguments(arguments).is_err()));
+    let ipv4_only = Jvm(&|_| Some("-Djava.net.preferIPv4Stack=true".to_owned()));
+    assert_eq!(parse_arguments("7071:a.yml", ipv4_only).unwrap().0.to_string(), "0.0.0.0:7071");
+    assert!(
+        ["", "a.yml", "7071", "70710:a.yml"]
+            .into_iter()
+            .all(|arguments| parse_arguments(arguments, Jvm(&|_| None)).is_err())
+    );
 }

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{StatusCode, header};
+use kedge_net::blocking::elsewhere;
 use kedge_security::{
     ListenerKeys, Secret,
     tls::{ServerTls, TlsError},
@@ -29,7 +30,7 @@ pub trait Service: Send + Sync {
     fn has_path(&self, path: &str) -> bool;
 
     /// Answers a request for such a path.
-    async fn answer(&self, request: Request) -> Response;
+    async fn answer(self: Arc<Self>, request: Request) -> Response;
 }
 
 /// A service, where it is offered, and to whom.
@@ -68,7 +69,10 @@ pub(crate) struct Tls {
 impl Tls {
     /// From those of Kafka's `ssl.*` keys that have a value.
     pub(crate) fn new(keys: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Result<Tls, TlsError> {
-        let keys = keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), Secret::new(value?))));
+        // Unlike Kafka's listeners, the agents accept a renewed certificate with other names.
+        let renewal = ["ssl.allow.dn.changes", "ssl.allow.san.changes"].map(|key| (key, Some("true".to_owned())));
+        let keys =
+            keys.into_iter().chain(renewal).filter_map(|(key, value)| Some((key.to_owned(), Secret::new(value?))));
         let keys = ListenerKeys::of_client(keys.collect());
         Ok(Tls { server: ServerTls::new(&keys, false, false)?, keys })
     }
@@ -85,9 +89,15 @@ impl Service for Unavailable {
         path == self.path
     }
 
-    async fn answer(&self, _request: Request) -> Response {
+    async fn answer(self: Arc<Self>, _request: Request) -> Response {
         text(StatusCode::SERVICE_UNAVAILABLE, "the agent's settings cannot be applied; see the node's log\n")
     }
+}
+
+/// Makes a response on a thread for blocking work. The connection's own task must not block: if the node stopped meanwhile, the
+/// task would go on to poll a timer of a runtime that has shut down, which panics.
+pub async fn blocking(respond: impl FnOnce() -> Response + Send + 'static) -> Response {
+    elsewhere(respond).await.unwrap_or_else(|_| text(StatusCode::INTERNAL_SERVER_ERROR, "internal error\n"))
 }
 
 /// A response in plain text.

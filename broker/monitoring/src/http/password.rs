@@ -8,7 +8,6 @@ use aws_lc_rs::{
     pbkdf2,
 };
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use kedge_net::blocking::may_block;
 use parking_lot::Mutex;
 
 /// How a password is stored.
@@ -65,7 +64,7 @@ impl BasicAuthentication {
         BasicAuthentication { user, password: Mutex::new(password), accepted: OnceLock::new() }
     }
 
-    /// Whether this value of the `Authorization` header has the user and the password.
+    /// Whether this value of the `Authorization` header has the user and the password. It can block for seconds.
     pub(super) fn accepts(&self, header: &str) -> bool {
         let encoded = header.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"));
         let Some(Ok(credentials)) = encoded.map(|(_, encoded)| BASE64_STANDARD.decode(encoded.trim())) else {
@@ -76,8 +75,8 @@ impl BasicAuthentication {
             return are_equal(offered, accepted);
         }
         let Some(colon) = credentials.iter().position(|byte| *byte == b':') else { return false };
-        let is_accepted = may_block(|| self.password.lock().matches(&credentials[colon + 1..]))
-            && are_equal(&credentials[..colon], &self.user);
+        let is_accepted =
+            self.password.lock().matches(&credentials[colon + 1..]) && are_equal(&credentials[..colon], &self.user);
         if is_accepted {
             self.accepted.get_or_init(|| offered);
         }

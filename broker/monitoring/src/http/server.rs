@@ -7,6 +7,7 @@ use std::{
     convert::Infallible,
     io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::Arc,
     time::Duration,
 };
 
@@ -19,10 +20,11 @@ use hyper::{
     service::service_fn,
 };
 use hyper_util::rt::{TokioIo, TokioTimer};
-use kedge_net::blocking::may_block;
+use kedge_net::blocking::elsewhere;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpSocket, TcpStream},
+    sync::Semaphore,
     task::JoinSet,
     time::{sleep, timeout},
 };
@@ -32,6 +34,8 @@ use super::{Endpoint, Request, Response, Tls, text};
 
 /// Connections at once. Probes and a few scrapers need no more.
 const CONNECTIONS_MAX: usize = 32;
+/// How many of them may be at an address that only one of two endpoints has. The rest stays free for probes on loopback.
+const UNSHARED_CONNECTIONS_MAX: usize = 24;
 const BACKLOG: u32 = 1024;
 const HEAD_BYTES_MAX: usize = 8 * 1024;
 const HEADERS_MAX: usize = 32;
@@ -104,7 +108,8 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 async fn reload_stores(name: &'static str, tls: Tls) {
     loop {
         sleep(TLS_RELOAD_INTERVAL).await;
-        if let Err(error) = may_block(|| tls.server.renew(&tls.keys)) {
+        let Tls { server, keys } = tls.clone();
+        if let Ok(Err(error)) = elsewhere(move || server.renew(&keys)).await {
             warn!("the {name} port keeps its current certificate: {}", error.problem);
         }
     }
@@ -112,6 +117,7 @@ async fn reload_stores(name: &'static str, tls: Tls) {
 
 async fn accept(listener: TcpListener, endpoints: Vec<Endpoint>) {
     let mut connections = JoinSet::new();
+    let unshared = Arc::new(Semaphore::new(UNSHARED_CONNECTIONS_MAX));
     loop {
         // Further clients wait in the listen backlog.
         if connections.len() >= CONNECTIONS_MAX {
@@ -119,7 +125,7 @@ async fn accept(listener: TcpListener, endpoints: Vec<Endpoint>) {
         }
         match listener.accept().await {
             Ok((socket, peer)) => {
-                let served = serve_socket(socket, endpoints.clone());
+                let served = serve_socket(socket, endpoints.clone(), unshared.clone());
                 connections.spawn(async move {
                     if let Err(error) = served.await {
                         debug!(%peer, %error, "an HTTP connection ended with an error");
@@ -134,8 +140,10 @@ async fn accept(listener: TcpListener, endpoints: Vec<Endpoint>) {
     }
 }
 
-async fn serve_socket(socket: TcpStream, mut endpoints: Vec<Endpoint>) -> io::Result<()> {
+async fn serve_socket(socket: TcpStream, mut endpoints: Vec<Endpoint>, unshared: Arc<Semaphore>) -> io::Result<()> {
     let local = socket.local_addr()?.ip();
+    let is_unshared = !endpoints.iter().all(|endpoint| covers(endpoint.address, local));
+    let _permit = is_unshared.then(|| unshared.try_acquire()).transpose().map_err(io::Error::other)?;
     endpoints.retain(|endpoint| covers(endpoint.address, local));
     let mut first_byte = [0];
     timeout(READ_TIMEOUT, socket.peek(&mut first_byte)).await??;
@@ -178,7 +186,10 @@ async fn answer(endpoints: &[Endpoint], is_tls: bool, request: hyper::Request<In
         return text(StatusCode::BAD_REQUEST, "this path requires HTTPS\n");
     }
     let credentials = request.headers().get(AUTHORIZATION).and_then(|header| header.to_str().ok());
-    if protection.password.as_ref().is_some_and(|password| !password.accepts(credentials.unwrap_or_default())) {
+    let credentials = credentials.unwrap_or_default().to_owned();
+    if let Some(password) = protection.password.clone()
+        && !matches!(elsewhere(move || password.accepts(&credentials)).await, Ok(true))
+    {
         let mut response = text(StatusCode::UNAUTHORIZED, "this path requires a user name and a password\n");
         response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"kedge\""));
         return response;
@@ -187,5 +198,5 @@ async fn answer(endpoints: &[Endpoint], is_tls: bool, request: hyper::Request<In
     let Ok(Ok(body)) = timeout(READ_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await else {
         return text(StatusCode::BAD_REQUEST, "the request body is incomplete, or larger than 1 MiB\n");
     };
-    service.answer(Request::from_parts(head, body.to_bytes())).await
+    service.clone().answer(Request::from_parts(head, body.to_bytes())).await
 }

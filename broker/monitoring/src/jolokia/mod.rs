@@ -13,9 +13,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use hyper::{Method, StatusCode};
 use kedge_config::java_agents::JavaAgent;
-use kedge_net::{blocking::may_block, clock::SharedClock};
+use kedge_net::clock::SharedClock;
 use parking_lot::Mutex;
-use serde_json::Value;
 
 pub(crate) use self::options::Options;
 use self::{
@@ -25,7 +24,7 @@ use self::{
 use crate::{
     Registry,
     agents::version_of,
-    http::{Request, Response, Service, percent_decoded, query_values, text, typed},
+    http::{Request, Response, Service, blocking, percent_decoded, query_values, text, typed},
     mbean::MBeans,
 };
 
@@ -69,7 +68,7 @@ impl Jolokia {
             MBeans::of(family).is_some_and(|beans| patterns.iter().any(|pattern| pattern.may_match(&beans.template)))
         });
         let mut responder = Responder::new(&page, self.clock.now_ms() / 1000);
-        let responses: Vec<String> = calls.iter().map(|call| Value::to_string(&responder.respond(call))).collect();
+        let responses: Vec<String> = calls.iter().map(|call| responder.respond(call).to_string()).collect();
         Ok(if is_bulk { format!("[{}]", responses.join(",")) } else { responses.concat() })
     }
 }
@@ -80,14 +79,15 @@ impl Service for Jolokia {
         path.strip_prefix(&self.context).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    async fn answer(&self, request: Request) -> Response {
+    async fn answer(self: Arc<Self>, request: Request) -> Response {
         if !matches!(*request.method(), Method::GET | Method::HEAD | Method::POST) {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST\n");
         }
-        match may_block(|| self.respond(&request)) {
+        blocking(move || match self.respond(&request) {
             Ok(json) => typed(StatusCode::OK, "application/json; charset=utf-8", json),
             Err(problem) => text(StatusCode::BAD_REQUEST, format!("{problem}\n")),
-        }
+        })
+        .await
     }
 }
 

@@ -12,8 +12,8 @@ use crate::{
     page::Series,
 };
 
-/// The most attributes that the MBeans of one HTTP request may have together.
-const ATTRIBUTES_MAX: usize = 1_000_000;
+/// The most work for one HTTP request: the MBeans that are compared with a pattern, plus the attributes of those that match.
+const WORK_MAX: usize = 2_000_000;
 
 /// Why a request has failed.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +24,7 @@ enum Failure {
     NoAttribute(String),
     #[error("Kedge answers only read, search, list and version requests for its own MBeans")]
     Forbidden,
-    #[error("the MBeans of one HTTP request may have at most {ATTRIBUTES_MAX} attributes; use narrower patterns")]
+    #[error("one HTTP request may examine at most {WORK_MAX} MBeans and attributes; use fewer or narrower patterns")]
     TooLarge,
 }
 
@@ -46,13 +46,13 @@ type Attributes<'a> = Vec<(&'static str, Value<'a>)>;
 pub(super) struct Responder<'a> {
     families: Vec<(MBeans, &'a [Series])>,
     now_seconds: i64,
-    attributes_left: usize,
+    work_left: usize,
 }
 
 impl<'a> Responder<'a> {
     pub(super) fn new(page: &'a Page, now_seconds: i64) -> Responder<'a> {
         let families = page.families().filter_map(|(family, series)| Some((MBeans::of(family)?, series))).collect();
-        Responder { families, now_seconds, attributes_left: ATTRIBUTES_MAX }
+        Responder { families, now_seconds, work_left: WORK_MAX }
     }
 
     pub(super) fn respond(&mut self, call: &Call) -> Json {
@@ -108,12 +108,12 @@ impl<'a> Responder<'a> {
     fn find(&mut self, pattern: &Pattern, sorts_keys: bool) -> Result<BTreeMap<String, Attributes<'a>>, Failure> {
         let mut found: BTreeMap<String, Attributes<'a>> = BTreeMap::new();
         for (beans, all_series) in self.families.iter().filter(|(beans, _)| pattern.may_match(&beans.template)) {
+            self.work_left = self.work_left.checked_sub(all_series.len()).ok_or(Failure::TooLarge)?;
             for series in all_series.iter().filter(|series| series.has_mbean) {
                 let name = beans.name(&series.labels);
                 if pattern.matches(&name) {
                     let attributes = beans.attributes(&series.reading);
-                    self.attributes_left =
-                        self.attributes_left.checked_sub(attributes.len()).ok_or(Failure::TooLarge)?;
+                    self.work_left = self.work_left.checked_sub(attributes.len()).ok_or(Failure::TooLarge)?;
                     let name = if sorts_keys { name.canonical() } else { name };
                     found.entry(name.to_string()).or_default().extend(attributes);
                 }

@@ -1,13 +1,14 @@
 //! The settings of Jolokia's JVM agent: its arguments, its `config` file, and their equivalents in the environment.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
 
-use kedge_config::Properties;
+use kedge_config::{Properties, java_agents::JavaAgent};
 
 use super::split_escaped;
 use crate::{
-    agents::{AgentError, Jvm, read_file, resolve},
+    agents::{AgentError, Jvm, jar_lists, read_file, version_of},
     http::{BasicAuthentication, PasswordHash, Protection, Tls},
+    mbean::snake_case,
 };
 
 /// The options that Kedge applies.
@@ -20,16 +21,13 @@ const IGNORED: &str = "agentDescription agentId agentType allowDnsReverseLookup 
     keyStoreType lazy logHandlerClass logHandlerName maxCollectionSize maxDepth maxObjects mbeanQualifier mimeType mode \
     multicastBindAddress multicastGroup multicastPort realm secureSocketProtocol serializeException serializeLong \
     serverKeyAlgorithm streaming threadNamePrefix threadNr trustManagerAlgorithm useCertificateReload";
-/// The options about access that Jolokia 2 also takes from `-Djolokia.OPTION`, or from an environment variable.
-const IN_ENVIRONMENT: [(&str, &str); 7] = [
-    ("authClass", "JOLOKIA_AUTH_CLASS"),
-    ("authMatch", "JOLOKIA_AUTH_MATCH"),
-    ("authMode", "JOLOKIA_AUTH_MODE"),
-    ("password", "JOLOKIA_PASSWORD"),
-    ("policyLocation", "JOLOKIA_POLICY_LOCATION"),
-    ("restrictorClass", "JOLOKIA_RESTRICTOR_CLASS"),
-    ("user", "JOLOKIA_USER"),
-];
+/// The options that are known to restrict who may read, and that Kedge does not support.
+const RESTRICTING: &str =
+    "authClass clientPrincipal clientPrincipal.1 extendedClientCheck policyLocation restrictorClass";
+/// From this version on, any option can come from `-Djolokia.optionName` or `JOLOKIA_OPTION_NAME`.
+const FIRST_VERSION_WITH_ENVIRONMENT: (u32, u32) = (2, 2);
+/// The access policy that applies without any option, if it is on the class path.
+const DEFAULT_POLICY: &str = "jolokia-access.xml";
 
 /// The options that Kedge applies, by name. Some are passwords.
 pub(crate) struct Options(BTreeMap<String, String>);
@@ -40,21 +38,22 @@ fn is_in(list: &str, option: &str) -> bool {
 }
 
 impl Options {
-    pub(crate) fn read(arguments: &str, jvm: Jvm<'_>) -> Result<Options, AgentError> {
+    pub(crate) fn read(agent: &JavaAgent, jvm: Jvm<'_>) -> Result<Options, AgentError> {
+        if has_default_policy(agent, jvm) {
+            return Err(AgentError::UnsupportedProtection(format!(
+                "the access policy {DEFAULT_POLICY} on the class path"
+            )));
+        }
         let mut values: BTreeMap<String, String> = BTreeMap::new();
-        for argument in split_escaped(arguments, ',', '\\') {
+        for argument in split_escaped(&agent.arguments, ',', '\\') {
             let (key, value) = argument.split_once('=').ok_or(AgentError::Arguments("KEY=VALUE,KEY=VALUE"))?;
             values.insert(key.to_owned(), value.to_owned());
         }
+        add_from_environment(&mut values, version_of(agent), jvm)?;
         if let Some(file) = values.get("config") {
             let properties = Properties::parse(&read_file(file)?);
             for (key, value) in properties.map_err(|it| AgentError::Syntax(it.to_string()).in_file(file))?.iter() {
                 values.entry(key.to_owned()).or_insert_with(|| value.to_owned());
-            }
-        }
-        for (key, variable) in IN_ENVIRONMENT {
-            if let Some(value) = jvm.property(&format!("jolokia.{key}")).or_else(|| jvm.variable(variable)) {
-                values.entry(key.to_owned()).or_insert(value);
             }
         }
         values.retain(|key, value| !(is_in(IGNORED, key) || (key == "extendedClientCheck" && value == "false")));
@@ -83,10 +82,10 @@ impl Options {
         values.collect::<Vec<_>>().join(",")
     }
 
-    pub(crate) fn address(&self) -> Result<SocketAddr, AgentError> {
+    pub(crate) fn address(&self, jvm: Jvm<'_>) -> Result<SocketAddr, AgentError> {
         let port = self.get("port").map_or(Ok(8778), |port| port.trim().parse());
         let port = port.map_err(|_| AgentError::invalid("port", "it must be a port number"))?;
-        resolve(self.get("host").as_deref().map_or("127.0.0.1", str::trim), port)
+        jvm.resolve(self.get("host").as_deref().map_or("127.0.0.1", str::trim), port)
     }
 
     pub(crate) fn protection(&self) -> Result<Protection, AgentError> {
@@ -135,6 +134,36 @@ impl Options {
         }
         Ok(Tls::new(keys)?)
     }
+}
+
+fn has_default_policy(agent: &JavaAgent, jvm: Jvm<'_>) -> bool {
+    let class_path = jvm.variable("CLASSPATH").unwrap_or_default();
+    let mut entries =
+        class_path.split(':').filter(|entry| !entry.is_empty()).chain([agent.jar.as_str()]).map(Path::new);
+    entries.any(|entry| entry.join(DEFAULT_POLICY).exists() || jar_lists(entry, DEFAULT_POLICY))
+}
+
+/// Adds the options that `values` lacks. They rank below the arguments, and above the `config` file.
+fn add_from_environment(
+    values: &mut BTreeMap<String, String>,
+    version: Option<(u32, u32)>,
+    jvm: Jvm<'_>,
+) -> Result<(), AgentError> {
+    if version.is_some_and(|(major, _)| major < FIRST_VERSION_WITH_ENVIRONMENT.0) {
+        return Ok(());
+    }
+    for key in APPLIED.split(' ').chain(RESTRICTING.split(' ')).filter(|key| *key != "config") {
+        let variable = format!("JOLOKIA_{}", snake_case(key).replace('.', "_").to_uppercase());
+        let value = jvm.property(&format!("jolokia.{key}")).or_else(|| jvm.variable(&variable));
+        let Some(value) = value.filter(|_| !values.contains_key(key)) else { continue };
+        // Taking the value could widen the address, and ignoring it could drop a password.
+        if version.is_none_or(|version| version < FIRST_VERSION_WITH_ENVIRONMENT) {
+            let problem = "it is set in the environment, which not every version of Jolokia reads; put it into the agent's arguments";
+            return Err(AgentError::invalid(key, problem));
+        }
+        values.insert(key.to_owned(), value);
+    }
+    Ok(())
 }
 
 fn without_placeholders(mut text: &str, jvm: Jvm<'_>) -> Option<String> {

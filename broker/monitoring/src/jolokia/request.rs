@@ -89,10 +89,7 @@ impl Call {
         let mut request = json!({ "type": kind });
         if kind != "list" {
             request["mbean"] = parts.next().into();
-            request["attribute"] = match parts.next() {
-                Some(list) if list.contains(',') => list.split(',').collect(),
-                single => single.filter(|name| !name.is_empty() && name != "*").into(),
-            };
+            request["attribute"] = parts.next().filter(|name| !name.is_empty() && name != "*").into();
         }
         let escaped: Vec<String> = parts.map(|part| part.replace('!', "!!").replace('/', "!/")).collect();
         request["path"] = escaped.join("/").into();
@@ -122,7 +119,10 @@ impl Call {
             echo["mbean"] = mbean.to_text(parameters.sorts_keys || mbean.has_wildcards()).into();
             Ok(mbean)
         };
-        let attribute = &request["attribute"];
+        let attribute = &match &request["attribute"] {
+            Value::String(list) if list.contains(',') => list.split(',').collect(),
+            other => other.clone(),
+        };
         let operation = match kind.as_str() {
             _ if !request["target"].is_null() => Operation::Forbidden,
             "write" | "exec" | "notification" => Operation::Forbidden,

@@ -1,7 +1,7 @@
 //! The protocol. The real-process test `agents` compares it with the real agent.
 
 use kedge_net::clock::SystemClock;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 use crate::{agents::Jvm, test_node::registry};
@@ -10,7 +10,8 @@ const LEADERS: &str = "kafka.server:type=ReplicaManager,name=LeaderCount";
 
 fn ask(jar: &str, path: &str, body: Option<Value>) -> Result<Value, BadRequest> {
     let agent = JavaAgent { jar: jar.to_owned(), arguments: String::new() };
-    let jolokia = Jolokia::new(&agent, &Options::read("", Jvm(&|_| None)).unwrap(), registry(), Arc::new(SystemClock));
+    let jolokia =
+        Jolokia::new(&agent, &Options::read(&agent, Jvm(&|_| None)).unwrap(), registry(), Arc::new(SystemClock));
     let request =
         hyper::Request::builder().uri(format!("/jolokia{path}")).method(if body.is_some() { "POST" } else { "GET" });
     let response = jolokia.respond(&request.body(body.unwrap_or_default().to_string().into()).unwrap())?;

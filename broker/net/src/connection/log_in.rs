@@ -270,7 +270,7 @@ impl Connection {
                 write_reply(&mut self.stream, reply, self.shared.limits.idle).await.map(drop).map_err(Ended::Io)
             }
             Handled::Nothing => Ok(()),
-            Handled::Close(reason) => Err(Ended::Refused(reason)),
+            Handled::Close(reason) | Handled::Failed(reason, _) => Err(Ended::Refused(reason)),
         }
     }
 }

@@ -24,7 +24,7 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-use super::{Connection, Ended};
+use super::{Connection, Ended, reply_to_send};
 use crate::{
     connector::Stream,
     dispatch::Handled,
@@ -111,19 +111,8 @@ impl Pipeline {
             for partition in &first.partitions {
                 self.busy_partitions.remove(partition);
             }
-            let mut timer = self.waiting.pop_front().expect("it was just polled").timer;
-            let mut reply = match handled {
-                Handled::Reply(reply) => reply,
-                Handled::Nothing => {
-                    timer.finish(SentBytes::default());
-                    continue;
-                }
-                Handled::Close(reason) => {
-                    timer.closed();
-                    return Poll::Ready(Err(Ended::Refused(reason)));
-                }
-            };
-            timer.sending(&mut reply);
+            let timer = self.waiting.pop_front().expect("it was just polled").timer;
+            let Some((reply, timer)) = reply_to_send(handled, timer)? else { continue };
             let before = self.unsent.len();
             for part in reply.parts {
                 let Part::Bytes(bytes) = part else { unreachable!("a Produce response has no file ranges") };

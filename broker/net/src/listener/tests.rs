@@ -72,7 +72,7 @@ pub(super) fn connection(
         principal: Principal::anonymous(),
         session: None,
         counted: shared.requests.listener(&shared.listener_name).connected(),
-        samples: shared.requests.next_buffer(),
+        task: shared.requests.new_task(),
         payer: Payer::new(shared.quotas.clone()),
         shared,
         shutdown,

@@ -5,6 +5,7 @@
 
 mod connections;
 mod name;
+mod task;
 mod timer;
 
 use std::{
@@ -26,6 +27,7 @@ pub use self::{
 };
 pub(crate) use self::{
     connections::{Connected, software_name_and_version},
+    task::ConnectionTask,
     timer::RequestTimer,
 };
 
@@ -140,7 +142,7 @@ impl Apis {
 /// What some of the connections have measured. The alignment keeps two buffers out of one cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-pub(crate) struct Buffer {
+struct Buffer {
     apis: Arc<Apis>,
     samples: Mutex<Vec<(RequestName, Sample)>>,
     /// Requests in progress, by [`Wait`].
@@ -184,9 +186,9 @@ impl Default for RequestMetrics {
 }
 
 impl RequestMetrics {
-    /// The buffer for a new connection.
-    pub(crate) fn next_buffer(&self) -> Arc<Buffer> {
-        self.buffers[self.next_buffer.fetch_add(1, Ordering::Relaxed) % BUFFERS_COUNT].clone()
+    /// What a new connection measures with.
+    pub(crate) fn new_task(&self) -> Arc<ConnectionTask> {
+        ConnectionTask::new(self.buffers[self.next_buffer.fetch_add(1, Ordering::Relaxed) % BUFFERS_COUNT].clone())
     }
 
     /// The metrics of a request name. They are reported from the first call on.

@@ -4,24 +4,25 @@ use std::{
     future::poll_fn,
     pin::Pin,
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
-use kedge_protocol::ApiKey;
+use kedge_protocol::{ApiKey, wire::ErrorCounts};
 use tokio::time::Instant;
 
-use super::{Buffer, RequestName, Sample, SentBytes};
+use super::{ConnectionTask, RequestName, Sample, SentBytes};
 use crate::{reply::Reply, request_log::LogEntry};
 
 /// A part of the time from the last byte of a request to the last byte of its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// The request waits for earlier requests of its connection.
+    /// The request waits for a thread, or for earlier requests of its connection.
     RequestQueue,
     /// Its handler works, until it first has to wait.
     Local,
     /// From then until the response is ready.
     Remote,
-    /// The response waits for earlier responses of its connection.
+    /// The response waits for a thread, or for earlier responses of its connection.
     ResponseQueue,
     /// The response is written to the socket.
     ResponseSend,
@@ -35,9 +36,9 @@ impl Phase {
 /// The waits for which Kafka reports the size of a queue or of a purgatory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// [`Phase::RequestQueue`].
+    /// [`Phase::RequestQueue`], and any other wait of a connection for a thread.
     RequestQueue,
-    /// [`Phase::ResponseQueue`].
+    /// The wait of a response for earlier ones.
     ResponseQueue,
     /// [`Phase::Remote`] of a Produce request.
     Produce,
@@ -64,7 +65,7 @@ impl Wait {
 
 /// Measures one request. It reads the clock only when the phase changes.
 pub(crate) struct RequestTimer {
-    buffer: Arc<Buffer>,
+    task: Arc<ConnectionTask>,
     api_key: ApiKey,
     phase: Phase,
     phase_began: Instant,
@@ -76,14 +77,15 @@ pub(crate) struct RequestTimer {
 impl RequestTimer {
     /// Begins in [`Phase::Local`].
     pub(crate) fn start(
-        buffer: Arc<Buffer>,
+        task: Arc<ConnectionTask>,
         api_key: ApiKey,
         api_version: i16,
         request_bytes: usize,
         log_entry: Option<Box<LogEntry>>,
     ) -> RequestTimer {
-        let sample = Sample { api_version, request_bytes: request_bytes as u64, ..Sample::default() };
-        RequestTimer { buffer, api_key, phase: Phase::Local, phase_began: Instant::now(), sample, log_entry }
+        let mut sample = Sample { api_version, request_bytes: request_bytes as u64, ..Sample::default() };
+        sample.phases_ns[Phase::RequestQueue as usize] = task.take_delay_ns();
+        RequestTimer { task, api_key, phase: Phase::Local, phase_began: Instant::now(), sample, log_entry }
     }
 
     pub(crate) fn enter(&mut self, phase: Phase) {
@@ -94,7 +96,7 @@ impl RequestTimer {
         self.stop_waiting();
         self.phase = phase;
         if let Some(wait) = Wait::of(phase, self.api_key) {
-            self.buffer.waiting[wait as usize].fetch_add(1, Ordering::Relaxed);
+            self.task.buffer.waiting[wait as usize].fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -106,7 +108,7 @@ impl RequestTimer {
 
     fn stop_waiting(&self) {
         if let Some(wait) = Wait::of(self.phase, self.api_key) {
-            self.buffer.waiting[wait as usize].fetch_sub(1, Ordering::Relaxed);
+            self.task.buffer.waiting[wait as usize].fetch_sub(1, Ordering::Relaxed);
         }
     }
 
@@ -125,7 +127,15 @@ impl RequestTimer {
 
     /// Enters [`Phase::ResponseSend`], and takes the reply's summary.
     pub(crate) fn sending(&mut self, reply: &mut Reply) {
+        let has_waited = self.phase == Phase::Remote;
         self.enter(Phase::ResponseSend);
+        if has_waited {
+            // The response was ready when the task was woken.
+            let phases_ns = &mut self.sample.phases_ns;
+            let delay_ns = self.task.take_delay_ns().min(phases_ns[Phase::Remote as usize]);
+            phases_ns[Phase::Remote as usize] -= delay_ns;
+            phases_ns[Phase::ResponseQueue as usize] += delay_ns;
+        }
         self.sample.response = std::mem::take(&mut reply.summary);
         if let Some(entry) = &mut self.log_entry {
             entry.add_response(reply);
@@ -137,12 +147,24 @@ impl RequestTimer {
         self.add_time_of_phase();
         self.write_log_entry();
         let name = self.sample.response.name.unwrap_or(RequestName::Api(self.api_key));
-        self.buffer.push(name, Sample { sent, ..std::mem::take(&mut self.sample) });
+        self.task.buffer.push(name, Sample { sent, ..std::mem::take(&mut self.sample) });
     }
 
     /// Records that the request has ended its connection.
-    pub(crate) fn closed(self) {
-        self.buffer.apis.get(RequestName::Api(self.api_key)).closed.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn closed(&self) {
+        self.task.buffer.apis.get(RequestName::Api(self.api_key)).closed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Records a request that has ended its connection with these errors, because it has no response.
+    pub(crate) fn failed(mut self, errors: ErrorCounts) {
+        self.closed();
+        self.sample.response.errors = errors;
+        self.finish(SentBytes::default());
+    }
+
+    /// Sets the throttle time, for a request that has no response to tell it.
+    pub(crate) fn throttled_for(&mut self, time: Duration) {
+        self.sample.response.throttle_time_ms = time.as_millis() as u32;
     }
 
     fn write_log_entry(&mut self) {

@@ -10,7 +10,8 @@ pub struct ErrorCounts {
 }
 
 impl ErrorCounts {
-    pub(super) fn add(&mut self, code: ErrorCode) {
+    /// Counts one occurrence.
+    pub fn add(&mut self, code: ErrorCode) {
         if code.is_none() {
             self.none += 1;
         } else if let Some((_, count)) = self.others.iter_mut().find(|(known, _)| *known == code) {

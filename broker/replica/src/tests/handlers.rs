@@ -223,6 +223,7 @@ pub(super) struct Following {
     fixture: Fixture,
     session_id: i32,
     session_epoch: i32,
+    looks_before: std::sync::atomic::AtomicU64,
 }
 
 impl Following {
@@ -235,7 +236,7 @@ impl Following {
         let led = |partition_id| partition_record(id(partition_id), 1, 5, &[1, 2], 10);
         let image = broker.learn((0..partitions).map(led));
         let fixture = Fixture::new(broker, image);
-        let mut following = Following { fixture, session_id: 0, session_epoch: 0 };
+        let mut following = Following { fixture, session_id: 0, session_epoch: 0, looks_before: 0.into() };
         let opened = following.fetch(by_id(TOPIC, &(0..partitions).collect::<Vec<i32>>()), 0).await;
         assert_eq!((opened.error_code, Following::told(&opened).len()), (0, partitions as usize));
         following.session_id = opened.session_id;

@@ -37,10 +37,6 @@ async fn until(what: &str, is_so: impl Fn() -> bool) {
     }
 }
 
-fn add_up(counter: &std::sync::atomic::AtomicU64) -> u64 {
-    counter.load(Ordering::Relaxed)
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_added_replica_is_filled_apart_from_the_others() {
     let pair = grown(8).await;

@@ -27,7 +27,7 @@ use kedge_protocol::{
             BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
         },
     },
-    wire::Records,
+    wire::{ErrorCounts, Records},
 };
 use kedge_replica::{
     AppendOrigin, Appended, Appends, Pipelining, ProduceFailure, RELAY_CLIENT_ID,
@@ -295,16 +295,17 @@ fn acks_zero(
     topic_names: &[String],
     results: impl Iterator<Item = (Asked, Result<Appended, ProduceFailure>)>,
 ) -> Answer<ProduceResponse> {
+    let mut errors = ErrorCounts::default();
+    let mut reason = None;
     for (asked, result) in results {
-        if let Err(failure) = result {
-            let reason = format!(
-                "a Produce request with acks=0 to {}-{} failed: {}",
-                topic_names[asked.topic], asked.index, failure.code
-            );
-            return Answer::Close(reason);
+        let code = result.err().map_or(ErrorCode::NONE, |failure| failure.code);
+        errors.add(code);
+        if !code.is_none() && reason.is_none() {
+            let topic_name = &topic_names[asked.topic];
+            reason = Some(format!("a Produce request with acks=0 to {topic_name}-{} failed: {code}", asked.index));
         }
     }
-    Answer::Nothing
+    reason.map_or(Answer::Nothing, |reason| Answer::Failed(reason, errors))
 }
 
 fn respond(

@@ -1,6 +1,6 @@
 //! Reports security options for a JVM that have no effect on this node. Values are never shown: some are passwords.
 
-use kedge_config::java_agents::JVM_VARIABLES;
+use kedge_config::java_agents::{AgentKind, JVM_VARIABLES, JavaAgent};
 use kedge_security::sasl::jaas::jvm_property;
 
 /// Prefixes of the system properties that affect authentication or trust.
@@ -46,6 +46,7 @@ const CHECK_REVOCATION: &str = "com.sun.net.ssl.checkRevocation";
 /// One warning for each security option without effect, or why the node must not start.
 pub(super) fn check(variable: impl Fn(&str) -> Option<String>) -> Result<Vec<String>, String> {
     let mut warnings = Vec::new();
+    let has_exporter = JavaAgent::in_environment(&variable).iter().any(|agent| agent.kind() == AgentKind::JmxExporter);
     for name in JVM_VARIABLES {
         let Some(options) = variable(name) else { continue };
         if jvm_property(&options, CHECK_REVOCATION).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
@@ -57,6 +58,9 @@ pub(super) fn check(variable: impl Fn(&str) -> Option<String>) -> Result<Vec<Str
             let advice = match READ.contains(&property) {
                 true if name == "KAFKA_OPTS" => continue,
                 true => "move it to KAFKA_OPTS",
+                false if property.starts_with("javax.net.ssl.") && has_exporter => {
+                    "only the TLS of jmx_exporter's port can use it; for everything else, set ssl.truststore.* and ssl.keystore.*"
+                }
                 false if property.starts_with("javax.net.ssl.") => {
                     "set ssl.truststore.* and ssl.keystore.*; without a truststore, the operating system's CAs are trusted"
                 }

@@ -194,7 +194,10 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if let Some(line) = environment::for_a_jvm(|name| std::env::var_os(name).is_some()) {
+    // The agents and the log4j file have lines of their own.
+    let is_unused =
+        |options: String| !options.contains("-javaagent:") && !options.contains(super::log_args::LOG4J_OPTION);
+    if let Some(line) = environment::for_a_jvm(|name| std::env::var(name).is_ok_and(is_unused)) {
         info!(target: "kafka.server.KafkaConfig", "{line}");
     }
     let file = args.file.map(|file| format!(" ({})", file.display())).unwrap_or_default();

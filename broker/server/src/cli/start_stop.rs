@@ -47,16 +47,18 @@ pub struct StopNodeArgs {
     node_id: Option<String>,
 }
 
-/// The node finds its agents in the environment. As an argument, one would be taken for the properties file.
-fn without_agents(extra_args: &str) -> impl Iterator<Item = &str> {
-    extra_args.split_whitespace().filter(|word| !word.starts_with("-javaagent:"))
+/// The node finds these in the environment. As an argument, one would be taken for the properties file.
+fn without_jvm_options(extra_args: &str) -> impl Iterator<Item = &str> {
+    extra_args
+        .split_whitespace()
+        .filter(|word| !["-javaagent:", "-D", "-X"].iter().any(|start| word.starts_with(start)))
 }
 
 /// Becomes `kedge server`, or leaves one behind with `-daemon`.
 pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), ToolError> {
     // Apache passes flags of its own through this variable.
     let extra = std::env::var("EXTRA_ARGS").unwrap_or_default();
-    let mut words = without_agents(&extra).map(OsString::from).chain(args.words.iter().cloned()).peekable();
+    let mut words = without_jvm_options(&extra).map(OsString::from).chain(args.words.iter().cloned()).peekable();
     let (mut is_daemon, mut name) = (false, OsString::from("kafkaServer"));
     while let Some(word) = words.next_if(|word| ["-daemon", "-name", "-loggc"].iter().any(|flag| word == flag)) {
         match word.to_str() {
@@ -218,7 +220,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_agent_in_extra_args_is_not_an_argument() {
-        assert!(without_agents("-name a -javaagent:/e.jar=7071:/r.yml -daemon").eq(["-name", "a", "-daemon"]));
+    fn a_jvm_option_in_extra_args_is_not_an_argument() {
+        assert!(
+            without_jvm_options("-name a -javaagent:/e.jar=7071:/r.yml -Da=b -Xmx1g -daemon")
+                .eq(["-name", "a", "-daemon"])
+        );
     }
 }

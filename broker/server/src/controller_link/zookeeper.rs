@@ -358,7 +358,7 @@ async fn serve(apis: &ApiTable, context: &RequestContext, body: Bytes) -> Result
     match apis.handle(context.clone(), Decoder::new(body)).await {
         Handled::Reply(reply) => response_body(context, reply),
         Handled::Nothing => Err(LinkError::Unknown(format!("{} produced no response", context.api_key))),
-        Handled::Close(reason) => Err(LinkError::Unknown(reason)),
+        Handled::Close(reason) | Handled::Failed(reason, _) => Err(LinkError::Unknown(reason)),
     }
 }
 

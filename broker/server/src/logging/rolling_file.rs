@@ -1,6 +1,7 @@
 //! A log file that keeps its name while its older content moves to `NAME.2026-11-21-10.1`, `NAME.2026-11-21-10.2` and so on.
 //!
-//! Apache Kafka's rotated files have no number after the hour. They are never deleted, because they may be an audit trail.
+//! Apache Kafka's rotated files have no number after the hour. They are never deleted, because they may be an audit trail. Nor is a
+//! file that was already too large when this process found it: it becomes `NAME.2026-11-21-10.1.kept`.
 
 use std::{
     fs::{self, File, Metadata},
@@ -10,6 +11,7 @@ use std::{
 };
 
 use kedge_metadata_state::TimestampMs;
+use tracing::{info, warn};
 
 use super::{format::timestamp_text, log_file};
 
@@ -53,9 +55,13 @@ impl RollingFile {
     pub(super) fn write(&mut self, lines: &[u8], now_ms: TimestampMs) -> io::Result<()> {
         self.rotate_if_due(lines.len() as u64, now_ms)?;
         // Besides a rotation, logrotate or another node with the same directory may have renamed the file.
-        let file = match self.file.take().filter(|file| is_at(file, &self.path)) {
-            Some(file) => file,
-            None => log_file::create(&self.path)?,
+        let file = match self.file.take() {
+            Some(file) if is_at(&file, &self.path) => file,
+            // Lines in the renamed file are better than none.
+            Some(file) if file.metadata().is_ok_and(|it| it.nlink() > 0) => {
+                log_file::create(&self.path).unwrap_or(file)
+            }
+            _ => log_file::create(&self.path)?,
         };
         let file = self.file.insert(file);
         self.last_write_ms = Some(now_ms);
@@ -80,31 +86,50 @@ impl RollingFile {
         if !is_full && !is_old {
             return Ok(());
         }
-        let rotated = self.rotate(written_ms, (rotation.max_bytes - file_bytes).saturating_sub(current.len()));
+        let rotated = match self.last_write_ms {
+            None if current.len() > file_bytes => self.keep(written_ms),
+            _ => self.rotate(written_ms, (rotation.max_bytes - file_bytes).saturating_sub(current.len())),
+        };
         if rotated.is_ok() {
             // A log shipper that could read the previous file must be able to read this one, whatever the umask is. Not every file
             // system has permissions.
-            let _ = log_file::create(&self.path)?.set_permissions(current.permissions());
+            let _ = log_file::create(&self.path).and_then(|file| file.set_permissions(current.permissions()));
         }
         // While the file has room, a failed rotation is no reason to lose lines.
         if is_full { rotated } else { Ok(()) }
     }
 
-    /// Deletes the oldest rotated files until the others take at most `kept_bytes`, and renames the current file.
+    /// Renames the current file, and deletes the oldest rotated files until the others take at most `kept_bytes`.
     fn rotate(&self, written_ms: TimestampMs, kept_bytes: u64) -> io::Result<()> {
         let rotated = self.rotated_files()?;
+        let hour = timestamp_text(written_ms, HOUR_FORMAT);
+        let number = rotated.iter().rfind(|file| file.hour == hour).map_or(1, |last| last.number.saturating_add(1));
+        fs::rename(&self.path, self.path_with(&format!(".{hour}.{number}")))?;
         let mut total_bytes = 0;
         for file in rotated.iter().rev() {
             total_bytes += file.bytes;
             if total_bytes > kept_bytes {
-                fs::remove_file(&file.path)?;
+                match fs::remove_file(&file.path) {
+                    Ok(()) => info!("deleted {} to stay within --log-files-max-mb", file.path.display()),
+                    Err(error) => warn!(%error, "cannot delete the old log file {}", file.path.display()),
+                }
             }
         }
+        Ok(())
+    }
+
+    /// Gives the current file a name that no rotation deletes.
+    fn keep(&self, written_ms: TimestampMs) -> io::Result<()> {
         let hour = timestamp_text(written_ms, HOUR_FORMAT);
-        let number = rotated.iter().rfind(|file| file.hour == hour).map_or(1, |last| last.number.saturating_add(1));
-        let mut new_path = self.path.clone().into_os_string();
-        new_path.push(format!(".{hour}.{number}"));
-        fs::rename(&self.path, new_path)
+        let unused =
+            (1..u32::MAX).map(|number| self.path_with(&format!(".{hour}.{number}.kept"))).find(|path| !path.exists());
+        fs::rename(&self.path, unused.ok_or(io::ErrorKind::AlreadyExists)?)
+    }
+
+    fn path_with(&self, suffix: &str) -> PathBuf {
+        let mut path = self.path.clone().into_os_string();
+        path.push(suffix);
+        path.into()
     }
 
     fn rotated_files(&self) -> io::Result<Vec<RotatedFile>> {
@@ -173,6 +198,30 @@ mod tests {
         (1..=12).for_each(|_| log.write(b"123456789\n", 0).unwrap());
         assert!(log.rotated_files().unwrap().iter().map(|file| file.number).eq(5..=11));
         assert_eq!(foreign.map(|name| read(dir, name)), ["kept"; 4]);
+    }
+
+    #[test]
+    fn a_large_file_of_apache_kafka_is_kept_and_an_undeletable_one_stops_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        fs::write(dir.join("a.log"), "audit".repeat(20)).unwrap();
+        File::open(dir.join("a.log")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        fs::create_dir(dir.join("a.log.1969-01-01-00.1")).unwrap();
+        let mut log = log_in(dir);
+        (1..=12).for_each(|_| log.write(b"123456789\n", 0).unwrap());
+        assert_eq!(read(dir, "a.log.1970-01-01-00.1.kept"), "audit".repeat(20));
+    }
+
+    #[test]
+    fn a_renamed_file_takes_the_lines_until_a_new_one_can_be_created() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let mut log = log_in(dir);
+        log.write(b"1\n", 0).unwrap();
+        fs::rename(dir.join("a.log"), dir.join("old")).unwrap();
+        fs::create_dir(dir.join("a.log")).unwrap();
+        log.write(b"2\n", 0).unwrap();
+        assert_eq!(read(dir, "old"), "1\n2\n");
     }
 
     #[test]

@@ -97,7 +97,7 @@ families! {
             "Milliseconds from the last byte of a request until its response is sent.",
             "kafka.network:type=RequestMetrics,name=TotalTimeMs,request=*";
         REQUEST_QUEUE_TIME = Histogram "kafka_network_requestmetrics_requestqueuetimems" ["request"]
-            "Milliseconds that a request waited for earlier requests of its connection.",
+            "Milliseconds that a request waited for a thread, or for earlier requests of its connection.",
             "kafka.network:type=RequestMetrics,name=RequestQueueTimeMs,request=*";
         LOCAL_TIME = Histogram "kafka_network_requestmetrics_localtimems" ["request"]
             "Milliseconds that the node worked on a request, until it had to wait.",
@@ -106,7 +106,7 @@ families! {
             "Milliseconds that a request waited, for example for replication or for new records.",
             "kafka.network:type=RequestMetrics,name=RemoteTimeMs,request=*";
         RESPONSE_QUEUE_TIME = Histogram "kafka_network_requestmetrics_responsequeuetimems" ["request"]
-            "Milliseconds that a response waited for earlier responses of its connection.",
+            "Milliseconds that a response waited for a thread, or for earlier responses of its connection.",
             "kafka.network:type=RequestMetrics,name=ResponseQueueTimeMs,request=*";
         RESPONSE_SEND_TIME = Histogram "kafka_network_requestmetrics_responsesendtimems" ["request"]
             "Milliseconds that it took to write a response to the socket.",
@@ -117,7 +117,7 @@ families! {
         REQUEST_BYTES = Histogram "kafka_network_requestmetrics_requestbytes" ["request"]
             "Size of the request bodies, in bytes.", "kafka.network:type=RequestMetrics,name=RequestBytes,request=*";
         REQUEST_QUEUE_SIZE = Gauge "kafka_network_requestchannel_requestqueuesize" []
-            "Requests that wait for earlier requests of their connection.",
+            "Connections that wait for a thread, and requests that wait for earlier requests of their connection.",
             "kafka.network:type=RequestChannel,name=RequestQueueSize";
         RESPONSE_QUEUE_SIZE = Gauge "kafka_network_requestchannel_responsequeuesize" []
             "Responses that wait for earlier responses of their connection.",

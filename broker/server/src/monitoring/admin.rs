@@ -7,14 +7,10 @@ use std::sync::{
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_metrics::TICK;
-use kedge_monitoring::{Registry, agents::Agents, http::RunningPort};
+use kedge_monitoring::{agents::Agents, http::RunningPort};
 use kedge_net::blocking::may_block;
 use kedge_report::dashboard::Dashboard;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, interval_at},
-};
+use tokio::{task::JoinSet, time::Instant};
 use tracing::warn;
 
 use super::{collectors, dashboard};
@@ -34,10 +30,10 @@ use crate::{
 /// Kafka's BrokerState UNKNOWN.
 const NO_BROKER_STATE: u8 = 127;
 
-/// The HTTP ports, and the task that ticks the instruments. They end when this is dropped.
+/// The HTTP ports, and the tasks that tick the instruments. They end when this is dropped.
 pub(crate) struct RunningAdmin {
     _ports: Vec<RunningPort>,
-    _ticks: JoinSet<()>,
+    _ticks: Option<JoinSet<()>>,
 }
 
 /// Serves the admin port if `kedge.admin.listen` is set, and the agents in the node's JVM options.
@@ -49,6 +45,7 @@ pub(crate) fn start(
     zookeeper: Option<&ZooKeeperParts>,
     controller: &CurrentController,
 ) -> Result<RunningAdmin, StartupError> {
+    let began = Instant::now();
     let registry = Arc::new(collectors::registry(config.node_id, cluster_id, common, broker, zookeeper, controller));
     let admin_port = config.admin_listen.map(|listen| listen.address.port());
     let agents = may_block(|| Agents::load(|name| std::env::var(name).ok(), admin_port, &registry, &common.clock));
@@ -72,20 +69,8 @@ pub(crate) fn start(
         address: config.admin_listen.map(|listen| listen.address.to_string()).unwrap_or_default(),
         source,
     })?;
-    let mut ticks = JoinSet::new();
-    if !ports.is_empty() {
-        ticks.spawn(tick_forever(registry));
-    }
-    Ok(RunningAdmin { _ports: ports, _ticks: ticks })
-}
-
-async fn tick_forever(registry: Arc<Registry>) {
-    // The instruments count ticks instead of reading a clock, so the interval has to make up for those that it misses.
-    let mut ticks = interval_at(Instant::now() + TICK, TICK);
-    loop {
-        ticks.tick().await;
-        may_block(|| registry.tick());
-    }
+    let _ticks = (!ports.is_empty()).then(|| registry.start_ticks(began));
+    Ok(RunningAdmin { _ports: ports, _ticks })
 }
 
 fn start_dashboard(

@@ -16,7 +16,7 @@ use crate::{
     node::Common,
     roles::{
         broker::RunningBroker,
-        controller::{CurrentController, current},
+        controller::{ControllerParts, CurrentController, current},
     },
     services::Broker,
     zookeeper_mode::ZooKeeperParts,
@@ -57,9 +57,11 @@ pub(super) fn registry(
         fetch_session_evictions: Meter::default(),
     });
     let mut registry = Registry::default();
-    let for_gauges = sources.clone();
-    registry.add_gauges(move |page| for_gauges.collect_gauges(page));
-    registry.add_instruments(move |page| sources.collect_instruments(page));
+    for collect in [Sources::collect_instruments, Sources::collect_quorum] {
+        let sources = sources.clone();
+        registry.add_instruments(move |page| collect(&sources, page));
+    }
+    registry.add_gauges(move |page| sources.collect_gauges(page));
     registry
 }
 
@@ -136,15 +138,19 @@ impl Sources {
                 metrics::collect_controller_events(&common.controller_metrics, queue_size, page);
             });
         }
-        let raft = current(&self.quorum_controller).map(|controller| controller.raft);
-        let view = || raft.as_ref().map(view_of_voter).or_else(|| self.view_of_observer());
-        self.quorum.collect(view, &common.metadata_metrics.channel, page);
-        if let Some(raft) = raft {
+        if let Some(ControllerParts { raft, .. }) = current(&self.quorum_controller) {
             let commits = page.read(&raft.metrics().commit_latency);
             page.put_row(&[], [(&COMMIT_LATENCY_AVG, commits.average), (&COMMIT_LATENCY_MAX, commits.max)]);
             let elections = page.read(&raft.metrics().election_latency);
             page.put_row(&[], [(&ELECTION_LATENCY_AVG, elections.average), (&ELECTION_LATENCY_MAX, elections.max)]);
         }
+    }
+
+    /// It waits while a voter syncs its log.
+    fn collect_quorum(&self, page: &mut Page) {
+        let raft = current(&self.quorum_controller).map(|controller| controller.raft);
+        let view = || raft.as_ref().map(view_of_voter).or_else(|| self.view_of_observer());
+        self.quorum.collect(view, &self.common.metadata_metrics.channel, page);
     }
 
     fn view_of_observer(&self) -> Option<QuorumView> {

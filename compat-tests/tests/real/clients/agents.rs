@@ -6,8 +6,12 @@ mod node;
 
 use std::{collections::BTreeSet, net::TcpStream};
 
-use kedge_harness::{SOON, now_ms, requests, tools::run_tool, topics::wait_for_full_isr, wait_for, wire};
-use kedge_protocol::{ErrorCode, Request, batch::BatchBuilder, messages::FetchRequest};
+use kedge_harness::{SOON, recorder::now_ms, requests, tools::run_tool, topics::wait_for_full_isr, wait_for, wire};
+use kedge_protocol::{
+    ErrorCode, Request,
+    batch::BatchBuilder,
+    messages::{FetchRequest, ProduceRequest},
+};
 use kedge_real_parts::{ClassPath, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use serde_json::json;
 
@@ -58,24 +62,29 @@ fn prepare(site: &TestSite, node: &Monitored, assignment: &str) {
     wait_for_full_isr(&node.bootstrap, TOPIC, SOON);
 }
 
-/// Fifty records, one that is too large, a fetch of an old consumer, and two fetches that wait.
+fn batch_of(value_bytes: usize) -> Vec<u8> {
+    let mut batch = BatchBuilder::new(0);
+    batch.append(now_ms() as i64, None, Some(&vec![0; value_bytes]), &[]);
+    batch.build().into()
+}
+
+/// Fifty records, one that is too large, a fetch of an old consumer, two fetches that wait, and a failure with acks=0.
 fn put_load(node: &Monitored, partition: i32) {
     wait_for("its leadership", || node.read("kafka.server:type=ReplicaManager,name=LeaderCount/Value") == 1.0);
     let mut connection = TcpStream::connect(&node.bootstrap).unwrap();
     connection.set_read_timeout(Some(SOON)).unwrap();
     connection.set_nodelay(true).unwrap();
     for (size, code) in [(100, ErrorCode::NONE); 50].into_iter().chain([(2000, ErrorCode::MESSAGE_TOO_LARGE)]) {
-        let mut batch = BatchBuilder::new(0);
-        batch.append(now_ms() as i64, None, Some(&vec![0; size]), &[]);
-        let response = call(&mut connection, 9, &requests::produce(TOPIC, partition, &batch.build(), 30_000));
+        let response = call(&mut connection, 9, &requests::produce(TOPIC, partition, &batch_of(size), 30_000));
         assert_eq!(response.responses[0].partition_responses[0].error_code, code.0);
     }
     call(&mut connection, 2, &requests::fetch(TOPIC, partition, 0, 1 << 20));
     let at_the_end = FetchRequest { max_wait_ms: 200, min_bytes: 1, ..requests::fetch(TOPIC, partition, 50, 1 << 20) };
     call(&mut connection, 11, &at_the_end);
     call(&mut connection, 11, &at_the_end);
-    // A node counts a request after it has sent the response, but before it reads the next one.
-    call(&mut connection, 4, &requests::metadata(TOPIC));
+    let lost = ProduceRequest { acks: 0, ..requests::produce(TOPIC, 9, &batch_of(100), 30_000) };
+    // The node counts this request, and all earlier ones, before it closes the connection.
+    wire::exchange_on(&mut connection, &wire::encode(CLIENT_ID, 9, &lost).unwrap()).unwrap_err();
 }
 
 fn without_labels_of_the_node(series: &str) -> String {
@@ -154,7 +163,7 @@ fn compare_jolokia(apache: &Monitored, kedge: &Monitored) {
 #[test]
 fn a_kedge_broker_reports_what_its_apache_neighbour_reports() {
     let site = TestSite::new("agents").unwrap();
-    let mut zookeeper = ZooKeeperEnsemble::start(&site, ZooKeeperVersion::V3_9_5, 1).unwrap();
+    let mut zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let [apache, mut kedge] = [(1, Program::Apache), (2, Program::Kedge)].map(|(broker_id, program)| {
         let config = KafkaConfig::zookeeper_broker(&site, broker_id, &zookeeper.connect_string("/agents")).unwrap();
         Monitored::start(&site, program, config, ClassPath::JmxExporter0_20_0)

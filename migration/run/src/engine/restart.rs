@@ -74,7 +74,9 @@ impl<W: World> Engine<'_, '_, W> {
         batch: &[BrokerId],
     ) -> Result<bool, Failure> {
         let node = self.wait_for_service(id, |_| true)?;
-        if node.setup() != intent.setup {
+        // A broker that is down has no settings left to save, and needs none to stay stopped.
+        let stays_down = intent.setup == Setup::Stopped && !matches!(node.process, Process::Running(..));
+        if node.setup() != intent.setup && !stays_down {
             for operation in operations::before_restart(intent.step, intent.setup) {
                 self.execute(Operation::Host(id, *operation))?;
             }

@@ -52,7 +52,14 @@ impl CommandLine {
         let monitoring_options =
             words.iter().take(first_argument).filter(|word| has_monitoring(word)).cloned().collect();
         let log_files_dir = words.iter().rev().find_map(|it| it.strip_prefix("-Dkafka.logs.dir=")).map(str::to_owned);
-        let mut line = CommandLine { is_java, login_options, monitoring_options, class_path, log_files_dir, ..CommandLine::default() };
+        let mut line = CommandLine {
+            is_java,
+            login_options,
+            monitoring_options,
+            class_path,
+            log_files_dir,
+            ..CommandLine::default()
+        };
         let mut arguments = words.iter().skip(first_argument).map(String::as_str);
         while let Some(word) = arguments.next() {
             let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };

@@ -79,5 +79,5 @@ fn acks_zero_closes_the_connection_on_any_failure() {
     assert!(matches!(good, Answer::Nothing), "{good:?}");
     let failure = ProduceFailure::from(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     let bad = acks_zero(&topic_names, [(asked(), Ok(appended)), (asked(), Err(failure))].into_iter());
-    assert!(matches!(bad, Answer::Close(reason) if reason.contains("t-1")));
+    assert!(matches!(bad, Answer::Failed(reason, errors) if reason.contains("t-1") && errors.iter().count() == 2));
 }

@@ -247,7 +247,7 @@ pub(super) async fn ask<R: Request>(apis: &ApiTable, context: RequestContext, re
             let answer = response_body(&context, reply).unwrap();
             Some(kedge_protocol::Message::decode(context.api_version, &mut Decoder::for_response(answer)).unwrap())
         }
-        Handled::Nothing | Handled::Close(_) => None,
+        Handled::Nothing | Handled::Close(_) | Handled::Failed(..) => None,
     }
 }
 

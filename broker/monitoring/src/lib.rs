@@ -8,19 +8,23 @@
 //! [`agents`] turns the `-javaagent` options into endpoints, and [`http`] serves endpoints.
 
 pub mod agents;
+mod error;
 mod exporter;
 mod family;
 pub mod http;
 mod jolokia;
+mod jvm;
 mod mbean;
 mod object_name;
 mod page;
 mod prometheus;
+mod registry;
 #[cfg(test)]
 mod test_node;
 
 pub use self::{
     family::{Family, Kind},
-    page::{Page, Reading, Registry},
+    page::{Page, Reading},
     prometheus::CONTENT_TYPE as PROMETHEUS_CONTENT_TYPE,
+    registry::Registry,
 };

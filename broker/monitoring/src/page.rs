@@ -1,13 +1,8 @@
-//! Collects the present values of a node's metrics.
+//! The values of a node's metrics at one moment. Pure.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use kedge_metrics::{HistogramReading, Instrument, MeterReading, TICK};
-use kedge_net::blocking::elsewhere;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, interval_at},
-};
+use kedge_metrics::{HistogramReading, Instrument, MeterReading};
 
 use crate::{Family, prometheus};
 
@@ -70,6 +65,14 @@ pub struct Page {
 type FamilyFilter = dyn Fn(&Family) -> bool;
 
 impl Page {
+    pub(crate) fn for_tick() -> Page {
+        Page { is_tick: true, ..Page::default() }
+    }
+
+    pub(crate) fn filtered(filter: impl Fn(&Family) -> bool + 'static) -> Page {
+        Page { filter: Some(Box::new(filter)), ..Page::default() }
+    }
+
     /// Whether the reader needs any of these families. A collector asks before expensive work.
     pub fn wants_any(&self, families: &[&Family]) -> bool {
         !self.is_tick && self.filter.as_ref().is_none_or(|filter| families.iter().any(|family| filter(family)))
@@ -152,67 +155,5 @@ fn owned(labels: &[&str]) -> Labels {
 impl fmt::Debug for Page {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Page").field("families", &self.families).finish_non_exhaustive()
-    }
-}
-
-type Collector = Box<dyn Fn(&mut Page) + Send + Sync>;
-
-/// The collectors of a node.
-#[derive(Default)]
-pub struct Registry {
-    of_gauges: Vec<Collector>,
-    of_instruments: Vec<Collector>,
-}
-
-impl fmt::Debug for Registry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Registry").finish_non_exhaustive()
-    }
-}
-
-impl Registry {
-    /// Adds a collector that reads no instrument. It runs for each page.
-    pub fn add_gauges(&mut self, collector: impl Fn(&mut Page) + Send + Sync + 'static) {
-        self.of_gauges.push(Box::new(collector));
-    }
-
-    /// Adds a collector that reads instruments. It also runs for each tick, so it must be cheap.
-    pub fn add_instruments(&mut self, collector: impl Fn(&mut Page) + Send + Sync + 'static) {
-        self.of_instruments.push(Box::new(collector));
-    }
-
-    /// Ticks every instrument, counting from `began`, until the result is dropped. Each collector has its own task, so one that
-    /// waits for a disk does not hold up the others.
-    pub fn start_ticks(self: &Arc<Self>, began: Instant) -> JoinSet<()> {
-        (0..self.of_instruments.len()).map(|index| self.clone().tick_forever(index, began)).collect()
-    }
-
-    async fn tick_forever(self: Arc<Self>, collector_index: usize, began: Instant) {
-        // The instruments count ticks instead of reading a clock, so the interval has to make up for those that it misses.
-        let mut ticks = interval_at(began + TICK, TICK);
-        loop {
-            ticks.tick().await;
-            let registry = self.clone();
-            elsewhere(move || registry.tick(collector_index)).await.expect("a collector does not panic");
-        }
-    }
-
-    pub(crate) fn tick(&self, collector_index: usize) {
-        self.of_instruments[collector_index](&mut Page { is_tick: true, ..Page::default() });
-    }
-
-    /// All metrics.
-    pub fn page(&self) -> Page {
-        self.fill(Page::default())
-    }
-
-    /// At least the families that pass `filter`.
-    pub(crate) fn page_with(&self, filter: impl Fn(&Family) -> bool + 'static) -> Page {
-        self.fill(Page { filter: Some(Box::new(filter)), ..Page::default() })
-    }
-
-    fn fill(&self, mut page: Page) -> Page {
-        self.of_gauges.iter().chain(&self.of_instruments).for_each(|collector| collector(&mut page));
-        page
     }
 }

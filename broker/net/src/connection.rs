@@ -44,8 +44,7 @@ use crate::{
     old_clients::is_deprecated,
     progress::{Later, Progress},
     quotas::Payer,
-    request_log::LogEntry,
-    request_metrics::{Connected, ConnectionTask, ListenerMetrics, Phase, RequestTimer, SentBytes},
+    request_metrics::{Connected, ConnectionTask, ListenerMetrics, LogEntry, Phase, RequestTimer, SentBytes},
     wrong_node::WrongNodeDetector,
 };
 
@@ -325,7 +324,7 @@ impl Connection {
             payer: Some(self.payer.clone()),
         };
         self.shared.census.old_clients.note(&context, || self.shared.clock.now_ms());
-        let log_entry = LogEntry::begin(&context, &frame, self.peer, &self.shared);
+        let log_entry = LogEntry::begin(&context, &frame, self.peer, self.shared.security_protocol());
         drop(frame);
         self.handle(context, input, log_entry).await
     }

@@ -31,7 +31,7 @@ use crate::{
     quotas::Bill,
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
-    request_metrics::RequestName,
+    request_name::RequestName,
     rights::is_private,
     wrong_node::is_elsewhere,
 };

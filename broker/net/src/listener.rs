@@ -131,6 +131,16 @@ pub struct ListenerShared {
 }
 
 impl ListenerShared {
+    /// Kafka's name for its combination of TLS and SASL.
+    pub(crate) fn security_protocol(&self) -> &'static str {
+        match (&self.sasl, &self.tls) {
+            (None, None) => "PLAINTEXT",
+            (None, Some(_)) => "SSL",
+            (Some(_), None) => "SASL_PLAINTEXT",
+            (Some(_), Some(_)) => "SASL_SSL",
+        }
+    }
+
     /// A plain listener with bounds that no test meets unless it sets its own.
     pub fn for_test(listener_name: &str, apis: ApiTable) -> ListenerShared {
         ListenerShared {

@@ -3,9 +3,9 @@
 use std::{collections::VecDeque, os::fd::BorrowedFd, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kedge_protocol::wire::{Chunk, Encoder};
+use kedge_protocol::wire::{Chunk, Encoder, ErrorCounts};
 
-use crate::request_metrics::ResponseSummary;
+use crate::request_name::RequestName;
 
 /// An open file whose bytes may be sent.
 pub trait FileSource: Send + Sync + std::fmt::Debug {
@@ -31,6 +31,17 @@ pub enum Part {
     Bytes(Bytes),
     /// Bytes in a file.
     File(FileRange),
+}
+
+/// What the metrics need to know about a response.
+#[derive(Debug, Default)]
+pub struct ResponseSummary {
+    /// The request's name, if that is not simply its API.
+    pub name: Option<RequestName>,
+    /// The error codes in the response.
+    pub errors: ErrorCounts,
+    /// The throttle time in the response.
+    pub throttle_time_ms: u32,
 }
 
 /// A whole response frame, length prefix included.

@@ -28,8 +28,9 @@ use tracing::{info, warn};
 use self::{output::Naming, rules::Rules, scrape::Scraper, yaml::Document};
 use crate::{
     Registry,
-    agents::{AgentError, Jvm, jar_lists, read_file, version_of},
+    error::AgentError,
     http::{Protection, Request, Response, Service, blocking, query_values, text, typed},
+    jvm::{Jvm, jar_lists, read_file, version_of},
     prometheus::{self, write_header, write_sample},
 };
 

@@ -7,8 +7,9 @@ use kedge_security::tls::KEY_ALIAS;
 
 use super::yaml::Node;
 use crate::{
-    agents::{AgentError, Jvm},
+    error::AgentError,
     http::{BasicAuthentication, PasswordHash, Protection, Tls},
+    jvm::Jvm,
 };
 
 pub(super) fn read(server: &Node<'_>, jvm: Jvm<'_>) -> Result<Protection, AgentError> {

@@ -12,7 +12,7 @@ use super::{
     yaml::Node,
 };
 use crate::{
-    agents::AgentError,
+    error::AgentError,
     mbean::snake_case,
     object_name::{ObjectName, Pattern},
     prometheus::label_text,

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::agents::AgentError;
+use crate::error::AgentError;
 
 /// A parsed file. Unlike the YAML library's own value, JSON's accepts a repeated key and keeps the last one, as Java does.
 pub(super) struct Document(Value);

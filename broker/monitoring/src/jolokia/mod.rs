@@ -23,8 +23,8 @@ use self::{
 };
 use crate::{
     Registry,
-    agents::version_of,
     http::{Request, Response, Service, blocking, percent_decoded, query_values, text, typed},
+    jvm::version_of,
     mbean::MBeans,
 };
 

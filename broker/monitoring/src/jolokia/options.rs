@@ -6,8 +6,9 @@ use kedge_config::{Properties, java_agents::JavaAgent};
 
 use super::split_escaped;
 use crate::{
-    agents::{AgentError, Jvm, jar_lists, read_file, version_of},
+    error::AgentError,
     http::{BasicAuthentication, PasswordHash, Protection, Tls},
+    jvm::{Jvm, jar_lists, read_file, version_of},
     mbean::snake_case,
 };
 

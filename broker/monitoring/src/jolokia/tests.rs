@@ -4,7 +4,7 @@ use kedge_net::clock::SystemClock;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{agents::Jvm, test_node::registry};
+use crate::{jvm::Jvm, test_node::registry};
 
 const LEADERS: &str = "kafka.server:type=ReplicaManager,name=LeaderCount";
 

@@ -2,9 +2,10 @@
 //!
 //! A connection follows each request with a [`RequestTimer`]. The finished timer goes into one of several buffers, and a full
 //! buffer goes into the histograms at once. That keeps threads from contending for the histograms on every request.
+//! While the request log is on, the timer also writes the request's line.
 
 mod connections;
-mod name;
+mod request_log;
 mod task;
 mod timer;
 
@@ -17,19 +18,21 @@ use std::{
 };
 
 use kedge_metrics::{Histogram, Meter, PerClient};
-use kedge_protocol::{ApiKey, ErrorCode, wire::ErrorCounts};
+use kedge_protocol::{ApiKey, ErrorCode};
 use parking_lot::Mutex;
 
 pub use self::{
     connections::ListenerMetrics,
-    name::RequestName,
     timer::{Phase, Wait},
 };
 pub(crate) use self::{
     connections::{Connected, software_name_and_version},
+    request_log::LogEntry,
     task::ConnectionTask,
     timer::RequestTimer,
 };
+use crate::reply::ResponseSummary;
+pub use crate::request_name::RequestName;
 
 const BUFFERS_COUNT: usize = 32;
 const BUFFER_SAMPLES_MAX: usize = 64;
@@ -41,17 +44,6 @@ pub struct SentBytes {
     pub copied: u64,
     /// From the page cache, by `sendfile`: record batches.
     pub by_sendfile: u64,
-}
-
-/// What the metrics need to know about a response.
-#[derive(Debug, Default)]
-pub struct ResponseSummary {
-    /// The request's name, if that is not simply its API.
-    pub name: Option<RequestName>,
-    /// The error codes in the response.
-    pub errors: ErrorCounts,
-    /// The throttle time in the response.
-    pub throttle_time_ms: u32,
 }
 
 /// The measurements of one finished request.

@@ -10,8 +10,8 @@ use std::{
 use kedge_protocol::{ApiKey, wire::ErrorCounts};
 use tokio::time::Instant;
 
-use super::{ConnectionTask, RequestName, Sample, SentBytes};
-use crate::{reply::Reply, request_log::LogEntry};
+use super::{ConnectionTask, LogEntry, RequestName, Sample, SentBytes};
+use crate::reply::Reply;
 
 /// A part of the time from the last byte of a request to the last byte of its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

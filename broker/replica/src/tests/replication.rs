@@ -230,6 +230,20 @@ async fn truncates(pair: Pair) {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_that_has_stopped_fetching_does_not_start_again_for_a_new_leader_epoch() {
+    let pair = pair().await;
+    pair.learn_both(&led_by(1, 1, &[1, 2], 1));
+    assert_eq!(pair.append(0, "replicated", -1).await, Ok(0));
+
+    pair.brokers[1].manager.stop_fetching();
+    pair.learn_both(&led_by(1, 2, &[1, 2], 2));
+    let patience = Duration::from_secs(1);
+    let appended = pair.brokers[0].manager.append(id(0), batch(&["late"]), -1, AppendOrigin::Client, patience).await;
+    assert_eq!(appended.err(), Some(ErrorCode::REQUEST_TIMED_OUT));
+    assert_eq!(pair.brokers[1].log_end_offset(), 1);
+}
+
 /// Each new partition cut the fetch that was out; the next one had to connect and to name everything, and was cut in turn.
 #[tokio::test(start_paused = true)]
 async fn records_are_replicated_while_partitions_are_added() {

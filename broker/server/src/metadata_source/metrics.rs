@@ -5,7 +5,7 @@ use std::sync::{Arc, atomic::AtomicU64};
 use kedge_net::connector::ChannelMetrics;
 use parking_lot::Mutex;
 
-use super::QuorumLeader;
+use super::observer::ObservedLog;
 
 /// Shared by the node's successive metadata sources.
 #[derive(Debug, Default)]
@@ -18,15 +18,4 @@ pub struct MetadataMetrics {
     pub load_errors: AtomicU64,
     /// Records that could not be applied.
     pub apply_errors: AtomicU64,
-}
-
-/// How far an observer has come.
-#[derive(Clone, Copy, Debug)]
-pub struct ObservedLog {
-    /// The leader that it knows.
-    pub leader: QuorumLeader,
-    /// The end of the committed records that it has passed on.
-    pub end_offset: i64,
-    /// The timestamp of the last of them.
-    pub timestamp_ms: Option<i64>,
 }

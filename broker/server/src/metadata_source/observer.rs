@@ -28,10 +28,7 @@ use kedge_protocol::{
 };
 use kedge_replica::SourceStamp;
 
-use super::{
-    event::{QuorumLeader, SnapshotId, SourceEvent, replay_what_fits},
-    metrics::ObservedLog,
-};
+use super::event::{QuorumLeader, SnapshotId, SourceEvent, replay_what_fits};
 
 /// What Kafka's observers ask for at most in one fetch.
 const FETCH_MAX_BYTES: i32 = 8 * 1024 * 1024;
@@ -106,6 +103,17 @@ pub enum ObserverFault {
     /// The leader lacks what is committed.
     #[error(transparent)]
     Diverged(#[from] CommittedLogDiverges),
+}
+
+/// How far an observer has come.
+#[derive(Clone, Copy, Debug)]
+pub struct ObservedLog {
+    /// The leader that it knows.
+    pub leader: QuorumLeader,
+    /// The end of the committed records that it has passed on.
+    pub end_offset: i64,
+    /// The timestamp of the last of them.
+    pub timestamp_ms: Option<i64>,
 }
 
 struct Uncommitted {

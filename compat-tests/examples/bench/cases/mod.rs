@@ -23,6 +23,7 @@ mod reassign;
 mod recovery;
 mod replicated;
 mod restart;
+mod scrape;
 mod streams;
 mod tls;
 mod topics;
@@ -61,6 +62,7 @@ pub(crate) const ALL: &[Case] = &[
     tls::CASE,
     log_ins::CASE,
     acls::CASE,
+    scrape::CASE,
 ];
 
 /// Something that is measured.

@@ -58,7 +58,7 @@ impl RequestName {
     }
 
     /// Kafka counts a fetch twice: under its own name and under `Fetch`.
-    pub(super) fn counted_as(self) -> impl Iterator<Item = RequestName> {
+    pub(crate) fn counted_as(self) -> impl Iterator<Item = RequestName> {
         let is_fetch = matches!(self, RequestName::FetchConsumer | RequestName::FetchFollower);
         [self].into_iter().chain(is_fetch.then_some(RequestName::Api(ApiKey::FETCH)))
     }

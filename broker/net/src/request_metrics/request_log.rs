@@ -9,12 +9,11 @@ use kedge_protocol::{ApiKey, header::decode_response_header, json, wire::Decoder
 use serde_json::{Map, Value, json};
 use tracing::{Level, debug};
 
+use super::{Phase, RequestName, Sample, software_name_and_version};
 use crate::{
     context::RequestContext,
     dispatch::read_header,
-    listener::ListenerShared,
     reply::{Part, Reply},
-    request_metrics::{Phase, RequestName, Sample, software_name_and_version},
 };
 
 const LOGGER: &str = "kafka.request.logger";
@@ -34,7 +33,7 @@ impl LogEntry {
         context: &RequestContext,
         frame: &Bytes,
         peer: SocketAddr,
-        listener: &ListenerShared,
+        security_protocol: &str,
     ) -> Option<Box<LogEntry>> {
         if !tracing::event_enabled!(target: LOGGER, Level::DEBUG) {
             return None;
@@ -42,12 +41,6 @@ impl LogEntry {
         let RequestContext { api_key, api_version, .. } = *context;
         let (_, mut body) = read_header(frame.clone()).ok()?;
         let (software_name, software_version) = software_name_and_version(context.client_software.as_deref());
-        let security_protocol = match (&listener.sasl, &listener.tls) {
-            (None, None) => "PLAINTEXT",
-            (None, Some(_)) => "SSL",
-            (Some(_), None) => "SASL_PLAINTEXT",
-            (Some(_), Some(_)) => "SASL_SSL",
-        };
         let fields = json!({
             "isForwarded": api_key == ApiKey::ENVELOPE,
             "requestHeader": {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use kedge_controller_shell::runtime::ControllerHandle;
-use kedge_metadata_state::{Authority, BrokerId};
+use kedge_metadata_state::{Authority, BrokerId, image::ZkMigrationState};
 use kedge_metrics::Meter;
 use kedge_monitoring::{Page, Registry};
 use kedge_raft::RaftNode;
@@ -71,6 +71,17 @@ impl Sources {
         self.zookeeper_controller.iter().cloned().chain(in_quorum).collect()
     }
 
+    /// Alerts expect one active controller among the brokers. So a broker that leads the quorum does not count until the quorum has
+    /// replaced the ZooKeeper-mode controller.
+    fn is_active_controller(&self) -> bool {
+        let counts = |controller: &ControllerParts| {
+            let state = controller.raft.metadata_log().image().features.zk_migration_state;
+            self.broker.is_none() || state != ZkMigrationState::PreMigration
+        };
+        let in_quorum = current(&self.quorum_controller).filter(counts).map(|controller| controller.handle);
+        self.zookeeper_controller.iter().chain(&in_quorum).any(|handle| handle.active_epoch().is_some())
+    }
+
     fn is_broker_on_metadata_log(&self) -> bool {
         self.broker.as_ref().is_some_and(|(broker, _)| broker.image.load().stamp.authority == Authority::KRaft)
     }
@@ -88,7 +99,7 @@ impl Sources {
         let controller = current(&self.quorum_controller);
         let of_broker = self.broker.as_ref().map(|(broker, _)| broker.image.load().image);
         if let Some(image) = of_broker.or_else(|| Some(controller.as_ref()?.raft.metadata_log().image())) {
-            let is_active = self.controllers().iter().any(|handle| handle.active_epoch().is_some());
+            let is_active = self.is_active_controller();
             page.with_mbeans_if(self.has_controller_mbeans(), |page| metrics::collect_cluster(&image, is_active, page));
         }
         if let Some((broker, state)) = &self.broker {

@@ -80,10 +80,10 @@ impl Keeper {
             // Before the connection: a watcher must not be polled without it.
             firing.clear();
             drop(connection);
+            self.ensemble.metrics.count_end(ended);
             if ended.is_terminated() {
                 break;
             }
-            self.ensemble.metrics.disconnects.add(1);
             let _ = self.events.send(ZkEvent::Connected(false));
             let Some((client, next)) = self.connect_again(&mut firing).await else { break };
             connection = next;

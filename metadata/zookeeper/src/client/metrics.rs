@@ -2,7 +2,7 @@
 
 use kedge_metrics::{Histogram, Meter};
 use tokio::{sync::SemaphorePermit, time::Instant};
-use zookeeper_client::Error;
+use zookeeper_client::{Error, SessionState};
 
 /// Kafka's `ZooKeeperClientMetrics` and `SessionExpireListener`.
 #[derive(Debug, Default)]
@@ -13,7 +13,7 @@ pub struct ClientMetrics {
     pub connects: Meter,
     /// Connections that were lost while their session was in use.
     pub disconnects: Meter,
-    /// Sessions that the ensemble has expired.
+    /// Sessions that have expired.
     pub expirations: Meter,
     /// Connections whose SASL authentication failed.
     pub authentication_failures: Meter,
@@ -28,6 +28,17 @@ impl ClientMetrics {
             Some(Error::AuthFailed) => self.authentication_failures.add(1),
             Some(_) => {}
         }
+    }
+
+    /// Counts the end of a connection. After a pause of the process, the library expires the session without asking a server.
+    pub(super) fn count_end(&self, state: SessionState) {
+        match state {
+            SessionState::Closed => return,
+            SessionState::Expired => self.expirations.add(1),
+            SessionState::AuthFailed => self.authentication_failures.add(1),
+            _ => {}
+        }
+        self.disconnects.add(1);
     }
 }
 

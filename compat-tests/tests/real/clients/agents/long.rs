@@ -1,7 +1,9 @@
-//! The same comparison on KRaft with jmx_exporter 1.x and a real Prometheus, and a flood of client IDs.
+//! The same comparison on KRaft with jmx_exporter 1.x and a real Prometheus, a flood of client IDs, and two common alerts.
+
+use std::time::Duration;
 
 use kedge_harness::prometheus::Prometheus;
-use kedge_real_parts::TEST_CLUSTER_ID;
+use kedge_real_parts::{KedgeProcess, TEST_CLUSTER_ID};
 
 use super::*;
 
@@ -55,4 +57,46 @@ fn the_number_of_series_does_not_grow_with_the_client_ids() {
     for query in ["count(kafka_server_produce_byte_rate) == 1000", "kedge_metrics_dropped_measurements_total == 9001"] {
         wait_for(query, || prometheus.query(query).is_ok_and(|series| series.len() == 1));
     }
+}
+
+fn start_on_zookeeper(site: &TestSite, connect: &str, broker_id: i32) -> Monitored {
+    let config = KafkaConfig::zookeeper_broker(site, broker_id, connect).unwrap();
+    let config = config.with("zookeeper.session.timeout.ms", "4000");
+    Monitored::start(site, Program::Kedge, config, ClassPath::JmxExporter1_0_1)
+}
+
+#[test]
+fn a_session_that_expires_during_a_pause_is_counted() {
+    let site = TestSite::new("agents").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let mut kedge = start_on_zookeeper(&site, &zookeeper.connect_string("/agents"), 1);
+    let expirations = "kafka.server:type=SessionExpireListener,name=ZooKeeperExpiresPerSec/Count";
+    assert_eq!(kedge.read(expirations), 0.0);
+    kedge.process.pause();
+    std::thread::sleep(Duration::from_secs(10));
+    kedge.process.resume();
+    wait_for("the sessions of the broker and of its controller", || kedge.read(expirations) >= 2.0);
+}
+
+#[test]
+fn brokers_with_a_prepared_quorum_report_one_active_controller() {
+    let site = TestSite::new("agents").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let connect = zookeeper.connect_string("/agents");
+    let brokers = [1, 2].map(|broker_id| start_on_zookeeper(&site, &connect, broker_id));
+    let cluster_id = brokers[0].get("read/kafka.server:type=KafkaServer,name=ClusterId/Value");
+    let migrate = |arguments: String| {
+        let line = format!("migrate {arguments} --execute --cluster={}", cluster_id["value"].as_str().unwrap());
+        KedgeProcess::run(&site, line.split(' '), SOON).unwrap().success().unwrap();
+    };
+    let attribute = "kafka.controller:type=KafkaController,name=ActiveControllerCount/Value";
+    let counts = || brokers.each_ref().map(|broker| broker.read(attribute));
+    let port = site.next_port();
+
+    migrate(format!("prepare --zookeeper {connect} --on-brokers 2:{port}"));
+    assert_eq!(counts(), [1.0, 0.0]);
+    migrate(format!("start --bootstrap-controller 127.0.0.1:{port} --wait"));
+    let [broker, voter] = counts();
+    assert!(broker.is_nan(), "as in Kafka, a KRaft broker has no such MBean");
+    assert_eq!(voter, 1.0);
 }

@@ -107,11 +107,11 @@ impl fmt::Display for Loss {
                 name.as_ref().map_or("one of the Java agents".to_owned(), |name| format!("the Java agent {name}"))
             ),
             Loss::PartOfJmxExporter => f.write_str(
-                "Kedge serves the port and the rules of jmx_exporter, but has no JVM metrics. Use host or container metrics for \
+                "Kedge supports the port and the rules of jmx_exporter, but has no JVM metrics. Use host or container metrics for \
                  memory and CPU. See \"jmx_exporter\" in docs/jmx.md.",
             ),
             Loss::PartOfJolokia => f.write_str(
-                "Kedge answers Jolokia reads, but has no JVM metrics, and no write or exec. Use host or container metrics for \
+                "Kedge supports Jolokia reads, but has no JVM metrics, and no write or exec. Use host or container metrics for \
                  memory and CPU, and kafka-configs.sh for log levels. See \"Jolokia\" in docs/jmx.md.",
             ),
         }

@@ -74,6 +74,10 @@ impl Agents {
                 // The admin port would otherwise serve the metrics there without the protection that the file may ask for.
                 if is_on_admin_port && may_require_protection {
                     self.add(exporter::NAME, address, Protection::default(), Unavailable { path: "/metrics" })?;
+                } else if is_on_admin_port {
+                    let warning = "/metrics is served only on the address of kedge.admin.listen, with Kedge's own \
+                                   names and without TLS or a password, because jmx_exporter's file cannot be applied";
+                    self.warnings.push(warning.to_owned());
                 }
                 Err(error)
             }

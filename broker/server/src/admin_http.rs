@@ -114,7 +114,7 @@ pub fn start(admin: Option<Admin>, agents: Vec<Endpoint>) -> io::Result<Vec<Runn
         let admin = on_admin_port.pop_if(|admin| admin.address.port() == address.port());
         match http::start([agent.clone()].into_iter().chain(admin.clone()).collect()) {
             Ok(port) => {
-                info!("listening on {address} in place of the {name} agent");
+                info!("listening on {address} in place of the {name} agent, {}", agent.protection);
                 ports.push(port);
             }
             Err(error) => {

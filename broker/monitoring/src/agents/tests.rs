@@ -140,12 +140,16 @@ fn settings_that_cannot_be_applied_give_a_warning_and_no_port() {
         (EXPORTER, "httpServer: {authentication: {plugin: {class: Own}}}"),
         (EXPORTER, "httpServer: {authentication: }"),
         (EXPORTER, "httpServer: {authentication: {basic: {username: a, password: '${UNSET}'}}}"),
+        (EXPORTER, &format!("httpserver: {{{USER}}}")),
+        (EXPORTER, &format!("rules:\n- pattern: a\n  httpServer: {{{USER}}}")),
         (EXPORTER, "httpServer: {ssl: }"),
         (EXPORTER, "httpServer: {tls: {}}"),
         (EXPORTER, &format!("httpServer: {{{}}}", TLS.replace("alias: A", "alias: b"))),
         (EXPORTER, &format!("httpServer: {{{}}}", TLS.replace("${SECRET}", "tiger123"))),
         ("jolokia.jar=password=a,tiger12", ""),
         ("jolokia.jar=user=a", ""),
+        ("jolokia.jar=password=tiger12", ""),
+        ("jolokia.jar=config=FILE", "passwordtiger12"),
         ("jolokia.jar=protocol=https", ""),
         ("jolokia.jar=authMode=jaas", ""),
         ("jolokia.jar=config=FILE", "clientPrincipal.1=CN=a"),
@@ -159,6 +163,14 @@ fn settings_that_cannot_be_applied_give_a_warning_and_no_port() {
     }
     assert!(!warnings.concat().contains("tiger"), "{warnings:#?}");
     insta::assert_snapshot!(warnings.join("\n"));
+}
+
+#[test]
+fn a_rule_that_names_a_missing_group_gives_a_warning_at_startup() {
+    let agents =
+        load(EXPORTER, "rules: [{pattern: (a), name: $1}, {pattern: (b), name: b, labels: {c: $9}}]", None).agents;
+    assert_eq!(agents.endpoints.len(), 1);
+    assert!(matches!(&agents.warnings[..], [only] if only.contains("rules[1]")), "{agents:?}");
 }
 
 struct AdminPages;

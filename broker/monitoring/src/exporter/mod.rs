@@ -56,7 +56,16 @@ pub(crate) fn parse_arguments<'a>(arguments: &'a str, jvm: Jvm<'_>) -> Result<(S
 
 /// Whether a file may ask for TLS or a password. It need not be valid YAML.
 pub(crate) fn may_require_protection(text: &str) -> bool {
-    text.lines().any(|line| line.split('#').next().is_some_and(|code| code.contains("httpServer")))
+    text.lines().any(|line| line.split('#').next().is_some_and(|code| code.to_lowercase().contains("httpserver")))
+}
+
+/// Fails if a line looks like the key `httpServer`, in a file that lacks this key.
+fn refuse_mistyped_http_server(text: &str) -> Result<(), AgentError> {
+    let is_the_key =
+        |line: &str| line.split(':').next().is_some_and(|key| key.trim().eq_ignore_ascii_case("httpServer"));
+    let Some(index) = text.lines().position(is_the_key) else { return Ok(()) };
+    let problem = "the key must be written exactly as httpServer, without indentation";
+    Err(AgentError::invalid(format!("line {}", index + 1), problem))
 }
 
 /// An agent and its file.
@@ -100,8 +109,14 @@ impl Exporter {
         let Source { agent, file, text } = source;
         let document = Document::parse(text)?;
         let root = document.root();
-        let protection = protection::read(&root.get("httpServer"), jvm)?;
-        let scraper = Scraper::new(Rules::read(&root)?);
+        let server = root.get("httpServer");
+        if !server.exists() {
+            refuse_mistyped_http_server(text)?;
+        }
+        let protection = protection::read(&server, jvm)?;
+        let rules = Rules::read(&root)?;
+        warnings.extend(rules.unknown_groups().map(|error| format!("{file}: {error}; the other rules are applied")));
+        let scraper = Scraper::new(rules);
         for key in IGNORED_KEYS.into_iter().filter(|key| root.get(key).exists()) {
             warnings.push(format!("{file}: {key} is not supported and has no effect; the rules are applied"));
         }
@@ -116,7 +131,7 @@ impl Exporter {
         let exporter = Exporter {
             registry,
             file: file.to_owned(),
-            metrics_path: root.get("httpServer").get("metrics").get("path").text()?,
+            metrics_path: server.get("metrics").get("path").text()?,
             first_document: document,
             naming,
             is_on_admin_port,

@@ -156,6 +156,17 @@ impl Rules {
         })
     }
 
+    /// An error for each rule that refers to a group which its pattern lacks.
+    pub(super) fn unknown_groups(&self) -> impl Iterator<Item = RuleError> {
+        self.rules.iter().enumerate().filter_map(|(index, rule)| {
+            let groups = vec![""; rule.pattern.captures_len()];
+            let labels = rule.labels.iter().flat_map(|(name, value)| [name, value]);
+            let mut templates = [&rule.name, &rule.help, &rule.value].into_iter().flatten().chain(labels);
+            let error = templates.find_map(|template| expand(template, &rule.pattern, &groups).err())?;
+            Some(RuleError::Template(index, error))
+        })
+    }
+
     /// Whether the file's filters let the rules see this attribute.
     pub(super) fn includes(&self, attribute: &Attribute<'_>) -> bool {
         let has_bean = |patterns: &[Pattern]| patterns.iter().any(|pattern| pattern.matches(attribute.bean));

@@ -59,6 +59,13 @@ pub struct Protection {
     pub(crate) password: Option<Arc<BasicAuthentication>>,
 }
 
+impl fmt::Display for Protection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let with = |is_set: bool| if is_set { "with" } else { "without" };
+        write!(f, "{} TLS and {} a password", with(self.tls.is_some()), with(self.password.is_some()))
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Tls {
     server: ServerTls,

@@ -60,7 +60,14 @@ impl Options {
         values.retain(|key, value| !(is_in(IGNORED, key) || (key == "extendedClientCheck" && value == "false")));
         for (key, value) in &mut values {
             if !is_in(APPLIED, key) {
-                return Err(AgentError::UnsupportedProtection(format!("the option {key}")));
+                // If a line lacks its equals sign, the key can contain a password.
+                let may_be_secret = value.is_empty() || key.to_lowercase().contains("password");
+                let option = if may_be_secret {
+                    "an unknown option, perhaps a line without =,".to_owned()
+                } else {
+                    format!("the option {key}")
+                };
+                return Err(AgentError::UnsupportedProtection(option));
             }
             let problem =
                 "it has a placeholder that is not set, or other than ${env:NAME}, ${sys:NAME} and ${prop:NAME}";
@@ -101,6 +108,7 @@ impl Options {
         let needs_only_one = self.get("authMatch").is_none() || self.has_value("authMatch", "any");
         let password = match (self.get("user"), self.get("password")) {
             (Some(_), None) => return Err(AgentError::invalid("password", "it must be set together with user")),
+            (None, Some(_)) => return Err(AgentError::invalid("user", "it must be set together with password")),
             (Some(user), Some(password)) if !(needs_certificate && needs_only_one) => {
                 Some(Arc::new(BasicAuthentication::new(user, PasswordHash::of_plain_text(&password))))
             }

@@ -23,7 +23,7 @@ fn lost_monitoring_is_a_warning_where_brokers_become_kedge() {
     }
     let plan = Plan::new(&cluster, Some(Route::Kedge));
     let runbook = runbook::runbook(&layout(&cluster, Route::Kedge, VOTERS).unwrap(), &plan, &Files::default());
-    for words in ["broker 2: Kedge does not serve remote JMX", "broker 5 and 2 more", "here: Kedge answers Jolokia"] {
+    for words in ["broker 2: Kedge does not serve remote JMX", "broker 5 and 2 more", "here: Kedge supports Jolokia"] {
         assert!(runbook.contains(words) && screen::screen(&plan).contains(words), "{words}");
     }
 }

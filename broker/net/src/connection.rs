@@ -63,6 +63,9 @@ pub(super) enum Ended {
     /// The peer sent something we close for.
     #[error("{0}")]
     Refused(String),
+    /// The TLS handshake or the first SASL authentication failed.
+    #[error("{0}")]
+    FailedAuthentication(String),
     /// What its log-in was good for has passed.
     #[error("the SASL session expired")]
     SessionOver,
@@ -154,7 +157,7 @@ impl Connection {
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => Ended::Io(error),
                 _ => {
                     metrics.rejected.record(1.0);
-                    Ended::Refused(error.to_string())
+                    Ended::FailedAuthentication(error.to_string())
                 }
             }
         })
@@ -177,11 +180,10 @@ impl Connection {
         if let Some(sasl) = &shared.sasl
             && let Err(ended) = self.log_in(sasl, None).await
         {
-            if let Ended::Refused(_) = ended {
-                self.counted.listener.handshakes_failed.fetch_add(1, Ordering::Relaxed);
-                self.counted.listener.rejected.record(1.0);
-            }
-            return ended;
+            let Ended::Refused(reason) = ended else { return ended };
+            self.counted.listener.handshakes_failed.fetch_add(1, Ordering::Relaxed);
+            self.counted.listener.rejected.record(1.0);
+            return Ended::FailedAuthentication(reason);
         }
         self.counted.listener.authenticated.record(1.0);
         let bounds = FrameBounds {

@@ -408,6 +408,11 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             };
             match ended {
                 Ended::Refused(reason) => info!(listener = %listener_name, %peer, reason, "connection closed"),
+                // Alerts on logs look for Kafka's words.
+                Ended::FailedAuthentication(reason) => info!(
+                    listener = %listener_name, %peer, reason,
+                    "Failed authentication with /{}; connection closed", peer.ip()
+                ),
                 ended => debug!(listener = %listener_name, %peer, %ended, "connection ended"),
             }
             drop(seat);

@@ -380,7 +380,7 @@ impl Runtime {
             }
             Observed::AdminNode(request) => Ok(item_of_admin_node(request)),
             Observed::Deposed { controller_epoch } => {
-                Err(format!("another controller became active with controller epoch {controller_epoch}"))
+                Err(format!("its term has ended; the latest known controller epoch is {controller_epoch}"))
             }
         }
     }

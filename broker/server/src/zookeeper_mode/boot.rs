@@ -141,7 +141,7 @@ async fn causes(connect: &str) -> String {
     let mut causes = Vec::new();
     for host in hosts_of(connect).split(',') {
         let cause = match timeout(PROBE_TIMEOUT, TcpStream::connect(host)).await {
-            Ok(Ok(_)) => "the server accepts connections but does not open a session".to_owned(),
+            Ok(Ok(_)) => "the server accepts connections but does not open a session; check its quorum, and the SASL and TLS settings".to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("no connection within {PROBE_TIMEOUT:?}"),
         };

@@ -4,6 +4,8 @@ mod syntax;
 
 use fancy_regex::{Captures, Regex};
 
+pub use self::syntax::translate;
+
 /// What a rule does to the letters of its result.
 pub(crate) type Case = fn(&str) -> String;
 
@@ -25,14 +27,14 @@ pub struct PatternError {
 }
 
 pub(crate) fn compile(pattern: &str) -> Result<Regex, PatternError> {
-    compile_translated(pattern, &syntax::translate(pattern))
+    compile_translated(pattern, &translate(pattern))
 }
 
 /// Compiles a Java pattern that has to match the whole text.
 pub fn compile_whole(pattern: &str) -> Result<Regex, PatternError> {
     // By itself first: its parentheses must not close the added group.
     compile(pattern)?;
-    compile_translated(pattern, &format!("^(?:{})$", syntax::translate(pattern)))
+    compile_translated(pattern, &format!("^(?:{})$", translate(pattern)))
 }
 
 fn compile_translated(pattern: &str, translated: &str) -> Result<Regex, PatternError> {

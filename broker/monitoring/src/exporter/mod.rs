@@ -3,11 +3,11 @@
 //! [`yaml`] reads the agent's file, from which [`protection`] takes the TLS and the password, and [`rules`] the rules.
 //! [`scrape`] applies the rules to a page, and [`output`] prints the result.
 
-mod java_regex;
 mod output;
 mod protection;
 mod rules;
 mod scrape;
+mod template;
 #[cfg(test)]
 mod tests;
 mod yaml;

@@ -6,9 +6,10 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use fancy_regex::Regex;
+use kedge_security::java_regex::translate;
 
 use super::{
-    java_regex::{UnknownGroup, expand, translate},
+    template::{UnknownGroup, expand},
     yaml::Node,
 };
 use crate::{

@@ -123,3 +123,18 @@ fn arguments_have_an_optional_host() {
             .all(|arguments| parse_arguments(arguments, Jvm(&|_| None)).is_err())
     );
 }
+
+#[test]
+fn the_escapes_in_rules_have_javas_meaning() {
+    for (pattern, matching, other) in [
+        (r"\w+\<\>", "a_1<>", "é<>"),
+        (r"[\w-.]+", "a-b.c", "a/b"),
+        (r"[^\d\W]", "a", "1"),
+        (r"\Qa.b\E\\d", r"a.b\d", r"axb\d"),
+        (r"\p{Alpha}\P{Digit}", "ab", "a1"),
+        (r"(?!a)\w++\=\:\,\-\ \/", "b=:,- /", "a=:,- /"),
+    ] {
+        let regex = kedge_security::java_regex::compile_whole(pattern).unwrap();
+        assert!(regex.is_match(matching).unwrap() && !regex.is_match(other).unwrap(), "{pattern}");
+    }
+}

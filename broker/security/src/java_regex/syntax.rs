@@ -15,7 +15,8 @@ enum Token {
     Other(String),
 }
 
-pub(super) fn translate(pattern: &str) -> String {
+/// Rewrites a Java pattern for `fancy_regex`.
+pub fn translate(pattern: &str) -> String {
     let unicode = pattern.strip_prefix("(?U)");
     let tokens = tokenize(unicode.unwrap_or(pattern), unicode.is_some());
     let mut out = String::new();

@@ -1,0 +1,58 @@
+//! Fills a rule's name, labels, help and value with the groups of its pattern. Pure.
+
+use fancy_regex::Regex;
+
+/// Why a replacement text is invalid.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} has a $ that names no group of the pattern")]
+pub(super) struct UnknownGroup(String);
+
+/// Replaces `$1` and `${name}` in `template`, as `Matcher.replaceAll` does. `groups` are the captures of `regex`.
+pub(super) fn expand(template: &str, regex: &Regex, groups: &[&str]) -> Result<String, UnknownGroup> {
+    let mut text = String::new();
+    let mut chars = template.chars();
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' => text.extend(chars.next()),
+            '$' => {
+                let (group, rest) = group_at(chars.as_str(), regex).ok_or_else(|| UnknownGroup(template.to_owned()))?;
+                text.push_str(groups[group]);
+                chars = rest.chars();
+            }
+            c => text.push(c),
+        }
+    }
+    Ok(text)
+}
+
+/// The group that `text` begins with, and what follows it. A number takes as many digits as still name a group.
+fn group_at<'a>(text: &'a str, regex: &Regex) -> Option<(usize, &'a str)> {
+    if let Some((name, rest)) = text.strip_prefix('{').and_then(|named| named.split_once('}')) {
+        return Some((regex.capture_names().position(|known| known == Some(name))?, rest));
+    }
+    let digits_count = text.bytes().take_while(u8::is_ascii_digit).count();
+    (1..=digits_count).rev().find_map(|length| {
+        let group = text[..length].parse().ok().filter(|group| *group < regex.captures_len())?;
+        Some((group, &text[length..]))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_number_ends_where_no_such_group_exists() {
+        let regex = Regex::new("(?<first>a)(b)").unwrap();
+        let expanded = |template| expand(template, &regex, &["ab", "a", "b"]);
+        assert_eq!(expanded(r"$1_x$20${first}\$").unwrap(), "a_xb0a$");
+        assert!(["$3", "$", "${second}"].into_iter().all(|template| expanded(template).is_err()));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_text_causes_a_panic(text in r"[\\$a{}019é]{0,10}") {
+            let _ = expand(&text, &Regex::new("(a)").unwrap(), &["a", "a"]);
+        }
+    }
+}

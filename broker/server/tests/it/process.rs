@@ -166,26 +166,43 @@ fn get(port: u16, path: &str) -> String {
     answer.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-/// A combined node that has had work serves every metric that `docs/metrics.md` lists, but for those of a move, and of TLS, and no other.
+/// A combined node that has had work serves every metric that `docs/metrics.md` lists, and no other. The exceptions need a
+/// migration, ZooKeeper, TLS, a quota or an old client.
 fn served_as_documented(metrics: &str) {
-    const NOT_HERE: [&str; 8] = [
+    const NOT_HERE: [&str; 19] = [
         "kafka_controller_kafkacontroller_zkwritebehindlag",
+        "kafka_network_requestmetrics_deprecatedrequests_total",
+        "kafka_server_fetch_byte_rate",
+        "kafka_server_fetch_throttle_time",
+        "kafka_server_produce_byte_rate",
+        "kafka_server_produce_throttle_time",
+        "kafka_server_request_request_time",
+        "kafka_server_request_throttle_time",
+        "kafka_server_sessionexpirelistener_zookeeperauthfailures_total",
+        "kafka_server_sessionexpirelistener_zookeeperdisconnects_total",
+        "kafka_server_sessionexpirelistener_zookeeperexpires_total",
+        "kafka_server_sessionexpirelistener_zookeepersyncconnects_total",
+        "kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms",
         "kedge_migration_copy_frozen_seconds",
         "kedge_migration_last_verify_different",
         "kedge_migration_last_verify_timestamp_seconds",
         "kedge_migration_mirror_lag",
         "kedge_migration_rollback_possible",
-        "kedge_network_handshakes_failed_total",
         "kedge_tls_certificate_expiry_days",
     ];
     let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md")).unwrap();
     let (_, tables) = page.split_once("<!-- Below").unwrap();
     let listed = tables.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
     let is_expected = |name: &&str| !NOT_HERE.contains(name) && !name.starts_with("kedge_canary_");
-    let listed: BTreeSet<&str> = listed.map(|(name, _)| name).filter(is_expected).collect();
-    let served: BTreeSet<&str> =
-        metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
-    assert_eq!(served, listed);
+    let mut expected = BTreeSet::new();
+    for (name, description) in listed.filter(|(name, _)| is_expected(name)) {
+        expected.insert(name.to_owned());
+        if description.contains("(histogram)") {
+            expected.extend(["count", "max", "sum"].map(|suffix| format!("{name}_{suffix}")));
+        }
+    }
+    let served = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
+    assert_eq!(served.map(str::to_owned).collect::<BTreeSet<_>>(), expected);
 }
 
 /// A controller without its log can win no election, and its probes would still say that it is well.
@@ -277,7 +294,9 @@ fn check_config_says_by_its_exit_code_whether_a_node_starts() {
     let file = dir.path().join("server.properties");
     fs::write(&file, include_str!("../../../../compat-tests/tutorials/tut1-master.properties")).unwrap();
     let checked = kedge(&["server", "--check-config", file.to_str().unwrap()]);
-    assert_eq!((checked.status.code(), text(&checked.stderr).as_str()), (Some(0), ""));
+    let warning = "WARN: Kedge does not run kafka.metrics.KafkaCSVMetricsReporter in kafka.metrics.reporters. Scrape \
+                   Kedge's /metrics endpoint instead. See \"Metric reporters\" in docs/jmx.md.\n";
+    assert_eq!((checked.status.code(), text(&checked.stderr).as_str()), (Some(0), warning));
     assert!(text(&checked.stdout).contains("translated to listeners=PLAINTEXT://:9091\n"));
     let full = kedge(&["server", "--check-config=full", file.to_str().unwrap()]);
     assert!(text(&full.stdout).contains("\nauto.create.topics.enable=true\n"));

@@ -2,17 +2,22 @@
 
 use std::fmt;
 
-/// The environment variables whose options reach Kafka's JVM.
+/// The environment variables whose options reach Kafka's JVM, in the order in which it reads them. The last value of an option counts.
 pub const JVM_VARIABLES: [&str; 8] = [
-    "KAFKA_OPTS",
-    "EXTRA_ARGS",
-    "KAFKA_HEAP_OPTS",
-    "KAFKA_JMX_OPTS",
-    "KAFKA_JVM_PERFORMANCE_OPTS",
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JVM_PERFORMANCE_OPTS",
+    "KAFKA_JMX_OPTS",
+    "KAFKA_OPTS",
+    "EXTRA_ARGS",
     "_JAVA_OPTIONS",
 ];
+
+/// The options in all of [`JVM_VARIABLES`], as the JVM would get them.
+pub fn all_jvm_options(variable: impl Fn(&str) -> Option<String>) -> String {
+    JVM_VARIABLES.into_iter().filter_map(variable).collect::<Vec<String>>().join(" ")
+}
 
 /// What an agent is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +53,7 @@ impl JavaAgent {
     /// The agents in all of [`JVM_VARIABLES`], each once.
     pub fn in_environment(variable: impl Fn(&str) -> Option<String>) -> Vec<JavaAgent> {
         let mut agents = Vec::new();
-        for agent in JVM_VARIABLES.into_iter().filter_map(variable).flat_map(|options| Self::in_options(&options)) {
+        for agent in Self::in_options(&all_jvm_options(variable)) {
             if !agents.contains(&agent) {
                 agents.push(agent);
             }

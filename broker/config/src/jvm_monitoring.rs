@@ -6,9 +6,10 @@ use std::{collections::BTreeSet, fmt};
 
 use kedge_security::sasl::jaas::jvm_property;
 
-use crate::java_agents::{AgentKind, JVM_VARIABLES, JavaAgent};
+use crate::java_agents::{AgentKind, JavaAgent, all_jvm_options};
 
 pub(crate) const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
+const CSV_REPORTER: &str = "kafka.metrics.KafkaCSVMetricsReporter";
 const REPORTER_KEYS: [&str; 2] = ["metric.reporters", "kafka.metrics.reporters"];
 /// The container images of Apache and Confluent use the second one.
 const PORT_VARIABLES: [&str; 2] = ["JMX_PORT", "KAFKA_JMX_PORT"];
@@ -47,7 +48,7 @@ pub fn in_environment(variable: impl Fn(&str) -> Option<String>) -> BTreeSet<Los
         AgentKind::Jolokia => Loss::PartOfJolokia,
         AgentKind::Other => Loss::Agent(is_plain(agent.file_name()).then(|| agent.file_name().to_owned())),
     });
-    let of_options = JVM_VARIABLES.into_iter().filter_map(|name| jvm_property(&variable(name)?, PORT_PROPERTY));
+    let of_options = jvm_property(&all_jvm_options(&variable), PORT_PROPERTY);
     let ports = PORT_VARIABLES.into_iter().filter_map(&variable).chain(of_options);
     ports.filter_map(|port| port.trim().parse().ok()).map(Loss::RemoteJmx).chain(agents).collect()
 }
@@ -55,10 +56,12 @@ pub fn in_environment(variable: impl Fn(&str) -> Option<String>) -> BTreeSet<Los
 /// The reporters in a node's settings.
 pub fn in_settings<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> BTreeSet<Loss> {
     let mut losses = BTreeSet::new();
+    let writes_csv =
+        setting("kafka.csv.metrics.reporter.enabled").is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
     for key in REPORTER_KEYS {
         let mut classes: Vec<&str> = setting(key).unwrap_or_default().split(',').map(str::trim).collect();
         // JmxReporter sends nothing by itself.
-        classes.retain(|class| !class.is_empty() && *class != JMX_REPORTER);
+        classes.retain(|class| !class.is_empty() && *class != JMX_REPORTER && (*class != CSV_REPORTER || writes_csv));
         // A misplaced backslash can join the next line, and its password, to this value.
         let is_shown = classes.iter().all(|class| is_plain(class));
         losses
@@ -159,6 +162,18 @@ mod tests {
             assert!(text.contains(class) && text.contains(words) && !text.contains(JMX_REPORTER), "{text}");
         }
         assert_eq!(of_reporters(""), "");
+    }
+
+    #[test]
+    fn the_csv_reporter_is_a_loss_only_if_it_is_enabled() {
+        for (enabled, count) in [(None, 0), (Some("false"), 0), (Some("true"), 1)] {
+            let setting = |key: &str| match key {
+                "kafka.metrics.reporters" => Some(CSV_REPORTER),
+                "kafka.csv.metrics.reporter.enabled" => enabled,
+                _ => None,
+            };
+            assert_eq!(in_settings(setting).len(), count, "{enabled:?}");
+        }
     }
 
     #[test]

@@ -68,28 +68,28 @@ fn expand(pattern: &Regex, found: &Captures<'_, str>, replacement: &str, into: &
     while let Some(c) = rest.next() {
         match c {
             '\\' => into.extend(rest.next()),
-            '$' if rest.as_str().starts_with('{') => {
-                let (name, after) = rest.as_str()[1..].split_once('}')?;
-                let group = pattern.capture_names().position(|known| known == Some(name))?;
-                into.push_str(found.get(group).map_or("", |group| group.as_str()));
-                rest = after.chars();
-            }
-            '$' => {
-                let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).count();
-                let number =
-                    |length: &usize| rest.as_str()[..*length].parse().is_ok_and(|group: usize| group < found.len());
-                match (1..=digits).rev().find(number) {
-                    Some(length) => {
-                        let group: usize = rest.as_str()[..length].parse().expect("it was read above");
-                        into.push_str(found.get(group).map_or("", |group| group.as_str()));
-                        rest = rest.as_str()[length..].chars();
-                    }
-                    None if digits > 0 && found.len() > 1 => into.push('$'),
-                    None => return None,
+            '$' => match group_at(rest.as_str(), pattern) {
+                Some((group, after)) => {
+                    into.push_str(found.get(group).map_or("", |group| group.as_str()));
+                    rest = after.chars();
                 }
-            }
+                None if rest.as_str().starts_with(|c: char| c.is_ascii_digit()) && found.len() > 1 => into.push('$'),
+                None => return None,
+            },
             c => into.push(c),
         }
     }
     Some(())
+}
+
+/// The group that the text after a `$` names, and what follows it. A number takes as many digits as still name a group.
+pub fn group_at<'a>(text: &'a str, regex: &Regex) -> Option<(usize, &'a str)> {
+    if let Some((name, rest)) = text.strip_prefix('{').and_then(|named| named.split_once('}')) {
+        return Some((regex.capture_names().position(|known| known == Some(name))?, rest));
+    }
+    let digits_count = text.bytes().take_while(u8::is_ascii_digit).count();
+    (1..=digits_count).rev().find_map(|length| {
+        let group = text[..length].parse().ok().filter(|group| *group < regex.captures_len())?;
+        Some((group, &text[length..]))
+    })
 }

@@ -1,5 +1,7 @@
 //! The words of access control, with Kafka's codes and names: who asks for a right, who keeps rules and who prints them use the same.
 
+use kedge_protocol::json::constant_name;
+
 macro_rules! words {
     ($(#[$about:meta])* $name:ident { $($(#[$what:meta])* $word:ident = $code:literal,)* }) => {
         $(#[$about])*
@@ -108,18 +110,6 @@ words! {
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 /// Any name, any host, any user.
 pub const WILDCARD: &str = "*";
-
-/// `DescribeConfigs` → `DESCRIBE_CONFIGS`.
-fn constant_name(name: &str) -> String {
-    let mut out = String::with_capacity(name.len() + 2);
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !out.is_empty() {
-            out.push('_');
-        }
-        out.push(letter.to_ascii_uppercase());
-    }
-    out
-}
 
 impl ResourceType {
     /// The operations that there are for it (Kafka's `AclEntry.supportedOperations`).

@@ -1,6 +1,7 @@
 //! Fills a rule's name, labels, help and value with the groups of its pattern. Pure.
 
 use fancy_regex::Regex;
+use kedge_security::java_regex::group_at;
 
 /// Why a replacement text is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,18 +24,6 @@ pub(super) fn expand(template: &str, regex: &Regex, groups: &[&str]) -> Result<S
         }
     }
     Ok(text)
-}
-
-/// The group that `text` begins with, and what follows it. A number takes as many digits as still name a group.
-fn group_at<'a>(text: &'a str, regex: &Regex) -> Option<(usize, &'a str)> {
-    if let Some((name, rest)) = text.strip_prefix('{').and_then(|named| named.split_once('}')) {
-        return Some((regex.capture_names().position(|known| known == Some(name))?, rest));
-    }
-    let digits_count = text.bytes().take_while(u8::is_ascii_digit).count();
-    (1..=digits_count).rev().find_map(|length| {
-        let group = text[..length].parse().ok().filter(|group| *group < regex.captures_len())?;
-        Some((group, &text[length..]))
-    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The settings of Jolokia's JVM agent: its arguments, its `config` file, and their equivalents in the environment.
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use kedge_config::{Properties, java_agents::JavaAgent};
 
@@ -146,10 +146,7 @@ impl Options {
 }
 
 fn has_default_policy(agent: &JavaAgent, jvm: Jvm<'_>) -> bool {
-    let class_path = jvm.variable("CLASSPATH").unwrap_or_default();
-    let mut entries =
-        class_path.split(':').filter(|entry| !entry.is_empty()).chain([agent.jar.as_str()]).map(Path::new);
-    entries.any(|entry| entry.join(DEFAULT_POLICY).exists() || jar_lists(entry, DEFAULT_POLICY))
+    jvm.class_path(agent).iter().any(|entry| entry.join(DEFAULT_POLICY).exists() || jar_lists(entry, DEFAULT_POLICY))
 }
 
 /// Adds the options that `values` lacks. They rank below the arguments, and above the `config` file.

@@ -294,9 +294,7 @@ fn check_config_says_by_its_exit_code_whether_a_node_starts() {
     let file = dir.path().join("server.properties");
     fs::write(&file, include_str!("../../../../compat-tests/tutorials/tut1-master.properties")).unwrap();
     let checked = kedge(&["server", "--check-config", file.to_str().unwrap()]);
-    let warning = "WARN: Kedge does not run kafka.metrics.KafkaCSVMetricsReporter in kafka.metrics.reporters. Scrape \
-                   Kedge's /metrics endpoint instead. See \"Metric reporters\" in docs/jmx.md.\n";
-    assert_eq!((checked.status.code(), text(&checked.stderr).as_str()), (Some(0), warning));
+    assert_eq!((checked.status.code(), text(&checked.stderr).as_str()), (Some(0), ""));
     assert!(text(&checked.stdout).contains("translated to listeners=PLAINTEXT://:9091\n"));
     let full = kedge(&["server", "--check-config=full", file.to_str().unwrap()]);
     assert!(text(&full.stdout).contains("\nauto.create.topics.enable=true\n"));

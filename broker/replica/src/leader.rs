@@ -32,6 +32,8 @@ pub(crate) struct FollowerFetch {
     pub(crate) log_start_offset: i64,
     /// The leader's log end when the fetch was served.
     pub(crate) leader_log_end_offset: i64,
+    /// The response has records of this partition.
+    pub(crate) gets_records: bool,
     /// Broker epoch in the request, −1 if unknown.
     pub(crate) broker_epoch: i64,
     /// When.
@@ -52,6 +54,8 @@ pub(crate) struct FollowerProgress {
     leader_end_at_last_fetch: i64,
     /// It fetched the same offset again although the leader had more, as it does when its disk is full.
     repeats_fetch: bool,
+    /// How many responses have had the records at its log end. A full or throttled response has none.
+    times_sent: u32,
     refusal: Option<Refusal>,
 }
 
@@ -95,7 +99,10 @@ impl FollowerProgress {
         } else if reached_last_end {
             self.last_caught_up_ms = self.last_caught_up_ms.max(self.last_fetch_ms);
         }
-        self.repeats_fetch = fetch.fetch_offset == self.log_end_offset && !reached_last_end;
+        let is_same_offset = fetch.fetch_offset == self.log_end_offset;
+        self.repeats_fetch = is_same_offset && !reached_last_end;
+        let times_sent_before = if is_same_offset { self.times_sent } else { 0 };
+        self.times_sent = times_sent_before.saturating_add(fetch.gets_records.into());
         (self.log_start_offset, self.log_end_offset) = (fetch.log_start_offset, fetch.fetch_offset);
         self.leader_end_at_last_fetch = self.leader_end_at_last_fetch.max(fetch.leader_log_end_offset);
         self.last_fetch_ms = fetch.now_ms;
@@ -247,9 +254,9 @@ impl LeaderState {
         self.followers.contains_key(&broker_id)
     }
 
-    /// Whether a follower has fetched the same offset again although there were more records.
-    pub(crate) fn repeats_fetch(&self, broker_id: BrokerId) -> bool {
-        self.followers.get(&broker_id).is_some_and(|follower| follower.repeats_fetch)
+    /// Whether the records at a follower's last fetch offset have been sent to it more than once.
+    pub(crate) fn has_rejected_records(&self, broker_id: BrokerId) -> bool {
+        self.followers.get(&broker_id).is_some_and(|follower| follower.times_sent > 1)
     }
 
     pub(crate) fn lacks_a_follower(&self) -> bool {
@@ -297,6 +304,7 @@ impl LeaderState {
                 log_end_offset: UNKNOWN_OFFSET,
                 broker_epoch: -1,
                 repeats_fetch: false,
+                times_sent: 0,
                 last_caught_up_ms: if is_in_sync { now_ms } else { MonotonicTime::LONG_AGO },
                 last_fetch_ms: MonotonicTime::LONG_AGO,
                 leader_end_at_last_fetch: UNKNOWN_OFFSET,

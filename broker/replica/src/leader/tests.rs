@@ -27,7 +27,8 @@ fn leader(isr: &[BrokerId]) -> LeaderState {
 }
 
 fn fetched(fetch_offset: i64, leader_log_end_offset: i64, broker_epoch: i64, now_ms: MonotonicTime) -> FollowerFetch {
-    FollowerFetch { log_start_offset: 0, fetch_offset, leader_log_end_offset, broker_epoch, now_ms }
+    let gets_records = fetch_offset < leader_log_end_offset;
+    FollowerFetch { log_start_offset: 0, fetch_offset, leader_log_end_offset, gets_records, broker_epoch, now_ms }
 }
 
 fn fetch(
@@ -324,5 +325,27 @@ fn the_high_watermark_never_passes_the_maximal_isr() {
                 }
             }
         }
+    }
+}
+
+/// A follower that catches up in many partitions gets records for only a few of them in each response.
+#[test]
+fn only_records_that_were_sent_can_have_been_rejected() {
+    let mut leader = leader(&[1]);
+    for (step, (fetch_offset, gets_records, has_rejected)) in [
+        (0, false, false),
+        (0, false, false),
+        (0, true, false),
+        (10, true, false),
+        (10, false, false),
+        (10, true, true),
+        (10, false, true),
+        (20, true, false),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        leader.record_fetch(2, &FollowerFetch { gets_records, ..fetched(fetch_offset, 100, 7, START_MS) });
+        assert_eq!(leader.has_rejected_records(2), has_rejected, "step {step}");
     }
 }

@@ -208,6 +208,7 @@ impl Partition {
                 fetch_offset: fetch.fetch_offset,
                 log_start_offset: fetch.log_start_offset,
                 leader_log_end_offset: slice.log_end_offset,
+                gets_records: !slice.is_empty(),
                 broker_epoch,
                 now_ms: self.context.now_ms(),
             };
@@ -318,7 +319,7 @@ fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck>
     match (reader, leader) {
         (Reader::Debugger, _) => Some(SliceCheck::Everything),
         // It may have rejected a CRC, which it cannot tell the leader.
-        (Reader::Follower { broker_id, .. }, Some(leader)) if leader.repeats_fetch(broker_id) => {
+        (Reader::Follower { broker_id, .. }, Some(leader)) if leader.has_rejected_records(broker_id) => {
             Some(SliceCheck::Everything)
         }
         // It would take a damaged offset for a gap, and skip the records in it.

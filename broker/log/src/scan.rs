@@ -11,6 +11,8 @@ use crate::files::{RawFile, read_full, read_or_zero};
 
 /// Bytes read at once while walking headers, unless somebody walks far: a few index intervals.
 const WINDOW_BYTES: usize = 16 << 10;
+/// For smaller batches, one read of a whole window costs less than a read of each header.
+pub(crate) const LARGE_BATCH_BYTES: usize = 4 << 10;
 
 /// Iterates over the batch headers of `file[position..end]`.
 pub(crate) struct BatchScanner<'a> {
@@ -21,6 +23,9 @@ pub(crate) struct BatchScanner<'a> {
     window: Vec<u8>,
     window_start: u64,
     window_bytes: usize,
+    /// After a large batch, only the next header is read. A follower's index has one entry for each fetch, so a look-up would otherwise
+    /// copy a megabyte of records.
+    adapts_window: bool,
     damage: Option<Arc<[Damage]>>,
     has_zeros_for_bad_sectors: bool,
 }
@@ -35,6 +40,7 @@ impl<'a> BatchScanner<'a> {
             window: Vec::new(),
             window_start: 0,
             window_bytes: WINDOW_BYTES,
+            adapts_window: true,
             damage: None,
             has_zeros_for_bad_sectors: false,
         }
@@ -42,7 +48,7 @@ impl<'a> BatchScanner<'a> {
 
     /// The same, reading `window_bytes` bytes at once.
     pub(crate) fn with_window(self, window_bytes: usize) -> BatchScanner<'a> {
-        BatchScanner { window_bytes, ..self }
+        BatchScanner { window_bytes, adapts_window: false, ..self }
     }
 
     /// The same, passing over these damaged parts.
@@ -70,6 +76,9 @@ impl<'a> BatchScanner<'a> {
         let position = self.position;
         let header = self.header_at(position)?;
         self.position += header.size_bytes() as u64;
+        if self.adapts_window {
+            self.window_bytes = if header.size_bytes() < LARGE_BATCH_BYTES { WINDOW_BYTES } else { 0 };
+        }
         Ok(Some((position, header)))
     }
 
@@ -87,6 +96,7 @@ impl<'a> BatchScanner<'a> {
 
     /// Like [`BatchScanner::next`], with all bytes of the batch.
     pub(crate) fn next_whole(&mut self) -> Result<Option<(u64, BatchHeader, &[u8])>> {
+        self.adapts_window = false;
         match self.next()? {
             None => Ok(None),
             Some((position, header)) => {

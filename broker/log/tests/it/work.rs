@@ -114,3 +114,21 @@ fn who_keeps_up_with_a_log_is_served_without_a_search() {
     let read = bytes_read() - before;
     assert!(read < 200 * 100, "{read} bytes for 200 headers");
 }
+
+#[test]
+fn a_search_in_what_a_follower_has_appended_reads_only_headers() {
+    let dir = tempfile::tempdir().unwrap();
+    let cache = FileCache::new(Arc::new(OsFileSystem), Arc::new(ManualClock::new(0)), 8);
+    let (log, _) = PartitionLog::open(OpenLog::new(cache, dir.path().into(), TopicPartition::new("t", 0))).unwrap();
+    let batch = |offset| {
+        let mut builder = BatchBuilder::new(offset);
+        builder.append(0, None, Some(&[7; 16_000]), &[]);
+        builder.build()
+    };
+    log.append_as_follower(&(0..64).flat_map(batch).collect()).unwrap();
+    let before = bytes_read();
+    let slice = log.read(63, 1 << 20, i64::MAX, true).unwrap();
+    let read = bytes_read() - before;
+    assert!(read < 32_000, "{read} bytes for 64 headers");
+    assert_eq!(slice.read_bytes().unwrap(), batch(63));
+}

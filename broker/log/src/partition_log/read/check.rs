@@ -8,12 +8,10 @@ use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
 use crate::error::{LogError, Result};
-use crate::scan::BatchScanner;
+use crate::scan::{BatchScanner, LARGE_BATCH_BYTES};
 use crate::segment::BatchPosition;
 
 const WINDOW_BYTES: usize = 32 << 10;
-/// For smaller batches, one read of a whole window costs less than a read of each header.
-const LARGE_BATCH_BYTES: usize = 4 << 10;
 
 /// What [`FetchSlice::check`] checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -251,7 +251,7 @@ impl NodeConnection {
         request: &R,
         deadline: Duration,
     ) -> Result<R::Response, ClientError> {
-        let mut body = Encoder::new();
+        let mut body = Encoder::for_frame();
         request.encode(api_version, &mut body)?;
         let mut input = self.exchange(R::KEY, api_version, body.into_bytes(), deadline).await?;
         Ok(R::Response::decode(api_version, &mut Decoder::for_response(input.take_rest()))?)
@@ -321,7 +321,7 @@ async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> 
 
 /// A request as it is sent: length, header and body.
 fn frame(header: &RequestHeader, body: Bytes) -> Result<Chain<BytesMut, Bytes>, ClientError> {
-    let mut head = Encoder::new();
+    let mut head = Encoder::for_frame();
     header::encode_request_header(header, &mut head)?;
     let head = head.into_bytes();
     let size_bytes = u32::try_from(head.len() + body.len())

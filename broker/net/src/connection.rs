@@ -7,6 +7,7 @@ mod frames;
 mod log_in;
 mod pipeline;
 mod send;
+mod waits;
 
 use std::{
     future::ready,
@@ -30,7 +31,7 @@ use tokio::{
 pub(crate) use self::send::send_bytes;
 use self::{frames::FrameBounds, log_in::Session};
 pub use self::{frames::FrameBudget, log_in::SaslListener};
-pub(crate) use self::{pipeline::Pipeline, send::write_reply};
+pub(crate) use self::{pipeline::Pipeline, send::write_reply, waits::IdleLimit};
 use super::{
     listener::ListenerShared,
     reply::{Part, Reply},
@@ -124,6 +125,7 @@ pub(super) struct Connection {
     pub(super) session: Option<Session>,
     pub(super) shared: Arc<ListenerShared>,
     pub(super) shutdown: watch::Receiver<bool>,
+    pub(super) idle_limit: IdleLimit,
     /// When the last request had arrived, ms since 1970.
     pub(super) last_request_ms: Arc<AtomicMonotonicTime>,
     /// What the client called itself.

@@ -515,7 +515,7 @@ where
         Answer::Failed(reason, errors) => return Handled::Failed(reason, errors),
     };
     settle(body.throttle_time_ms());
-    let mut out = Encoder::new();
+    let mut out = Encoder::for_frame();
     header::encode_response_header(R::KEY, api_version, correlation_id, &mut out);
     match body.encode(api_version, &mut out) {
         Ok(()) => {

@@ -22,7 +22,7 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-use super::connection::{Connection, Ended, FrameBudget, SaslListener};
+use super::connection::{Connection, Ended, FrameBudget, IdleLimit, SaslListener};
 use crate::{
     clock::SharedClock,
     connector::{Stream, memory::MemoryListener},
@@ -390,6 +390,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     session: None,
                     counted,
                     task: shared.requests.new_task(),
+                    idle_limit: IdleLimit::new(shared.limits.idle, shutdown.clone()),
                     shared,
                     shutdown,
                     last_request_ms,

@@ -13,10 +13,10 @@ use kedge_protocol::ApiKey;
 use tokio::{
     io::AsyncReadExt,
     sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until},
 };
 
-use super::{Connection, Ended};
+use super::{Connection, Ended, waits::lazy_timeout};
 use crate::limits::{FIRST_READ_BYTES, FRAME_BUDGET_WAIT, FRAME_STALL_MAX, FREE_FRAME_BYTES};
 
 /// How a client begins that speaks TLS.
@@ -52,7 +52,7 @@ impl FrameBudget {
 
     async fn take(&self, size_bytes: usize) -> Option<OwnedSemaphorePermit> {
         let kib = u32::try_from(size_bytes.div_ceil(1024)).ok()?;
-        timeout(FRAME_BUDGET_WAIT, self.free_kib.clone().acquire_many_owned(kib)).await.ok()?.ok()
+        lazy_timeout(FRAME_BUDGET_WAIT, self.free_kib.clone().acquire_many_owned(kib)).await.ok()?.ok()
     }
 
     /// Takes a share of it, beside what is held. Frames below [`FREE_FRAME_BYTES`] are bounded by `max.connections`.
@@ -200,34 +200,25 @@ impl Connection {
         let started = buffer.is_empty();
         let step = (wanted - buffer.len()).min(buffer.capacity() - buffer.len());
         let mut room = buffer.limit(step);
-        let count = match self.read_beside_pipeline(&mut room).await? {
-            Some(count) => count,
-            None => tokio::select! {
-                biased;
-                _ = self.shutdown.wait_for(|stopping| *stopping) => return Err(Ended::Shutdown),
-                read = timeout(self.shared.limits.idle, self.stream.read_buf(&mut room)) => {
-                    read.map_err(|_| Ended::Idle)??
-                }
-            },
-        };
-        match count {
+        match self.read_beside_pipeline(&mut room).await? {
             0 if started => Err(Ended::ByPeer),
             0 => Err(Ended::Io(io::ErrorKind::UnexpectedEof.into())),
             _ => Ok(()),
         }
     }
 
-    /// Sends the pipeline's responses until bytes arrive. None if the pipeline is empty first: only then is the
-    /// connection idle.
-    async fn read_beside_pipeline(&mut self, room: &mut impl BufMut) -> Result<Option<usize>, Ended> {
+    /// Sends the pipeline's responses until bytes arrive. The connection is idle only once the pipeline is empty.
+    async fn read_beside_pipeline(&mut self, room: &mut impl BufMut) -> Result<usize, Ended> {
+        self.idle_limit.restart();
         poll_fn(|context| {
-            if self.poll_pipeline(context)?.is_ready() {
-                return Poll::Ready(Ok(None));
-            }
+            let is_drained = self.poll_pipeline(context)?.is_ready();
             if *self.shutdown.borrow() {
                 return Poll::Ready(Err(Ended::Shutdown));
             }
-            pin!(self.stream.read_buf(room)).poll(context).map(|count| Ok(Some(count?)))
+            match pin!(self.stream.read_buf(room)).poll(context)? {
+                Poll::Pending if is_drained => self.idle_limit.poll(context).map(Err),
+                read => read.map(Ok),
+            }
         })
         .await
     }

@@ -11,9 +11,9 @@ use rustix::io::{Errno, ReadWriteFlags};
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt, Interest},
     net::TcpStream,
-    time::timeout,
 };
 
+use super::waits::lazy_timeout;
 use crate::{
     blocking::may_block,
     connector::Stream,
@@ -24,6 +24,8 @@ use crate::{
 
 /// The page cache holds no less of a file.
 const PAGE_BYTES_MIN: u64 = 4096;
+/// The parts of a response up to this size are joined without a reallocation.
+const SMALL_RESPONSE_BYTES: usize = 256;
 
 /// Writes a response; file ranges go from the page cache to the socket without passing through us, unless this process encrypts them.
 ///
@@ -31,7 +33,7 @@ const PAGE_BYTES_MIN: u64 = 4096;
 pub(crate) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Duration) -> io::Result<SentBytes> {
     let mut sent = SentBytes::default();
     // Small responses are one write: prefix, header and body are joined, large ones keep their own buffers.
-    let mut pending = BytesMut::new();
+    let mut pending = BytesMut::with_capacity(SMALL_RESPONSE_BYTES);
     // Without it a few records and the bytes around them are three packets, each of which wakes the peer.
     let has_files = reply.parts.iter().any(|part| matches!(part, Part::File(_)));
     let cork = |stream: &Stream, is_corked| match stream {
@@ -65,7 +67,7 @@ pub(crate) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Dur
     send_bytes(stream, &mut pending, idle).await?;
     cork(stream, false)?;
     // What TLS has taken may not be with the socket yet.
-    timeout(idle, stream.flush()).await??;
+    lazy_timeout(idle, stream.flush()).await??;
     Ok(sent)
 }
 
@@ -76,7 +78,7 @@ pub(crate) async fn send_bytes(
     idle: Duration,
 ) -> io::Result<()> {
     while bytes.has_remaining() {
-        if timeout(idle, socket.write_buf(bytes)).await?? == 0 {
+        if lazy_timeout(idle, socket.write_buf(bytes)).await?? == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }
     }
@@ -92,7 +94,7 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> 
     // The end of the step that was last found in memory. A full socket takes a step in several calls.
     let mut in_memory_end = position;
     while position < end {
-        timeout(idle, socket.writable()).await??;
+        lazy_timeout(idle, socket.writable()).await??;
         let sent = socket.try_io(Interest::WRITABLE, || {
             let step_end = end.min(position + SENDFILE_STEP_BYTES as u64);
             let is_one_page = position / PAGE_BYTES_MIN == (step_end - 1) / PAGE_BYTES_MIN;

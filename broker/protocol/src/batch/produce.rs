@@ -219,6 +219,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
+    #[inline(always)]
     fn visit(&mut self, offset_delta: i32, timestamp_ms: i64, has_key: bool) -> Result<(), ProduceError> {
         let record_index = self.index;
         self.index += 1;

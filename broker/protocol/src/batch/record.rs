@@ -76,6 +76,7 @@ impl<'a> RecordIter<'a> {
         RecordIter { header, cursor: Cursor { bytes: body }, index: 0, done: false }
     }
 
+    #[inline(always)]
     fn read(&mut self) -> Result<RecordView<'a>, &'static str> {
         let length = self.cursor.varint("record length is not a varint")?;
         let mut record = Cursor { bytes: self.cursor.take(length, "record length exceeds the batch")? };
@@ -110,6 +111,7 @@ impl<'a> RecordIter<'a> {
 impl<'a> Iterator for RecordIter<'a> {
     type Item = Result<RecordView<'a>, BatchError>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         if self.done {
             return None;
@@ -127,13 +129,15 @@ impl<'a> Iterator for RecordIter<'a> {
     }
 }
 
-/// Reads Kafka's zig-zag varints and length-prefixed bytes from a slice.
+/// Reads Kafka's zig-zag varints and length-prefixed bytes from a slice. The methods are inlined, because the leader reads every
+/// produced record, and a call would cost more than the work.
 #[derive(Debug, Clone, Copy)]
 struct Cursor<'a> {
     bytes: &'a [u8],
 }
 
 impl<'a> Cursor<'a> {
+    #[inline(always)]
     fn take(&mut self, length: i32, what: &'static str) -> Result<&'a [u8], &'static str> {
         let length = usize::try_from(length).map_err(|_| what)?;
         let (taken, rest) = self.bytes.split_at_checked(length).ok_or(what)?;
@@ -141,6 +145,7 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
+    #[inline(always)]
     fn nullable(&mut self, what: &'static str) -> Result<Option<&'a [u8]>, &'static str> {
         match self.varint(what)? {
             -1 => Ok(None),
@@ -155,33 +160,47 @@ impl<'a> Cursor<'a> {
         Ok((key, value))
     }
 
+    #[inline(always)]
     fn varint(&mut self, what: &'static str) -> Result<i32, &'static str> {
         let raw = self.unsigned(5, what)?;
         let raw = u32::try_from(raw).map_err(|_| what)?;
         Ok((raw >> 1) as i32 ^ -((raw & 1) as i32))
     }
 
+    #[inline(always)]
     fn varlong(&mut self, what: &'static str) -> Result<i64, &'static str> {
         let raw = self.unsigned(10, what)?;
         Ok((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
+    /// A record has six of these, and nearly all have one or two bytes.
+    #[inline(always)]
     fn unsigned(&mut self, size_bytes_max: usize, what: &'static str) -> Result<u64, &'static str> {
-        let mut value = 0u64;
-        for (index, &byte) in self.bytes.iter().take(size_bytes_max).enumerate() {
-            let bits = u64::from(byte & 0x7f);
-            // The tenth byte of a varlong holds one bit only.
-            if index == 9 && bits > 1 {
-                return Err(what);
-            }
-            value |= bits << (7 * index);
-            if byte & 0x80 == 0 {
-                self.bytes = &self.bytes[index + 1..];
-                return Ok(value);
-            }
-        }
-        Err(what)
+        let (value, rest) = match self.bytes {
+            [only @ 0..0x80, rest @ ..] => (u64::from(*only), rest),
+            [low, high @ 0..0x80, rest @ ..] => (u64::from(low & 0x7f) | (u64::from(*high) << 7), rest),
+            bytes => split_unsigned(bytes, size_bytes_max).ok_or(what)?,
+        };
+        self.bytes = rest;
+        Ok(value)
     }
+}
+
+/// The unsigned varint with which `bytes` begin, and the bytes after it.
+fn split_unsigned(bytes: &[u8], size_bytes_max: usize) -> Option<(u64, &[u8])> {
+    let mut value = 0u64;
+    for (index, &byte) in bytes.iter().take(size_bytes_max).enumerate() {
+        let bits = u64::from(byte & 0x7f);
+        // The tenth byte of a varlong holds one bit only.
+        if index == 9 && bits > 1 {
+            return None;
+        }
+        value |= bits << (7 * index);
+        if byte & 0x80 == 0 {
+            return Some((value, &bytes[index + 1..]));
+        }
+    }
+    None
 }
 
 /// Appends a zig-zag varint.

@@ -8,6 +8,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 /// Records up to this size are cheaper to copy than to send as a chunk of their own.
 const COPY_MAX_BYTES: usize = 1024;
+/// A buffer that begins empty is reallocated five times on its way to this size.
+const SMALL_FRAME_BYTES: usize = 256;
 
 /// A piece of an encoded message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +40,11 @@ impl Encoder {
     /// An empty encoder.
     pub fn new() -> Self {
         Encoder::default()
+    }
+
+    /// An empty encoder with room for a small message, such as a Produce response.
+    pub fn for_frame() -> Self {
+        Encoder { tail: BytesMut::with_capacity(SMALL_FRAME_BYTES), ..Encoder::default() }
     }
 
     /// Bytes written so far, external ones included.

@@ -4,6 +4,7 @@
 #   scripts/dist.sh [DIR]     builds it in DIR (default: target/dist/kedge-VERSION)
 #
 # Set KEDGE_BIN to use an existing binary. Otherwise cargo builds a release with the features in KEDGE_FEATURES.
+# With KEDGE_PGO=1, scripts/pgo.sh builds it with profile-guided optimization.
 # The debug information of that build goes to target/dist/kedge-VERSION[-FEATURES].debug. A debugger shows
 # files and lines when that file is in the same directory as the binary.
 set -euo pipefail
@@ -13,8 +14,12 @@ target_dir="${CARGO_TARGET_DIR:-$here/target}"
 tree="${1:-$target_dir/dist/kedge-$version}"
 
 if [ -z "${KEDGE_BIN:-}" ]; then
-    cargo build --profile release-package --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge --features "${KEDGE_FEATURES:-}"
-    built="$target_dir/release-package/kedge"
+    if [ "${KEDGE_PGO:-}" = 1 ]; then
+        built=$("$here/scripts/pgo.sh")
+    else
+        cargo build --profile release-package --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge --features "${KEDGE_FEATURES:-}"
+        built="$target_dir/release-package/kedge"
+    fi
     debug_file="$target_dir/dist/kedge-$version${KEDGE_FEATURES:+-$KEDGE_FEATURES}.debug"
     KEDGE_BIN="$built.stripped"
     mkdir -p "$target_dir/dist"

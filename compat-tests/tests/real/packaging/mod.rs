@@ -3,6 +3,7 @@
 pub(crate) mod dist;
 #[cfg(feature = "long")]
 mod long_kubernetes;
+mod pgo;
 mod pods;
 mod released;
 mod tutorial_kraft;

@@ -11,6 +11,16 @@ use chrono::{DateTime, Utc};
 use kedge_compat_tests::benchmark::{Usage, foreign_share};
 use sha2::{Digest, Sha256};
 
+/// More than any case writes between two calls of [`prepare_memory`], at its usual size.
+const PREPARED_BYTES: usize = 2_500 << 20;
+
+/// Writes the dirty pages of earlier work to disk, and then touches and frees memory. The first use of a page can cost a virtual
+/// machine several times as much as a later one, and the system that is measured next would pay for it.
+pub(crate) fn prepare_memory() {
+    rustix::fs::sync();
+    drop(std::hint::black_box(vec![1_u8; PREPARED_BYTES]));
+}
+
 /// Processor time until now.
 pub(crate) fn usage() -> Usage {
     let processes = std::fs::read_dir("/proc").unwrap().filter_map(|entry| {

@@ -8,6 +8,7 @@ mod lost_quorum;
 mod machine;
 mod nodes;
 mod secured;
+mod single;
 mod tools;
 mod trio;
 
@@ -197,6 +198,7 @@ impl Run<'_> {
 
     /// One system's figures, unless others used the machine meanwhile.
     fn turn(&self, case: &Case, system: System, turn: &mut Turn) -> Option<Vec<Figure>> {
+        machine::prepare_memory();
         let before = machine::usage();
         let figures = turn();
         let foreign = machine::foreign_percent(&before);

@@ -51,7 +51,8 @@ impl Subject {
 
     fn spawn(&self, config: KafkaConfig) -> Node {
         let program = match self.system {
-            System::Kedge | System::Baseline => {
+            // The reference loop passes most requests on to a broker.
+            System::Kedge | System::Baseline | System::Loop => {
                 return Node::spawn(&self.site, Program::Kedge, self.with_scrub(config), TEST_CLUSTER_ID);
             }
             System::Apache3 => Program::Apache(ClassPath::Kafka3_9_2),

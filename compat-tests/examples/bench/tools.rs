@@ -27,6 +27,16 @@ pub(crate) fn produce_sized(
     run(tool.args([&format!("batch.size={batch_size}"), "acks=1", "linger.ms=5"]), more);
 }
 
+/// As [`produce`] with batches of 16 KiB, to prepare a topic. All records are equal, because random ones take the tool most of its time.
+pub(crate) fn fill(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
+    let payload = site.directory().join("payload");
+    std::fs::write(&payload, [b'A'; RECORD_SIZE]).unwrap();
+    let tool = JavaTool::new(site, "org.apache.kafka.tools.ProducerPerformance")
+        .args(["--topic", topic, "--num-records", &records.to_string(), "--throughput", "-1"])
+        .args(["--payload-file", &payload.to_string_lossy()]);
+    run(tool, &["--producer-props", &format!("bootstrap.servers={bootstrap}"), "acks=1", "linger.ms=5"]);
+}
+
 /// As [`produce`], with acks=all and the client's default batches of 16 KiB.
 pub(crate) fn produce_replicated(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
     run(JavaTool::producer_performance(site, bootstrap, topic, records, RECORD_SIZE), &["acks=all", "linger.ms=5"]);

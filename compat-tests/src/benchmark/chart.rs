@@ -62,7 +62,7 @@ fn panel(headline: &str, line: &Line) -> Markup {
 fn colour(system: System) -> &'static str {
     match system {
         System::Kedge => "#0969da",
-        System::Baseline => "#80ccff",
+        System::Baseline | System::Loop => "#80ccff",
         System::Apache3 => "#afb8c1",
         System::Apache4 => "#6e7781",
     }

@@ -24,11 +24,15 @@ pub enum System {
     Apache3,
     /// The newest Apache Kafka.
     Apache4,
+    /// `kedge-reference-loop`, which shows what the machine allows.
+    Loop,
 }
 
 impl System {
     /// Kedge and every Apache Kafka, in the order of a round.
     pub const ALL: &[System] = &[System::Kedge, System::Apache3, System::Apache4];
+    /// For what the reference loop can do too.
+    pub const WITH_LOOP: &[System] = &[System::Loop, System::Kedge, System::Apache3, System::Apache4];
     /// For what Apache Kafka 4 has dropped.
     pub const WITHOUT_APACHE_4: &[System] = &[System::Kedge, System::Apache3];
     /// For what Apache Kafka cannot do at all, or not on a small machine.
@@ -43,6 +47,7 @@ impl System {
             System::Baseline => "Baseline",
             System::Apache3 => "Apache Kafka 3.9.2",
             System::Apache4 => "Apache Kafka 4.4.0",
+            System::Loop => "Reference loop",
         }
     }
 }

@@ -19,7 +19,7 @@ pub fn to_markdown(outcome: &Outcome) -> String {
         return text;
     }
     let main_row = |line: &Line| {
-        let ratio = |system| line.ratio(system).map(|ratio| format!("{} ×", short(ratio.median)));
+        let ratio = |system| line.ratio(system).map(factor);
         Some(format!("| {} | {} |\n", line.headline.as_ref()?, values(line, System::ALL, ratio)))
     };
     let main_rows: String = outcome.lines.iter().filter_map(main_row).collect();
@@ -27,6 +27,14 @@ pub fn to_markdown(outcome: &Outcome) -> String {
         text += &format!(
             "\n## Main figures\n\n![A bar chart of the following table]({CHART_FILE})\n\n\
              | Figure | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|\n{main_rows}"
+        );
+    }
+    let with_loop = outcome.lines.iter().filter(|line| line.rounds.contains_key(&System::Loop));
+    let loop_rows: String = with_loop.map(|line| row(line, &[System::Kedge, System::Loop])).collect();
+    if !loop_rows.is_empty() {
+        text += &format!(
+            "\n## Compared with the reference loop\n\n\
+             | Case | Figure | Rounds | Kedge | Reference loop | Factor to the loop |\n|---|---|---|---|---|---|\n{loop_rows}"
         );
     }
     text += &format!(
@@ -72,12 +80,21 @@ pub fn grouped(number: usize) -> String {
 
 fn row(line: &Line, systems: &[System]) -> String {
     let rounds = line.rounds.get(&System::Kedge).map_or(0, Vec::len);
-    let with_range = |Spread { median, lowest, highest }| match rounds {
-        1 => format!("{} ×", short(median)),
-        _ => format!("{} × ({}–{})", short(median), short(lowest), short(highest)),
+    let with_range = |ratio: Spread| match rounds {
+        1 => factor(ratio),
+        _ => format!("{} ({}–{})", factor(ratio), short(ratio.lowest), short(ratio.highest)),
     };
     let values = values(line, systems, |system| line.ratio(system).map(with_range));
     format!("| `{}` | {} | {rounds} | {values} |\n", line.case, line.figure)
+}
+
+/// The median, unless the rounds disagree about which system is better.
+fn factor(ratio: Spread) -> String {
+    if ratio.lowest < 1.0 && ratio.highest > 1.0 {
+        "no clear difference".to_owned()
+    } else {
+        format!("{} ×", short(ratio.median))
+    }
 }
 
 /// The median of each system, and then Kedge's factor to each of the others.
@@ -114,8 +131,20 @@ mod tests {
         outcome.conditions.scrub_mib_per_second = Some(4);
         let text = to_markdown(&outcome);
         assert!(text.contains("the baseline `0123456789ab`") && text.contains("`--scrub 4`"), "{text}");
-        assert!(text.ends_with("| `latency` | p99, ms | 3 | 2.50 | 2.00 | 0.80 × (0.50–2.00) |\n"), "{text}");
+        assert!(
+            text.ends_with("| `latency` | p99, ms | 3 | 2.50 | 2.00 | no clear difference (0.50–2.00) |\n"),
+            "{text}"
+        );
         assert!(!text.contains("Apache"), "{text}");
+    }
+
+    #[test]
+    fn rounds_on_both_sides_of_1_give_no_factor_and_the_loop_has_its_own_table() {
+        let figures = |value| vec![Figure::more("MB", value).headline("Produce")];
+        let round = |kedge| System::WITH_LOOP.iter().copied().zip([8.0, kedge, 1.0, 3.0].map(figures)).collect();
+        let text = to_markdown(&Outcome { lines: lines("produce", &[2.0, 4.0, 6.0].map(round)), ..outcome() });
+        assert!(text.contains("| Produce | 4.00 | 1.00 | 3.00 | 4.00 × | no clear difference |\n"), "{text}");
+        assert!(text.contains("| `produce` | MB | 3 | 4.00 | 8.00 | 0.50 × (0.25–0.75) |\n"), "{text}");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::process::Command;
 /// The set-up of the tests without nextest, which none of these programs uses.
 const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests";
 const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
+const BUILD_LOOP: &[&str] = &["build", "--release", "--package", "kedge-reference-loop"];
 const RUN_EXAMPLE: &[&str] =
     &["run", "--quiet", "--package", "kedge-compat-tests", "--features", "kedge-compat-tests/real-parts", "--example"];
 
@@ -22,17 +23,19 @@ pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<
     let with_old_releases = matches!(example, "compat" | "chaos").then_some(("KEDGE_LONG", "1"));
     let set_up = if example == "chaos" { format!("{SET_UP}; setup_last_release") } else { SET_UP.to_owned() };
     succeed(Command::new("bash").args(["-c", &set_up]).current_dir(root).envs(with_old_releases))?;
-    let kedge = match std::env::var_os("KEDGE_BIN") {
-        Some(kedge) => kedge.into(),
-        None => {
-            let features = (example == "apache_tests").then_some("--features=kerberos");
-            succeed(Command::new(&cargo).args(BUILD_KEDGE).args(features).current_dir(root))?;
-            let this = std::env::current_exe().map_err(|error| format!("the path of xtask: {error}"))?;
-            // This one lies in target/debug.
-            this.ancestors().nth(2).unwrap_or(root).join("release/kedge")
-        }
-    };
-    succeed(run.env("KEDGE_BIN", kedge))
+    let this = std::env::current_exe().map_err(|error| format!("the path of xtask: {error}"))?;
+    // This one lies in target/debug.
+    let release = this.ancestors().nth(2).unwrap_or(root).join("release");
+    if std::env::var_os("KEDGE_BIN").is_none() {
+        let features = (example == "apache_tests").then_some("--features=kerberos");
+        succeed(Command::new(&cargo).args(BUILD_KEDGE).args(features).current_dir(root))?;
+        run.env("KEDGE_BIN", release.join("kedge"));
+    }
+    if example == "bench" {
+        succeed(Command::new(&cargo).args(BUILD_LOOP).current_dir(root))?;
+        run.env("KEDGE_LOOP_BIN", release.join("kedge-reference-loop"));
+    }
+    succeed(&mut run)
 }
 
 pub(crate) fn succeed(command: &mut Command) -> Result<(), String> {

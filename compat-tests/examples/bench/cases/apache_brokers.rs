@@ -61,7 +61,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     load.wait_for_more(WARM_UP, TIMEOUT);
 
     let (beginning, _controller) = match subject.system {
-        System::Kedge | System::Baseline => (migrate_with_kedge(&cluster), None),
+        System::Kedge | System::Baseline | System::Loop => (migrate_with_kedge(&cluster), None),
         System::Apache3 | System::Apache4 => {
             let (beginning, controller) = migrate_with_apache_kafka(&cluster);
             (beginning, Some(controller))

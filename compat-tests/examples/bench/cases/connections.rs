@@ -20,7 +20,7 @@ use super::{Case, Measure, Subject};
 use crate::connection::{Connection, frame};
 
 pub(crate) const CASE: Case =
-    Case { name: "connections", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
+    Case { name: "connections", rounds: 3, systems: System::ALL, measure: Measure::Anew(measure) };
 
 const CLIENTS: usize = 8_000;
 /// Connections that ask in turn, and how often in all.

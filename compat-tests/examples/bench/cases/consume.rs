@@ -1,26 +1,27 @@
 //! Records given out by one broker for each second of a processor that it uses, from cached pages.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::tools::{RECORD_SIZE, consume, produce};
+use crate::{
+    single::SingleBroker,
+    tools::{RECORD_SIZE, consume, produce},
+};
 
-pub(crate) const CASE: Case = Case { name: "consume", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "consume", rounds: 3, systems: System::WITH_LOOP, measure: Measure::Warm(begin) };
 
 const RECORDS: usize = 500_000;
 /// In a turn, and before the first: Kedge uses too little of the processor in one for the clock of /proc.
 const PASSES: usize = 3;
 
 fn begin(subject: Subject) -> Turn {
-    let mut node = subject.start_one();
-    let topics = Topics::new(1, 4);
-    topics.seconds_to_create(&node.bootstrap());
+    let mut broker = SingleBroker::start(&subject);
     let records = subject.part_of(RECORDS);
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], records, 16 << 10, &[]);
+    produce(&subject.site, &broker.bootstrap, &broker.topic, records, 16 << 10, &[]);
     let mut turn = move || {
-        let seconds = node.cpu_seconds(|bootstrap| {
-            (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, &topics.names[0], records, &[]));
+        let seconds = broker.cpu_seconds(|broker| {
+            (0..PASSES).for_each(|_| consume(&subject.site, &broker.bootstrap, &broker.topic, records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
         let figure = Figure::more("MB consumed per broker CPU-second", megabytes / seconds);

@@ -1,127 +1,114 @@
-//! The move of three brokers from ZooKeeper to a quorum, under load: how long it takes, and the worst that it does to a producer.
-//! Apache's brokers are restarted twice each, as its manual says; the next one when the one before is in sync again.
+//! A whole migration under load, from three Apache Kafka 3.9 brokers on ZooKeeper to a finalized KRaft cluster: how long it takes
+//! with all of its restarts, and the worst that it does to a producer.
 
-use std::time::{Duration, Instant, SystemTime};
+use std::{
+    any::Any,
+    time::{Duration, Instant},
+};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::{
     SOON,
-    cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, broker_properties, cluster_id, with_all},
+    apache_move::ApacheMove,
+    builder::{Nodes, Unstarted},
+    cluster::FIRST_CONTROLLER_ID,
     load::{Library, Load},
-    migration::MigrationCluster,
+    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    node::{Node, Program},
     partitions::Topics,
-    topics::wait_for_full_isr,
+    recorder::now_ms,
+    topics::all_in_sync,
 };
-use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
 
 use super::{Case, Measure, Subject};
 use crate::nodes::wait_for_controller;
 
 pub(crate) const CASE: Case =
-    Case { name: "move", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };
+    Case { name: "move", rounds: 3, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };
 
-const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
+const APACHE: Program = Program::Apache(ClassPath::Kafka3_9_2);
+const BROKERS: usize = 3;
 const TOPICS: usize = 30;
 const PARTITIONS: usize = 10;
 const RECORDS_PER_SECOND: u32 = 200;
-/// Before the move and after it.
+/// Before the migration and after it.
 const STEADY_RECORDS: usize = 500;
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn measure(subject: &Subject) -> Vec<Figure> {
+    let site = &subject.site;
+    let program = if subject.system == System::Apache3 { APACHE } else { Program::Kedge };
+    let cluster = ApacheMove::builder(site, 1, BROKERS)
+        .properties(&Properties::new().with("min.insync.replicas", 2))
+        .program([FIRST_CONTROLLER_ID], program)
+        .each_node(KafkaConfig::as_shipped)
+        .configure();
+    let spawn = |config: &KafkaConfig| Node::spawn(site, APACHE, unarmed(config), TEST_CLUSTER_ID);
+    let mut brokers: Vec<Node> = cluster.brokers.iter().map(spawn).collect();
+    brokers.iter_mut().for_each(Node::wait_until_started);
+    let addresses: Vec<String> = brokers.iter().map(Node::bootstrap).collect();
     let topics = Topics::new(TOPICS, subject.part_of(PARTITIONS) as i32);
-    let extra = Properties::new().with("min.insync.replicas", 2);
-    match subject.system {
-        System::Kedge | System::Baseline => {
-            let cluster = MigrationCluster::prepare(&subject.site, SHAPE, &extra);
-            under_load(&subject.site, &cluster.cluster.bootstrap(), &topics, || cluster.forward())
-        }
-        System::Apache3 | System::Apache4 => {
-            let mut cluster = ApacheMove::prepare(&subject.site, &extra);
-            let bootstrap = cluster.bootstrap();
-            under_load(&subject.site, &bootstrap, &topics, || cluster.forward(&bootstrap, &topics))
-        }
-    }
-}
-
-fn under_load(site: &TestSite, bootstrap: &str, topics: &Topics, forward: impl FnOnce()) -> Vec<Figure> {
-    let first = bootstrap.split(',').next().unwrap_or_default();
-    topics.create(&wait_for_controller(first, SHAPE.n_brokers), SHAPE.n_brokers as i16);
-    for topic in &topics.names {
-        wait_for_full_isr(bootstrap, topic, SOON);
-    }
-    let mut load = Load::new(site, bootstrap, &topics.names);
+    topics.create(&wait_for_controller(&addresses[0], BROKERS), BROKERS as i16);
+    topics.wait_until_usable(&addresses[0]);
+    let mut load = Load::new(site, &addresses.join(","), &topics.names);
     load.add_producer(Library::Java, RECORDS_PER_SECOND);
     load.wait_for_more(STEADY_RECORDS, SOON);
 
-    let (began, since) = (Instant::now(), SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap());
-    forward();
+    let since_ms = now_ms();
+    let began = Instant::now();
+    let _running: Box<dyn Any> = match program {
+        Program::Kedge => Box::new(migrate_with_kedge(site, cluster, brokers)),
+        Program::Apache(_) => Box::new(migrate_with_apache(cluster, brokers)),
+    };
     let seconds = began.elapsed().as_secs_f64();
     load.wait_for_more(STEADY_RECORDS, SOON);
-    let slowest_ms = load.slowest_ms_since(since.as_millis() as u64);
+    let slowest_ms = load.slowest_ms_since(since_ms);
     load.stop_producers(SOON);
     let words = grouped(topics.n_partitions());
     vec![
-        Figure::less(format!("{words} partitions on three brokers, migrated from ZooKeeper to KRaft, s"), seconds)
-            .headline(format!("Migration of {words} partitions from ZooKeeper to KRaft, seconds")),
+        Figure::less(
+            format!("{words} partitions migrated from Apache Kafka on ZooKeeper to KRaft, with all restarts, s"),
+            seconds,
+        )
+        .headline(format!("Whole migration of {words} partitions to KRaft, with all restarts, seconds")),
         Figure::less("maximum produce latency with acks=all meanwhile, ms", slowest_ms as f64)
             .headline("Maximum produce latency during that migration, ms"),
     ]
 }
 
-/// Three brokers on ZooKeeper, and the controller that waits for them.
-struct ApacheMove {
-    _zookeeper: ZooKeeperEnsemble,
-    controller: KafkaNode,
-    /// Each with what it is started with for the copy, and after it.
-    brokers: Vec<(KafkaNode, [KafkaConfig; 2])>,
+/// One rolling restart replaces the brokers. The migration itself needs none.
+fn migrate_with_kedge(site: &TestSite, cluster: Unstarted, mut brokers: Vec<Node>) -> MigrationCluster {
+    roll(&mut brokers, &cluster.brokers, |config| Node::spawn(site, Program::Kedge, unarmed(config), TEST_CLUSTER_ID));
+    let cluster = MigrationCluster::from(cluster.start_controllers(brokers));
+    cluster.forward();
+    cluster.finalize();
+    cluster
 }
 
-impl ApacheMove {
-    fn prepare(site: &TestSite, extra: &Properties) -> ApacheMove {
-        let zookeeper = ZooKeeperEnsemble::start(site, SHAPE.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
-        let connect = zookeeper.connect_string(CHROOT);
-        let controller = KafkaConfig::kraft_controllers(site, &[FIRST_CONTROLLER_ID]).unwrap().remove(0);
-        let properties = broker_properties(SHAPE.n_brokers).merged(extra);
-        let brokers = (1..=SHAPE.n_brokers as i32).map(|broker_id| {
-            let shipped = |config| with_all(config, &properties).without("controlled.shutdown.enable").as_shipped();
-            let on_zookeeper = shipped(KafkaConfig::zookeeper_broker(site, broker_id, &connect).unwrap());
-            let copied = on_zookeeper
-                .clone()
-                .with("zookeeper.metadata.migration.enable", true)
-                .with("controller.quorum.voters", controller.voters())
-                .with("controller.listener.names", "CONTROLLER")
-                .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT");
-            let on_quorum = shipped(KafkaConfig::kraft_broker(site, broker_id, controller.voters()).unwrap());
-            let on_quorum = on_quorum.in_place_of(&on_zookeeper);
-            (on_zookeeper.start_without_waiting().unwrap(), [copied, on_quorum])
-        });
-        let mut brokers: Vec<_> = brokers.collect();
-        for (broker, _) in &mut brokers {
-            broker.wait_until_started().unwrap();
-        }
-        let controller = controller
-            .with("zookeeper.metadata.migration.enable", true)
-            .with("zookeeper.connect", &connect)
-            .as_shipped()
-            .format_storage(&cluster_id(&zookeeper))
-            .unwrap();
-        ApacheMove { _zookeeper: zookeeper, controller: controller.start().unwrap(), brokers }
-    }
+/// As Apache Kafka's manual says: two rolling restarts of the brokers, and a restart of the controller that finalizes.
+fn migrate_with_apache(cluster: Unstarted, brokers: Vec<Node>) -> Nodes {
+    let configs = cluster.brokers.clone();
+    let spawn = |config: KafkaConfig| Node::Apache(config.start_without_waiting().unwrap());
+    let mut nodes = cluster.start_controllers(brokers);
+    let controller = &mut nodes.controllers[0];
+    roll(&mut nodes.brokers, &configs, |config| spawn(config.clone()));
+    controller.process().wait_for_log_line(&["to DUAL_WRITE state"], STEP_TIMEOUT).unwrap();
+    roll(&mut nodes.brokers, &configs, |config| spawn(in_kraft_mode(config)));
+    controller.stop();
+    *controller =
+        spawn(controller.config().clone().without("zookeeper.metadata.migration.enable").without("zookeeper.connect"));
+    controller.process().wait_for_log_line(&["Completing the ZK migration"], STEP_TIMEOUT).unwrap();
+    nodes
+}
 
-    fn bootstrap(&self) -> String {
-        self.brokers.iter().map(|(broker, _)| broker.bootstrap()).collect::<Vec<_>>().join(",")
-    }
-
-    fn forward(&mut self, bootstrap: &str, topics: &Topics) {
-        for step in 0..2 {
-            for (broker, configs) in &mut self.brokers {
-                broker.restart_with(configs[step].clone()).unwrap();
-                for topic in &topics.names {
-                    wait_for_full_isr(bootstrap, topic, SOON);
-                }
-            }
-            // The second time it is there already.
-            self.controller.process().wait_for_log_line(&["to DUAL_WRITE state"], Duration::from_secs(60)).unwrap();
-        }
+/// Restarts each broker as soon as the one before is in sync again.
+fn roll(brokers: &mut [Node], configs: &[KafkaConfig], spawn: impl Fn(&KafkaConfig) -> Node) {
+    for (broker, config) in brokers.iter_mut().zip(configs) {
+        broker.stop();
+        *broker = spawn(config);
+        broker.wait_until_started();
+        wait_for_controller(&broker.bootstrap(), BROKERS);
+        all_in_sync(&broker.bootstrap());
     }
 }

@@ -1,12 +1,15 @@
 //! Records taken in by one broker for each second of a processor that it uses.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::tools::{RECORD_SIZE, produce, produce_sized};
+use crate::{
+    single::SingleBroker,
+    tools::{RECORD_SIZE, produce, produce_sized},
+};
 
-pub(crate) const CASE: Case = Case { name: "produce", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "produce", rounds: 3, systems: System::WITH_LOOP, measure: Measure::Warm(begin) };
 
 const WARM_UP: usize = 1_500_000;
 /// The client's default, and what is set where throughput counts.
@@ -21,15 +24,13 @@ const LOADS: [(usize, usize, usize, &str); 4] = [
 ];
 
 fn begin(subject: Subject) -> Turn {
-    let mut node = subject.start_one();
-    let topics = Topics::new(1, 4);
-    topics.seconds_to_create(&node.bootstrap());
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), SMALL_BATCH, &[]);
+    let mut broker = SingleBroker::start(&subject);
+    produce(&subject.site, &broker.bootstrap, &broker.topic, subject.part_of(WARM_UP), SMALL_BATCH, &[]);
     Box::new(move || {
         let figures = LOADS.map(|(records, size, batch_size, words)| {
             let records = subject.part_of(records);
-            let seconds = node.cpu_seconds(|bootstrap| {
-                produce_sized(&subject.site, bootstrap, &topics.names[0], (records, size), batch_size, &[]);
+            let seconds = broker.cpu_seconds(|broker| {
+                produce_sized(&subject.site, &broker.bootstrap, &broker.topic, (records, size), batch_size, &[]);
             });
             let name = format!("MB produced per broker CPU-second, {words}");
             Figure::more(name, (records * size) as f64 / 1e6 / seconds)

@@ -1,63 +1,64 @@
 //! Partitions move from one broker to another: how long it takes, how much goes over the network for it, and what
 //! it does to a producer whose partitions stay.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::{
     SOON, combined_configs,
     load::client_source,
-    partitions::{Topics, poll},
-    topics::wait_for_full_isr,
+    partitions::{Topics, poll, seconds},
+    topics::{delete_on_the_wire, wait_for_full_isr},
     wire,
 };
 use kedge_protocol::messages::{
-    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
-    create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
 };
-use kedge_real_parts::{JavaProgram, Properties};
+use kedge_real_parts::{JavaProgram, Properties, TestSite};
 
 use super::{Case, Measure, Subject, Turn};
-use crate::tools::{RECORD_SIZE, latencies_ms, produce};
+use crate::{
+    machine::prepare_memory,
+    tools::{RECORD_SIZE, fill, latencies_ms},
+};
 
 pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
-const CREATE_TOPICS_VERSION: i16 = 7;
 const PARTITIONS: i32 = 4;
-const RECORDS: usize = 400_000;
+const RECORDS: usize = 2_000_000;
 /// Keeps the polling from loading the controller.
 const POLL_PAUSE: Duration = Duration::from_millis(40);
-/// The producer that is looked at: records a second, and how many of them count.
+/// The other producer's records per second, and for how long its usual latency is measured.
 const RATE: usize = 250;
-const LATENCIES: usize = 1_500;
+const STEADY_TIME: Duration = Duration::from_secs(4);
 
 fn begin(subject: Subject) -> Turn {
-    let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
+    // The logs of a round must be gone before the next system's reassignment.
+    let properties = Properties::new().with("min.insync.replicas", 2).with("log.segment.delete.delay.ms", 1_000);
+    let configs = combined_configs(&subject.site, &properties);
     let nodes = subject.start(configs);
     let site = subject.site.clone();
     let kept = Topics::new(1, 3);
     kept.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &kept.names[0], SOON);
     let program = JavaProgram::compile(&site, &client_source("Latency.java")).unwrap();
+    let records = subject.part_of(RECORDS);
     let mut turns = 0;
     let mut turn = move || {
         turns += 1;
-        let (bootstrap, topic) = (nodes[0].bootstrap(), format!("moved-{turns}"));
-        create_on(&bootstrap, &topic, 1);
-        let records = subject.part_of(RECORDS);
-        produce(&site, &bootstrap, &topic, records, 16 << 10, &[]);
-        let measured = |records: usize| {
-            let args = [&bootstrap, &kept.names[0], &RATE.to_string(), &RATE.to_string(), &records.to_string()];
-            program.spawn("latency", args).unwrap()
-        };
-        let steady = latencies_ms(measured(LATENCIES))[1];
-        let mut producer = measured(LATENCIES);
-        producer.wait_for_log_line(&["warmed up"], SOON).unwrap();
-        let (began, sent) = (Instant::now(), loopback_bytes());
-        reassign(&bootstrap, &topic, 2);
-        let (seconds, sent) = (began.elapsed().as_secs_f64(), loopback_bytes() - sent);
-        let meanwhile = latencies_ms(producer)[1];
+        let bootstrap = nodes[0].bootstrap();
+        let moved = Topics::named(&format!("moved-{turns}"), 1, PARTITIONS);
+        moved.create_on(&bootstrap, |_| vec![1]);
+        moved.wait_until_usable(&bootstrap);
+        fill(&site, &bootstrap, &moved.names[0], records);
+        let observer = Observer { site: &site, program: &program, bootstrap: &bootstrap, topic: &kept.names[0] };
+        let (steady, ()) = observer.p99_during(|| std::thread::sleep(STEADY_TIME));
+        let (meanwhile, (seconds, sent)) = observer.p99_during(|| {
+            let before = loopback_bytes();
+            (seconds(|| reassign(&bootstrap, &moved.names[0], 2)), loopback_bytes() - before)
+        });
+        delete_on_the_wire(&bootstrap, &moved.names[0]);
         let megabytes = grouped(records / 1000);
         vec![
             Figure::less(format!("{megabytes} MB in four partitions reassigned to another broker, s"), seconds)
@@ -67,29 +68,35 @@ fn begin(subject: Subject) -> Turn {
                 "p99 latency of another producer meanwhile, as a multiple of its usual p99",
                 meanwhile / steady,
             ),
+            Figure::less("the same, ms", meanwhile),
         ]
     };
     turn();
     Box::new(turn)
 }
 
-/// A topic whose partitions have one replica each, on that broker.
-fn create_on(bootstrap: &str, topic: &str, broker_id: i32) {
-    let assignment = |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: vec![broker_id] };
-    let topic = CreatableTopic {
-        name: topic.to_owned(),
-        num_partitions: -1,
-        replication_factor: -1,
-        assignments: (0..PARTITIONS).map(assignment).collect(),
-        configs: Vec::new(),
-    };
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        timeout_ms: SOON.as_millis() as i32,
-        ..CreateTopicsRequest::default()
-    };
-    let answer = wire::call(bootstrap, CREATE_TOPICS_VERSION, &request, SOON).unwrap();
-    assert!(answer.topics.iter().all(|topic| topic.error_code == 0), "{answer:?}");
+/// A producer whose partitions are not reassigned.
+struct Observer<'a> {
+    site: &'a TestSite,
+    program: &'a JavaProgram,
+    bootstrap: &'a str,
+    topic: &'a str,
+}
+
+impl Observer<'_> {
+    /// Its p99 latency in milliseconds for as long as `work` takes, and the result of that.
+    fn p99_during<T>(&self, work: impl FnOnce() -> T) -> (f64, T) {
+        // The moved topic has used up the memory that was prepared for this round, and is still being written to disk.
+        prepare_memory();
+        let stop_file = self.site.unique_directory("latency").unwrap().join("stop");
+        let rate = RATE.to_string();
+        let args = [self.bootstrap, self.topic, &rate, &rate, stop_file.to_str().unwrap()];
+        let mut producer = self.program.spawn("latency", args).unwrap();
+        producer.wait_for_log_line(&["warmed up"], SOON).unwrap();
+        let result = work();
+        std::fs::write(stop_file, "").unwrap();
+        (latencies_ms(producer)[1], result)
+    }
 }
 
 /// Sends the request of `kafka-reassign-partitions`, and waits until the controller lists no reassignment. The tool

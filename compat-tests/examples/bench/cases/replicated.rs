@@ -30,9 +30,12 @@ fn begin(subject: Subject) -> Turn {
         let work = || produce_replicated(&subject.site, &bootstrap, &topics.names[0], records);
         let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
         let megabytes = (records * RECORD_SIZE) as f64 / 1e6;
-        vec![Figure::more(
-            "MB produced per CPU-second of three brokers, with three replicas and acks=all",
-            megabytes / seconds,
-        )]
+        vec![
+            Figure::more(
+                "MB produced per CPU-second of three brokers, with three replicas and acks=all",
+                megabytes / seconds,
+            )
+            .headline("Produce with three replicas and acks=all, MB per CPU-second"),
+        ]
     })
 }

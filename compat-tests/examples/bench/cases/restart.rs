@@ -11,7 +11,7 @@ use super::{Case, Measure, Subject};
 use crate::nodes::idle_percents;
 
 pub(crate) const CASE: Case =
-    Case { name: "restart", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
+    Case { name: "restart", rounds: 3, systems: System::ALL, measure: Measure::Anew(measure) };
 
 const PARTITIONS: usize = 10_000;
 

@@ -157,6 +157,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (HARNESS, &[COMPAT_TESTS, PROTOCOL, SECURITY, NET, REAL_PARTS]),
     ("kedge-codec-differential", &[PROTOCOL]),
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
+    ("kedge-reference-loop", &[PROTOCOL]),
     (REAL_PARTS, &[]),
     ("xtask", &[SCHEMA]),
     ("kedge-manifests", &[]),

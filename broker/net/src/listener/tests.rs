@@ -74,6 +74,7 @@ pub(super) fn connection(
         counted: shared.requests.listener(&shared.listener_name).connected(),
         task: shared.requests.new_task(),
         payer: Payer::new(shared.quotas.clone()),
+        idle_limit: super::IdleLimit::new(shared.limits.idle, shutdown.clone()),
         shared,
         shutdown,
         last_request_ms: Arc::default(),

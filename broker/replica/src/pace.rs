@@ -19,8 +19,8 @@ const RECENT_FETCHES: usize = 7;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
-    /// The costs of the last fetches, in seconds per byte.
-    recent: VecDeque<f64>,
+    /// The costs of the last fetches, in seconds per byte, and their times.
+    recent: VecDeque<(f64, Duration)>,
     /// Their lowest median, and as of when.
     best: Option<(f64, Duration)>,
 }
@@ -28,7 +28,9 @@ pub(super) struct Pace {
 impl Pace {
     /// The rest after a fetch that took so long. `now` is time since any start.
     pub(super) fn rest_after(&mut self, size_bytes: usize, took: Duration, now: Duration) -> Duration {
-        let Some(cost) = self.median_with(took.as_secs_f64() / size_bytes.max(1) as f64) else { return Duration::ZERO };
+        let Some(cost) = self.median_with(took.as_secs_f64() / size_bytes.max(1) as f64, now) else {
+            return Duration::ZERO;
+        };
         let faded = |(best, as_of): (f64, Duration)| {
             best * (now.saturating_sub(as_of).as_secs_f64() / HALF_LIFE.as_secs_f64()).exp2()
         };
@@ -39,10 +41,12 @@ impl Pace {
     }
 
     /// Adds the cost of a fetch. None until there have been enough fetches.
-    fn median_with(&mut self, cost: f64) -> Option<f64> {
-        self.recent.push_front(cost);
+    fn median_with(&mut self, cost: f64, now: Duration) -> Option<f64> {
+        // A fetch from before a long pause must not renew the best cost.
+        self.recent.retain(|(_, at)| now.saturating_sub(*at) < HALF_LIFE);
+        self.recent.push_front((cost, now));
         self.recent.truncate(RECENT_FETCHES);
-        let mut costs: Vec<f64> = self.recent.iter().copied().collect();
+        let mut costs: Vec<f64> = self.recent.iter().map(|(cost, _)| *cost).collect();
         costs.sort_by(f64::total_cmp);
         (costs.len() == RECENT_FETCHES).then(|| costs[RECENT_FETCHES / 2])
     }

@@ -8,6 +8,7 @@
 //! [`agents`] turns the `-javaagent` options into endpoints, and [`http`] serves endpoints.
 
 pub mod agents;
+mod class_path;
 mod error;
 mod exporter;
 mod family;

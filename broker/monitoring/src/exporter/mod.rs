@@ -28,9 +28,10 @@ use tracing::{info, warn};
 use self::{output::Naming, rules::Rules, scrape::Scraper, yaml::Document};
 use crate::{
     Registry,
+    class_path::jar_lists,
     error::AgentError,
     http::{Protection, Request, Response, Service, blocking, query_values, text, typed},
-    jvm::{Jvm, jar_lists, read_file, version_of},
+    jvm::{Jvm, read_file, version_of},
     prometheus::{self, write_header, write_sample},
 };
 
@@ -214,7 +215,7 @@ fn naming_of(agent: &JavaAgent) -> Option<Naming> {
         return Some(if major == 0 { Naming::Version0 } else { Naming::Version1 });
     }
     let packages = [("io/prometheus/metrics/", Naming::Version1), ("io/prometheus/client/", Naming::Version0)];
-    packages.into_iter().find(|(package, _)| jar_lists(Path::new(&agent.jar), package)).map(|(_, naming)| naming)
+    packages.into_iter().find_map(|(package, naming)| jar_lists(Path::new(&agent.jar), package).ok()?.then_some(naming))
 }
 
 #[async_trait]

@@ -6,9 +6,10 @@ use kedge_config::{Properties, java_agents::JavaAgent};
 
 use super::split_escaped;
 use crate::{
+    class_path::has_resource,
     error::AgentError,
     http::{BasicAuthentication, PasswordHash, Protection, Tls},
-    jvm::{Jvm, jar_lists, read_file, version_of},
+    jvm::{Jvm, read_file, version_of},
     mbean::snake_case,
 };
 
@@ -40,7 +41,7 @@ fn is_in(list: &str, option: &str) -> bool {
 
 impl Options {
     pub(crate) fn read(agent: &JavaAgent, jvm: Jvm<'_>) -> Result<Options, AgentError> {
-        if has_default_policy(agent, jvm) {
+        if has_resource(DEFAULT_POLICY, agent, jvm)? {
             return Err(AgentError::UnsupportedProtection(format!(
                 "the access policy {DEFAULT_POLICY} on the class path"
             )));
@@ -143,10 +144,6 @@ impl Options {
         }
         Ok(Tls::new(keys)?)
     }
-}
-
-fn has_default_policy(agent: &JavaAgent, jvm: Jvm<'_>) -> bool {
-    jvm.class_path(agent).iter().any(|entry| entry.join(DEFAULT_POLICY).exists() || jar_lists(entry, DEFAULT_POLICY))
 }
 
 /// Adds the options that `values` lacks. They rank below the arguments, and above the `config` file.

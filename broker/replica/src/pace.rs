@@ -19,8 +19,9 @@ const RECENT_FETCHES: usize = 7;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
-    /// The costs of the last fetches, in seconds per byte, and their times.
-    recent: VecDeque<(f64, Duration)>,
+    /// The costs of the last fetches, in seconds per byte.
+    recent: VecDeque<f64>,
+    last_fetch_ended_at: Duration,
     /// Their lowest median, and as of when.
     best: Option<(f64, Duration)>,
 }
@@ -28,7 +29,12 @@ pub(super) struct Pace {
 impl Pace {
     /// The rest after a fetch that took so long. `now` is time since any start.
     pub(super) fn rest_after(&mut self, size_bytes: usize, took: Duration, now: Duration) -> Duration {
-        let Some(cost) = self.median_with(took.as_secs_f64() / size_bytes.max(1) as f64, now) else {
+        // A fetch from before a long pause must not renew the best cost.
+        if now.saturating_sub(self.last_fetch_ended_at + took) >= HALF_LIFE {
+            self.recent.clear();
+        }
+        self.last_fetch_ended_at = now;
+        let Some(cost) = self.median_with(took.as_secs_f64() / size_bytes.max(1) as f64) else {
             return Duration::ZERO;
         };
         let faded = |(best, as_of): (f64, Duration)| {
@@ -41,12 +47,10 @@ impl Pace {
     }
 
     /// Adds the cost of a fetch. None until there have been enough fetches.
-    fn median_with(&mut self, cost: f64, now: Duration) -> Option<f64> {
-        // A fetch from before a long pause must not renew the best cost.
-        self.recent.retain(|(_, at)| now.saturating_sub(*at) < HALF_LIFE);
-        self.recent.push_front((cost, now));
+    fn median_with(&mut self, cost: f64) -> Option<f64> {
+        self.recent.push_front(cost);
         self.recent.truncate(RECENT_FETCHES);
-        let mut costs: Vec<f64> = self.recent.iter().map(|(cost, _)| *cost).collect();
+        let mut costs: Vec<f64> = self.recent.iter().copied().collect();
         costs.sort_by(f64::total_cmp);
         (costs.len() == RECENT_FETCHES).then(|| costs[RECENT_FETCHES / 2])
     }
@@ -72,6 +76,20 @@ mod tests {
         assert_eq!(rest(200, 0), REST_MAX);
         assert_eq!(rest(10, 0), ms(0));
         assert_eq!(rest(80, 60), ms(0), "it is as slow for a minute: so it is");
+    }
+
+    #[test]
+    fn the_fourth_slow_fetch_in_a_row_causes_a_rest_however_slow_they_are() {
+        for slow_ms in [100, 6_000, 40_000] {
+            let mut pace = Pace::default();
+            let mut now = Duration::ZERO;
+            let mut rests = |took_ms| {
+                now += Duration::from_millis(took_ms);
+                !pace.rest_after(MIB, Duration::from_millis(took_ms), now).is_zero()
+            };
+            assert_eq!([10; RECENT_FETCHES].map(&mut rests), [false; RECENT_FETCHES]);
+            assert_eq!([slow_ms; 7].map(&mut rests), [false, false, false, true, true, true, true], "{slow_ms} ms");
+        }
     }
 
     #[test]

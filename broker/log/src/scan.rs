@@ -9,10 +9,35 @@ use crate::damage::Damage;
 use crate::error::{LogError, Result};
 use crate::files::{RawFile, read_full, read_or_zero};
 
-/// Bytes read at once while walking headers, unless somebody walks far: a few index intervals.
-const WINDOW_BYTES: usize = 16 << 10;
 /// For smaller batches, one read of a whole window costs less than a read of each header.
-pub(crate) const LARGE_BATCH_BYTES: usize = 4 << 10;
+const LARGE_BATCH_BYTES: usize = 4 << 10;
+const ADAPTIVE_WINDOW_BYTES_MAX: usize = 32 << 10;
+
+/// How many bytes a scanner reads at once.
+#[derive(Clone, Copy)]
+enum WindowSize {
+    Fixed(usize),
+    /// Grows with the bytes of the small batches since the last large one, so that the records of large batches are not copied.
+    Adaptive {
+        small_bytes: usize,
+    },
+}
+
+impl WindowSize {
+    fn bytes(self) -> usize {
+        match self {
+            WindowSize::Fixed(bytes) => bytes,
+            WindowSize::Adaptive { small_bytes: 0 } => 0,
+            WindowSize::Adaptive { small_bytes } => small_bytes.clamp(LARGE_BATCH_BYTES, ADAPTIVE_WINDOW_BYTES_MAX),
+        }
+    }
+
+    fn note_batch(&mut self, size_bytes: usize) {
+        if let WindowSize::Adaptive { small_bytes } = self {
+            *small_bytes = if size_bytes < LARGE_BATCH_BYTES { *small_bytes + size_bytes } else { 0 };
+        }
+    }
+}
 
 /// Iterates over the batch headers of `file[position..end]`.
 pub(crate) struct BatchScanner<'a> {
@@ -22,10 +47,7 @@ pub(crate) struct BatchScanner<'a> {
     end: u64,
     window: Vec<u8>,
     window_start: u64,
-    window_bytes: usize,
-    /// After a large batch, only the next header is read. A follower's index has one entry for each fetch, so a look-up would otherwise
-    /// copy a megabyte of records.
-    adapts_window: bool,
+    window_size: WindowSize,
     damage: Option<Arc<[Damage]>>,
     has_zeros_for_bad_sectors: bool,
 }
@@ -39,8 +61,7 @@ impl<'a> BatchScanner<'a> {
             end,
             window: Vec::new(),
             window_start: 0,
-            window_bytes: WINDOW_BYTES,
-            adapts_window: true,
+            window_size: WindowSize::Adaptive { small_bytes: 0 },
             damage: None,
             has_zeros_for_bad_sectors: false,
         }
@@ -48,7 +69,7 @@ impl<'a> BatchScanner<'a> {
 
     /// The same, reading `window_bytes` bytes at once.
     pub(crate) fn with_window(self, window_bytes: usize) -> BatchScanner<'a> {
-        BatchScanner { window_bytes, adapts_window: false, ..self }
+        BatchScanner { window_size: WindowSize::Fixed(window_bytes), ..self }
     }
 
     /// The same, passing over these damaged parts.
@@ -76,9 +97,7 @@ impl<'a> BatchScanner<'a> {
         let position = self.position;
         let header = self.header_at(position)?;
         self.position += header.size_bytes() as u64;
-        if self.adapts_window {
-            self.window_bytes = if header.size_bytes() < LARGE_BATCH_BYTES { WINDOW_BYTES } else { 0 };
-        }
+        self.window_size.note_batch(header.size_bytes());
         Ok(Some((position, header)))
     }
 
@@ -96,7 +115,6 @@ impl<'a> BatchScanner<'a> {
 
     /// Like [`BatchScanner::next`], with all bytes of the batch.
     pub(crate) fn next_whole(&mut self) -> Result<Option<(u64, BatchHeader, &[u8])>> {
-        self.adapts_window = false;
         match self.next()? {
             None => Ok(None),
             Some((position, header)) => {
@@ -127,7 +145,7 @@ impl<'a> BatchScanner<'a> {
         let is_inside =
             position >= self.window_start && position + size as u64 <= self.window_start + self.window.len() as u64;
         if !is_inside {
-            let wanted = size.max(self.window_bytes).min(readable_bytes);
+            let wanted = size.max(self.window_size.bytes()).min(readable_bytes);
             self.window.resize(wanted, 0);
             let read_into = if self.has_zeros_for_bad_sectors { read_or_zero } else { read_full };
             let read = read_into(self.file, &mut self.window, position);

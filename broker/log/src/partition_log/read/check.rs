@@ -8,10 +8,11 @@ use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
 use crate::error::{LogError, Result};
-use crate::scan::{BatchScanner, LARGE_BATCH_BYTES};
+use crate::scan::BatchScanner;
 use crate::segment::BatchPosition;
 
-const WINDOW_BYTES: usize = 32 << 10;
+/// The kernel is asked to read larger slices ahead.
+const SMALL_SLICE_BYTES: usize = 32 << 10;
 
 /// What [`FetchSlice::check`] checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,14 +61,13 @@ impl FetchSlice {
             return Err(misplaced(self.position, self.offset_limit));
         }
         let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
-        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
+        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > SMALL_SLICE_BYTES) {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
             let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
         }
-        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end).with_window(0);
+        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end);
         let end = self.position + self.size_bytes as u64;
         let mut previous: Option<BatchPosition> = None;
-        let mut small_bytes = 0;
         // Each header confirms the offset and the length of the batch before it, so the one after the slice is read too.
         while let Some((position, header)) = scanner.next()? {
             if header.base_offset < previous.map_or(self.segment_base_offset, |it| it.header.next_offset()) {
@@ -90,9 +90,6 @@ impl FetchSlice {
                 let value = i64::from(header.partition_leader_epoch);
                 return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
             }
-            // The window grows with a run of small batches, so that a single one does not have its large neighbours read.
-            small_bytes = if header.size_bytes() < LARGE_BATCH_BYTES { small_bytes + header.size_bytes() } else { 0 };
-            scanner = scanner.with_window(small_bytes.saturating_sub(header.size_bytes()).min(WINDOW_BYTES));
             if check == SliceCheck::Everything {
                 scanner.check_crc(position, header)?;
                 *intact_end = batch_end;

@@ -29,9 +29,9 @@ use tokio::{
 
 #[cfg(test)]
 pub(crate) use self::send::send_bytes;
-use self::{frames::FrameBounds, log_in::Session};
+use self::{frames::FrameBounds, log_in::Session, waits::IdleLimit};
 pub use self::{frames::FrameBudget, log_in::SaslListener};
-pub(crate) use self::{pipeline::Pipeline, send::write_reply, waits::IdleLimit};
+pub(crate) use self::{pipeline::Pipeline, send::write_reply};
 use super::{
     listener::ListenerShared,
     reply::{Part, Reply},
@@ -125,7 +125,7 @@ pub(super) struct Connection {
     pub(super) session: Option<Session>,
     pub(super) shared: Arc<ListenerShared>,
     pub(super) shutdown: watch::Receiver<bool>,
-    pub(super) idle_limit: IdleLimit,
+    idle_limit: IdleLimit,
     /// When the last request had arrived, ms since 1970.
     pub(super) last_request_ms: Arc<AtomicMonotonicTime>,
     /// What the client called itself.
@@ -140,6 +140,34 @@ pub(super) struct Connection {
 }
 
 impl Connection {
+    pub(super) fn new(
+        stream: Stream,
+        peer: SocketAddr,
+        principal: Principal,
+        shared: Arc<ListenerShared>,
+        shutdown: watch::Receiver<bool>,
+        last_request_ms: Arc<AtomicMonotonicTime>,
+        counted: Connected,
+    ) -> Connection {
+        Connection {
+            stream,
+            peer,
+            principal,
+            session: None,
+            counted,
+            task: shared.requests.new_task(),
+            payer: Payer::new(shared.quotas.clone()),
+            idle_limit: IdleLimit::new(shared.limits.idle, shutdown.clone()),
+            shared,
+            shutdown,
+            last_request_ms,
+            client_software: None,
+            wrong_node: WrongNodeDetector::default(),
+            read_ahead: BytesMut::new(),
+            pipeline: Pipeline::default(),
+        }
+    }
+
     /// Whoever has connected, once it may send requests.
     pub(super) async fn enter(
         stream: Stream,

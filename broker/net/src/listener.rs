@@ -22,13 +22,13 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-use super::connection::{Connection, Ended, FrameBudget, IdleLimit, SaslListener};
+use super::connection::{Connection, Ended, FrameBudget, SaslListener};
 use crate::{
     clock::SharedClock,
     connector::{Stream, memory::MemoryListener},
     context::Authorizer,
     dispatch::ApiTable,
-    quotas::{Payer, Quotas, Windows},
+    quotas::{Quotas, Windows},
     refusals::Refusals,
     request_metrics::{RequestMetrics, RequestName},
 };
@@ -379,27 +379,10 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
         let counted = metrics.connected();
         let connection = {
             let (shared, shutdown, last_request_ms) = (shared.clone(), stopping.clone(), last_request_ms.clone());
-            let payer = Payer::new(shared.quotas.clone());
             async move {
                 let (stream, principal) =
                     Connection::enter(stream, &shared, &counted.listener, shutdown.clone()).await?;
-                Ok(Connection {
-                    stream,
-                    peer,
-                    principal,
-                    session: None,
-                    counted,
-                    task: shared.requests.new_task(),
-                    idle_limit: IdleLimit::new(shared.limits.idle, shutdown.clone()),
-                    shared,
-                    shutdown,
-                    last_request_ms,
-                    client_software: None,
-                    wrong_node: Default::default(),
-                    read_ahead: bytes::BytesMut::new(),
-                    pipeline: Default::default(),
-                    payer,
-                })
+                Ok(Connection::new(stream, peer, principal, shared, shutdown, last_request_ms, counted))
             }
         };
         let task = connections.spawn(async move {

@@ -19,7 +19,7 @@ use crate::progress::Later;
 ///
 /// It lasts as long as its connection. A new timer for each wait would take a lock that all connections share, twice, while a later
 /// deadline for the same timer takes none.
-pub(crate) struct IdleLimit {
+pub(super) struct IdleLimit {
     limit: Duration,
     timer: Pin<Box<Sleep>>,
     is_running: bool,
@@ -28,7 +28,7 @@ pub(crate) struct IdleLimit {
 }
 
 impl IdleLimit {
-    pub(crate) fn new(limit: Duration, mut shutdown: watch::Receiver<bool>) -> IdleLimit {
+    pub(super) fn new(limit: Duration, mut shutdown: watch::Receiver<bool>) -> IdleLimit {
         let shutdown: Later<()> = Box::pin(async move { drop(shutdown.wait_for(|stopping| *stopping).await) });
         IdleLimit { limit, timer: Box::pin(sleep(limit)), is_running: false, shutdown: Some(shutdown) }
     }

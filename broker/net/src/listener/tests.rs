@@ -28,7 +28,6 @@ use crate::{
     dispatch::ApiTable,
     lines_for_test::LinesForTest,
     node_api::own_identity,
-    quotas::Payer,
     request_metrics::{RequestMetrics, SentBytes},
 };
 use crate::{
@@ -66,23 +65,9 @@ pub(super) fn connection(
     shared: Arc<ListenerShared>,
     shutdown: tokio::sync::watch::Receiver<bool>,
 ) -> Connection {
-    Connection {
-        stream,
-        peer: (Ipv4Addr::LOCALHOST, 1).into(),
-        principal: Principal::anonymous(),
-        session: None,
-        counted: shared.requests.listener(&shared.listener_name).connected(),
-        task: shared.requests.new_task(),
-        payer: Payer::new(shared.quotas.clone()),
-        idle_limit: super::IdleLimit::new(shared.limits.idle, shutdown.clone()),
-        shared,
-        shutdown,
-        last_request_ms: Arc::default(),
-        client_software: None,
-        wrong_node: Default::default(),
-        read_ahead: Default::default(),
-        pipeline: Default::default(),
-    }
+    let peer = (Ipv4Addr::LOCALHOST, 1).into();
+    let counted = shared.requests.listener(&shared.listener_name).connected();
+    Connection::new(stream, peer, Principal::anonymous(), shared, shutdown, Arc::default(), counted)
 }
 
 /// What the listener sends back until it closes the connection.

@@ -42,7 +42,9 @@ fn entries(agent: &JavaAgent, jvm: Jvm<'_>) -> Result<BTreeSet<PathBuf>, AgentEr
     }
     for entry in jvm.variable("CLASSPATH").unwrap_or_default().split(':').filter(|entry| !entry.is_empty()) {
         if let Some(directory) = entry.strip_suffix('*') {
-            entries.extend(files_in(&Path::new(".").join(directory))?);
+            // A JVM's wildcard takes only JAR files, whereas Kafka's start script takes everything in `libs`.
+            let is_jar = |path: &PathBuf| path.extension().is_some_and(|it| it == "jar" || it == "JAR");
+            entries.extend(files_in(&Path::new(".").join(directory))?.into_iter().filter(is_jar));
         } else {
             entries.insert(entry.into());
         }
@@ -123,6 +125,8 @@ mod tests {
             std::os::unix::fs::symlink(&path, &path).unwrap();
             let found = search("policy.xml", ("KAFKA_HOME", home.path().to_str().unwrap()), "a.jar");
             assert!(matches!(found, Err(AgentError::Unreadable { .. })), "{unreadable}: {found:?}");
+            let wildcard = format!("{}/*", path.parent().unwrap().display());
+            assert_eq!(search("policy.xml", ("CLASSPATH", &wildcard), "a.jar").is_err(), unreadable == "libs/site.jar");
         }
     }
 }

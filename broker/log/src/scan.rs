@@ -11,30 +11,40 @@ use crate::files::{RawFile, read_full, read_or_zero};
 
 /// For smaller batches, one read of a whole window costs less than a read of each header.
 const LARGE_BATCH_BYTES: usize = 4 << 10;
-const ADAPTIVE_WINDOW_BYTES_MAX: usize = 32 << 10;
+/// A few index intervals, so that one read is enough for most look-ups.
+const FIRST_WINDOW_BYTES: usize = 16 << 10;
+pub(crate) const WINDOW_BYTES: usize = 32 << 10;
 
 /// How many bytes a scanner reads at once.
 #[derive(Clone, Copy)]
 enum WindowSize {
     Fixed(usize),
-    /// Grows with the bytes of the small batches since the last large one, so that the records of large batches are not copied.
+    /// Falls to one header after a large batch, and grows up to [`WINDOW_BYTES`] with a run of small ones. The last batch does not
+    /// count yet, so that a single transaction marker does not have its large neighbours read.
     Adaptive {
-        small_bytes: usize,
+        bytes: usize,
+        last_batch_bytes: usize,
     },
 }
 
 impl WindowSize {
+    fn starting_at(bytes: usize) -> WindowSize {
+        WindowSize::Adaptive { bytes, last_batch_bytes: 0 }
+    }
+
     fn bytes(self) -> usize {
         match self {
-            WindowSize::Fixed(bytes) => bytes,
-            WindowSize::Adaptive { small_bytes: 0 } => 0,
-            WindowSize::Adaptive { small_bytes } => small_bytes.clamp(LARGE_BATCH_BYTES, ADAPTIVE_WINDOW_BYTES_MAX),
+            WindowSize::Fixed(bytes) | WindowSize::Adaptive { bytes, .. } => bytes,
         }
     }
 
-    fn note_batch(&mut self, size_bytes: usize) {
-        if let WindowSize::Adaptive { small_bytes } = self {
-            *small_bytes = if size_bytes < LARGE_BATCH_BYTES { *small_bytes + size_bytes } else { 0 };
+    fn after_batch(self, size_bytes: usize) -> WindowSize {
+        match self {
+            WindowSize::Fixed(_) => self,
+            WindowSize::Adaptive { .. } if size_bytes >= LARGE_BATCH_BYTES => WindowSize::starting_at(0),
+            WindowSize::Adaptive { bytes, last_batch_bytes } => {
+                WindowSize::Adaptive { bytes: WINDOW_BYTES.min(bytes + last_batch_bytes), last_batch_bytes: size_bytes }
+            }
         }
     }
 }
@@ -61,7 +71,7 @@ impl<'a> BatchScanner<'a> {
             end,
             window: Vec::new(),
             window_start: 0,
-            window_size: WindowSize::Adaptive { small_bytes: 0 },
+            window_size: WindowSize::starting_at(FIRST_WINDOW_BYTES),
             damage: None,
             has_zeros_for_bad_sectors: false,
         }
@@ -70,6 +80,11 @@ impl<'a> BatchScanner<'a> {
     /// The same, reading `window_bytes` bytes at once.
     pub(crate) fn with_window(self, window_bytes: usize) -> BatchScanner<'a> {
         BatchScanner { window_size: WindowSize::Fixed(window_bytes), ..self }
+    }
+
+    /// The same, but its first read takes only a header.
+    pub(crate) fn starting_with_one_header(self) -> BatchScanner<'a> {
+        BatchScanner { window_size: WindowSize::starting_at(0), ..self }
     }
 
     /// The same, passing over these damaged parts.
@@ -97,7 +112,7 @@ impl<'a> BatchScanner<'a> {
         let position = self.position;
         let header = self.header_at(position)?;
         self.position += header.size_bytes() as u64;
-        self.window_size.note_batch(header.size_bytes());
+        self.window_size = self.window_size.after_batch(header.size_bytes());
         Ok(Some((position, header)))
     }
 
@@ -160,5 +175,19 @@ impl<'a> BatchScanner<'a> {
 
     fn corrupt(&self, position: u64, source: BatchError) -> LogError {
         LogError::Corrupt { path: self.path.to_path_buf(), position, source }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_window_grows_only_with_a_run_of_small_batches() {
+        let after = |sizes: &[usize]| sizes.iter().copied().fold(WindowSize::starting_at(0), WindowSize::after_batch);
+        assert_eq!(after(&[100, 200, 300]).bytes(), 300);
+        assert_eq!(after(&[1_000; 100]).bytes(), WINDOW_BYTES);
+        assert_eq!(after(&[100, 200, 16_000, 78]).bytes(), 0);
+        assert_eq!(WindowSize::Fixed(500).after_batch(16_000).bytes(), 500);
     }
 }

@@ -19,7 +19,7 @@ use crate::files::{DirPath, FileCache, LogFile, RawFile};
 use crate::index::{Index, IndexEntry, OffsetEntry, TimeEntry};
 use crate::names::FileKind;
 use crate::producer_state::EndedTransaction;
-use crate::scan::BatchScanner;
+use crate::scan::{BatchScanner, WINDOW_BYTES};
 
 pub(crate) use recover::{Recovered, RecoveryBounds};
 pub(crate) use writer::SegmentWriter;
@@ -375,7 +375,7 @@ impl Segment {
     fn find_recent(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
         let Some(position) = self.known_end(record_offset) else { return Ok(None) };
         let (path, file) = (self.log.path(), self.log.get()?);
-        let first = self.scanner(&*file, &path, position).next();
+        let first = self.scanner(&*file, &path, position).with_window(0).next();
         // A truncation may have come in between.
         let first = first.ok().flatten().filter(|(_, header)| header.base_offset == record_offset);
         Ok(first.map(|(position, header)| BatchPosition { position, header }))
@@ -573,7 +573,7 @@ impl Segment {
     fn read_back(&self, file: &dyn RawFile, start: u64, end: u64) -> Result<()> {
         let path = self.log.path();
         let lost = |problem: String| LogError::storage("read back", &path)(std::io::Error::other(problem));
-        let mut scanner = BatchScanner::new(file, &path, start, end);
+        let mut scanner = BatchScanner::new(file, &path, start, end).with_window(WINDOW_BYTES);
         while let Some((position, header, bytes)) = scanner.next_whole().map_err(|error| lost(error.to_string()))? {
             self.check(&header, bytes, self.base_offset)
                 .map_err(|error| lost(format!("at byte {position}: {error}")))?;

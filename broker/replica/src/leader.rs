@@ -54,7 +54,7 @@ pub(crate) struct FollowerProgress {
     leader_end_at_last_fetch: i64,
     /// It fetched the same offset again although the leader had more, as it does when its disk is full.
     repeats_fetch: bool,
-    /// How many responses have had the records at its log end. A full or throttled response has none.
+    /// How many responses have had the records at its log end, except after a wait for them. A full or throttled response has none.
     times_sent: u32,
     refusal: Option<Refusal>,
 }

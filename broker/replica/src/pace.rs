@@ -21,9 +21,9 @@ const RECENT_FETCHES: usize = 7;
 pub(super) struct Pace {
     /// The costs of the last fetches, in seconds per byte.
     recent: VecDeque<f64>,
-    last_fetch_ended_at: Duration,
     /// Their lowest median, and as of when.
     best: Option<(f64, Duration)>,
+    last_fetch_ended_at: Duration,
 }
 
 impl Pace {

@@ -8,11 +8,8 @@ use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
 use crate::error::{LogError, Result};
-use crate::scan::BatchScanner;
+use crate::scan::{BatchScanner, WINDOW_BYTES};
 use crate::segment::BatchPosition;
-
-/// The kernel is asked to read larger slices ahead.
-const SMALL_SLICE_BYTES: usize = 32 << 10;
 
 /// What [`FetchSlice::check`] checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,11 +58,12 @@ impl FetchSlice {
             return Err(misplaced(self.position, self.offset_limit));
         }
         let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
-        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > SMALL_SLICE_BYTES) {
+        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
             let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
         }
-        let mut scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end);
+        let mut scanner =
+            BatchScanner::new(&**file, &self.path, self.position, self.readable_end).starting_with_one_header();
         let end = self.position + self.size_bytes as u64;
         let mut previous: Option<BatchPosition> = None;
         // Each header confirms the offset and the length of the batch before it, so the one after the slice is read too.

@@ -21,7 +21,7 @@ use std::{
 };
 
 use clap::{
-    Parser,
+    Parser, ValueEnum,
     builder::{PathBufValueParser, TypedValueParser},
 };
 use kedge_compat_tests::benchmark::{
@@ -30,7 +30,7 @@ use kedge_compat_tests::benchmark::{
 use kedge_real_parts::{KedgeProcess, TestSite};
 
 use self::{
-    cases::{ALL, Case, Measure, Subject, Turn},
+    cases::{Case, Measure, Subject, Suite, Turn},
     machine::Binary,
 };
 
@@ -39,8 +39,11 @@ use self::{
 #[command(name = "cargo xtask bench")]
 struct Arguments {
     /// Only this case; may be given more than once
-    #[arg(long = "case", value_name = "NAME", value_parser = ALL.iter().map(|case| case.name).collect::<Vec<_>>())]
+    #[arg(long = "case", value_name = "NAME", value_parser = cases::all().map(|case| case.name).collect::<Vec<_>>())]
     cases: Vec<String>,
+    /// Only the cases of this suite
+    #[arg(long, conflicts_with = "cases")]
+    suite: Option<Suite>,
     /// Measures only Kedge
     #[arg(long)]
     alone: bool,
@@ -66,7 +69,7 @@ struct Arguments {
     /// Continues the run that --json has saved, with the cases that it lacks; the binaries and the machine must be the same
     #[arg(long, requires = "json")]
     resume: bool,
-    /// Replaces the results in this page, and writes their chart beside it; this needs all cases, and a committed source tree
+    /// Replaces the results in this page, and writes their chart beside it; this needs whole suites, and a committed source tree
     #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "alone", "baseline", "scrub"])]
     write: Option<PathBuf>,
 }
@@ -83,30 +86,39 @@ fn main() -> ExitCode {
 
 fn run(arguments: &Arguments) -> Result<(), String> {
     let mut run = Run { arguments, began: Instant::now(), outcome: initial_outcome(arguments)? };
+    let suites = arguments.suite.as_ref().map_or(Suite::value_variants(), std::slice::from_ref);
     if let Some(page) = &arguments.write {
         // Before hours of work.
         run.outcome.conditions.commit.as_ref().ok_or("--write needs a source tree without uncommitted changes")?;
-        with_results(page, "")?;
+        suites.iter().try_for_each(|suite| with_results(page, *suite, "").map(drop))?;
     }
-    for case in ALL.iter().filter(|case| arguments.cases.is_empty() || arguments.cases.iter().any(|it| it == case.name))
-    {
+    let is_selected = |case: &&Case| arguments.cases.is_empty() || arguments.cases.iter().any(|it| it == case.name);
+    for case in suites.iter().flat_map(|suite| suite.cases()).filter(is_selected) {
         if run.outcome.lines.iter().any(|line| line.case == case.name) {
             continue;
         }
         let rounds = run.rounds(case)?;
         run.outcome.lines.extend(lines(case.name, &rounds));
-        run.outcome.lines.sort_by_key(|line| ALL.iter().position(|case| case.name == line.case));
+        run.outcome.lines.sort_by_key(|line| cases::all().position(|case| case.name == line.case));
         if let Some(file) = &arguments.json {
             write(file, &(serde_json::to_string_pretty(&run.outcome).expect("its keys are strings") + "\n"))?;
         }
     }
-    let markdown = to_markdown(&run.outcome);
-    println!("{markdown}");
+    println!("{}", to_markdown(&run.outcome));
     if let Some(page) = &arguments.write {
-        write(page, &with_results(page, &markdown)?)?;
-        write(&page.with_file_name(CHART_FILE), &to_svg(&run.outcome))?;
+        suites.iter().try_for_each(|suite| publish(page, *suite, run.outcome.clone()))?;
     }
     Ok(())
+}
+
+/// Replaces the results of one suite.
+fn publish(page: &Path, suite: Suite, mut outcome: Outcome) -> Result<(), String> {
+    outcome.lines.retain(|line| suite.cases().iter().any(|case| case.name == line.case));
+    write(page, &with_results(page, suite, &to_markdown(&outcome))?)?;
+    match suite {
+        Suite::Main => write(&page.with_file_name(CHART_FILE), &to_svg(&outcome)),
+        Suite::Other => Ok(()),
+    }
 }
 
 /// An empty outcome, or the one to resume.
@@ -135,9 +147,9 @@ fn initial_outcome(arguments: &Arguments) -> Result<Outcome, String> {
     Ok(saved)
 }
 
-fn with_results(page: &Path, markdown: &str) -> Result<String, String> {
+fn with_results(page: &Path, suite: Suite, markdown: &str) -> Result<String, String> {
     let text = fs::read_to_string(page).map_err(|error| format!("{}: {error}", page.display()))?;
-    into_page(&text, markdown).ok_or_else(|| format!("{} has no place for the results", page.display()))
+    into_page(&text, suite.name(), markdown).ok_or_else(|| format!("{} has no place for the results", page.display()))
 }
 
 fn write(file: &Path, text: &str) -> Result<(), String> {

@@ -33,15 +33,10 @@ impl SingleBroker {
         SingleBroker { bootstrap, topic: topics.names.remove(0), node, reference_loop }
     }
 
-    /// The CPU seconds that the process which handles the records uses during `work`.
-    pub(crate) fn cpu_seconds(&mut self, work: impl FnOnce(&SingleBroker)) -> f64 {
-        let before = self.process().cpu_time().unwrap();
-        work(self);
-        (self.process().cpu_time().unwrap() - before).as_secs_f64()
-    }
-
-    fn process(&mut self) -> &mut ManagedProcess {
-        self.reference_loop.as_mut().unwrap_or(self.node.process())
+    /// The CPU seconds that the process which handles the records uses during `work`, which gets the address and the topic.
+    pub(crate) fn cpu_seconds(&mut self, work: impl FnOnce(&str, &str)) -> f64 {
+        let process = self.reference_loop.as_mut().unwrap_or(self.node.process());
+        process.cpu_time_during(|| work(&self.bootstrap, &self.topic)).unwrap().as_secs_f64()
     }
 }
 

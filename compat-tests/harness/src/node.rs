@@ -56,9 +56,8 @@ impl Node {
 
     /// Calls `work` with the node's address, and returns the CPU seconds that the node used meanwhile.
     pub fn cpu_seconds(&mut self, work: impl FnOnce(&str)) -> f64 {
-        let before = self.process().cpu_time().unwrap();
-        work(&self.bootstrap());
-        (self.process().cpu_time().unwrap() - before).as_secs_f64()
+        let bootstrap = self.bootstrap();
+        self.process().cpu_time_during(|| work(&bootstrap)).unwrap().as_secs_f64()
     }
 
     pub fn into_kedge(self) -> Kedge {

@@ -90,6 +90,13 @@ impl ManagedProcess {
         Ok(Duration::from_secs(ticks) / clock_ticks_per_second() as u32)
     }
 
+    /// The CPU time that the process uses while `work` runs.
+    pub fn cpu_time_during(&self, work: impl FnOnce()) -> Result<Duration, PartsError> {
+        let before = self.cpu_time()?;
+        work();
+        Ok(self.cpu_time()? - before)
+    }
+
     /// A number of /proc/PID/stat, counted from 1 as proc_pid_stat(5) does; it must stand after the name.
     fn stat_field(&self, number: usize) -> Result<u64, PartsError> {
         let stat = self.read_proc("stat")?;

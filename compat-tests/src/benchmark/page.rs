@@ -5,7 +5,6 @@ use super::{Conditions, Line, Outcome, Spread, System};
 /// The chart's file, beside the page.
 pub const CHART_FILE: &str = "benchmarks.svg";
 
-const BEGIN: &str = "<!-- measured: cargo xtask bench --write -->";
 const END: &str = "<!-- /measured -->";
 const NOT_MEASURED: &str = "–";
 const VALUE_COLUMNS: &str = "Kedge | Apache Kafka 3.9.2 | Apache Kafka 4.4.0 | Factor to 3.9.2 | Factor to 4.4.0";
@@ -37,9 +36,10 @@ pub fn to_markdown(outcome: &Outcome) -> String {
              | Case | Figure | Rounds | Kedge | Reference loop | Factor to the loop |\n|---|---|---|---|---|---|\n{loop_rows}"
         );
     }
-    text += &format!(
-        "\n## All figures\n\n| Case | Figure | Rounds | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|---|---|\n"
-    );
+    if !main_rows.is_empty() {
+        text += "\n## Detailed figures\n";
+    }
+    text += &format!("\n| Case | Figure | Rounds | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|---|---|\n");
     text.extend(outcome.lines.iter().map(|line| row(line, System::ALL)));
     text
 }
@@ -63,11 +63,16 @@ fn introduction(outcome: &Outcome) -> String {
     )
 }
 
-/// The page with the measured part replaced, or `None` if it has no place for it.
-pub fn into_page(page: &str, markdown: &str) -> Option<String> {
-    let (before, rest) = page.split_once(BEGIN)?;
+/// The page with the results of a suite replaced, or `None` if it has no place for them.
+pub fn into_page(page: &str, suite: &str, markdown: &str) -> Option<String> {
+    let begin = begin_of(suite);
+    let (before, rest) = page.split_once(&begin)?;
     let (_, after) = rest.split_once(END)?;
-    Some(format!("{before}{BEGIN}\n{markdown}{END}{after}"))
+    Some(format!("{before}{begin}\n{markdown}{END}{after}"))
+}
+
+fn begin_of(suite: &str) -> String {
+    format!("<!-- measured: cargo xtask bench --suite {suite} --write -->")
 }
 
 /// With a comma between thousands.
@@ -177,11 +182,12 @@ mod tests {
     }
 
     #[test]
-    fn the_measured_part_of_the_page_is_replaced_and_nothing_else() {
-        let page = format!("# Benchmarks\n\n{BEGIN}\nold\n{END}\n\n## Method\n");
-        let written = into_page(&page, "| new |\n").unwrap();
-        assert_eq!(written, format!("# Benchmarks\n\n{BEGIN}\n| new |\n{END}\n\n## Method\n"));
-        assert_eq!(into_page(&written, "| new |\n").unwrap(), written);
-        assert_eq!(into_page("# Benchmarks\n", ""), None);
+    fn the_results_of_one_suite_are_replaced_and_nothing_else() {
+        let part = |suite, results| format!("{}\n{results}\n{END}\n", begin_of(suite));
+        let page =
+            |main, other| format!("# Benchmarks\n{}text\n{}## Method\n", part("main", main), part("other", other));
+        assert_eq!(into_page(&page("old", "old"), "main", "new\n"), Some(page("new", "old")));
+        assert_eq!(into_page(&page("old", "old"), "other", "new\n"), Some(page("old", "new")));
+        assert_eq!(into_page("# Benchmarks\n", "main", ""), None);
     }
 }

@@ -20,8 +20,8 @@ fn begin(subject: Subject) -> Turn {
     let records = subject.part_of(RECORDS);
     produce(&subject.site, &broker.bootstrap, &broker.topic, records, 16 << 10, &[]);
     let mut turn = move || {
-        let seconds = broker.cpu_seconds(|broker| {
-            (0..PASSES).for_each(|_| consume(&subject.site, &broker.bootstrap, &broker.topic, records, &[]));
+        let seconds = broker.cpu_seconds(|bootstrap, topic| {
+            (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, topic, records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
         let figure = Figure::more("MB consumed per broker CPU-second", megabytes / seconds);

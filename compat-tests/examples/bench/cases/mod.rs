@@ -1,4 +1,4 @@
-//! The cases, a file each. A new one gives a name and a function that measures one system; it stands in [`ALL`].
+//! The cases, a file each. A new one gives a name and a function that measures one system; it is listed in one [`Suite`].
 
 mod acls;
 mod apache_brokers;
@@ -29,31 +29,35 @@ mod tls;
 mod topics;
 mod transactions;
 
+use clap::ValueEnum;
 use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_real_parts::TestSite;
 
-pub(crate) const ALL: &[Case] = &[
+const MAIN: &[Case] = &[
     produce::CASE,
     replicated::CASE,
     consume::CASE,
-    old_consumer::CASE,
     latency::CASE,
-    pipelined::NEAR,
-    pipelined::APART,
     connections::CASE,
     transactions::CASE,
+    restart::CASE,
+    reassign::CASE,
+    migration::CASE,
+];
+
+const OTHER: &[Case] = &[
+    old_consumer::CASE,
+    pipelined::NEAR,
+    pipelined::APART,
     coordinator::CASE,
     streams::CASE,
     topics::CASE,
     many_topics::CASE,
-    restart::CASE,
     large::CASE,
     failover::CASE,
     recovery::KRAFT,
     recovery::ZOOKEEPER,
     controller::CASE,
-    reassign::CASE,
-    migration::CASE,
     large_move::CASE,
     quiet::CASE,
     apache_brokers::CASE,
@@ -64,6 +68,35 @@ pub(crate) const ALL: &[Case] = &[
     acls::CASE,
     scrape::CASE,
 ];
+
+/// Cases whose results are published together, from one run.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Suite {
+    /// The cases of the main figures
+    Main,
+    /// All other cases
+    Other,
+}
+
+impl Suite {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Suite::Main => "main",
+            Suite::Other => "other",
+        }
+    }
+
+    pub(crate) fn cases(self) -> &'static [Case] {
+        match self {
+            Suite::Main => MAIN,
+            Suite::Other => OTHER,
+        }
+    }
+}
+
+pub(crate) fn all() -> impl Iterator<Item = &'static Case> {
+    MAIN.iter().chain(OTHER)
+}
 
 /// Something that is measured.
 pub(crate) struct Case {

@@ -64,9 +64,7 @@ fn begin(subject: Subject, round_trip: Option<Duration>, warm_up: usize) -> Turn
                 rate,
             )
         };
-        let [one, many] = PARTITIONS.map(figure);
-        let headline = format!("One acks=all producer, ten partitions, {place}, requests per second");
-        vec![one, if round_trip.is_some() { many.headline(headline) } else { many }]
+        PARTITIONS.map(figure).into()
     })
 }
 

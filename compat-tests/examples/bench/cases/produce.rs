@@ -29,8 +29,8 @@ fn begin(subject: Subject) -> Turn {
     Box::new(move || {
         let figures = LOADS.map(|(records, size, batch_size, words)| {
             let records = subject.part_of(records);
-            let seconds = broker.cpu_seconds(|broker| {
-                produce_sized(&subject.site, &broker.bootstrap, &broker.topic, (records, size), batch_size, &[]);
+            let seconds = broker.cpu_seconds(|bootstrap, topic| {
+                produce_sized(&subject.site, bootstrap, topic, (records, size), batch_size, &[]);
             });
             let name = format!("MB produced per broker CPU-second, {words}");
             Figure::more(name, (records * size) as f64 / 1e6 / seconds)

@@ -48,12 +48,14 @@ fn begin(subject: Subject) -> Turn {
     let mut turn = move || {
         turns += 1;
         let bootstrap = nodes[0].bootstrap();
+        let observer = Observer { site: &site, program: &program, bootstrap: &bootstrap, topic: &kept.names[0] };
+        let (steady, ()) = observer.p99_during(|| std::thread::sleep(STEADY_TIME));
         let moved = Topics::named(&format!("moved-{turns}"), 1, PARTITIONS);
         moved.create_on(&bootstrap, |_| vec![1]);
         moved.wait_until_usable(&bootstrap);
         fill(&site, &bootstrap, &moved.names[0], records);
-        let observer = Observer { site: &site, program: &program, bootstrap: &bootstrap, topic: &kept.names[0] };
-        let (steady, ()) = observer.p99_during(|| std::thread::sleep(STEADY_TIME));
+        // The topic has used up the memory that was prepared for this round, and is still being written to disk.
+        prepare_memory();
         let (meanwhile, (seconds, sent)) = observer.p99_during(|| {
             let before = loopback_bytes();
             (seconds(|| reassign(&bootstrap, &moved.names[0], 2)), loopback_bytes() - before)
@@ -86,8 +88,6 @@ struct Observer<'a> {
 impl Observer<'_> {
     /// Its p99 latency in milliseconds for as long as `work` takes, and the result of that.
     fn p99_during<T>(&self, work: impl FnOnce() -> T) -> (f64, T) {
-        // The moved topic has used up the memory that was prepared for this round, and is still being written to disk.
-        prepare_memory();
         let stop_file = self.site.unique_directory("latency").unwrap().join("stop");
         let rate = RATE.to_string();
         let args = [self.bootstrap, self.topic, &rate, &rate, stop_file.to_str().unwrap()];

@@ -41,7 +41,6 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         Figure::less("CPU when idle, % of a core", idle),
         Figure::less("clean shutdown, s", stopped),
         Figure::less("start after a clean shutdown, s", after_stop),
-        Figure::less("start after kill -9, s", after_kill)
-            .headline(format!("Start after kill -9 with {words} partitions, seconds")),
+        Figure::less("start after kill -9, s", after_kill),
     ]
 }

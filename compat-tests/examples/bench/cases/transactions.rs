@@ -39,11 +39,9 @@ fn begin(subject: Subject) -> Turn {
         let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));
         // An older client would keep Apache Kafka 4 from using its faster transaction protocol (KIP-890).
         let printed = program.run(ClassPath::Kafka4_4_0, args, 5 * SOON).unwrap().success().unwrap();
-        let figures = printed.lines().zip(SIZES).flat_map(|(line, (size, rate, slow))| {
+        let figures = printed.lines().zip(SIZES).flat_map(|(line, (_, rate, slow))| {
             let numbers: Vec<f64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
-            let rate = Figure::more(rate, numbers[0]);
-            let headline = "Transactions of 100 records per second, one producer";
-            [if size == "100" { rate.headline(headline) } else { rate }, Figure::less(slow, numbers[1] / 1000.0)]
+            [Figure::more(rate, numbers[0]), Figure::less(slow, numbers[1] / 1000.0)]
         });
         figures.collect::<Vec<_>>()
     };

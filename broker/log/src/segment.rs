@@ -375,7 +375,7 @@ impl Segment {
     fn find_recent(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
         let Some(position) = self.known_end(record_offset) else { return Ok(None) };
         let (path, file) = (self.log.path(), self.log.get()?);
-        let first = self.scanner(&*file, &path, position).with_window(0).next();
+        let first = self.scanner(&*file, &path, position).starting_with_one_header().next();
         // A truncation may have come in between.
         let first = first.ok().flatten().filter(|(_, header)| header.base_offset == record_offset);
         Ok(first.map(|(position, header)| BatchPosition { position, header }))

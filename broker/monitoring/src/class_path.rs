@@ -18,9 +18,7 @@ const ZIP_END_BYTES_MAX: u64 = 22 + 65_535;
 /// Whether the class path has a resource. A directory or JAR file that cannot be read is an error, because it might have it.
 pub(crate) fn has_resource(name: &str, agent: &JavaAgent, jvm: Jvm<'_>) -> Result<bool, AgentError> {
     for entry in entries(agent, jvm)? {
-        let is_listed = entry.metadata().and_then(|metadata| {
-            if metadata.is_dir() { entry.join(name).try_exists() } else { jar_lists(&entry, name) }
-        });
+        let is_listed = if entry.is_dir() { entry.join(name).try_exists() } else { jar_lists(&entry, name) };
         if unless_missing(is_listed, &entry)? == Some(true) {
             return Ok(true);
         }

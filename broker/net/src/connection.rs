@@ -117,26 +117,26 @@ fn reply_to_send(handled: Handled, mut timer: RequestTimer) -> Result<Option<(Re
 }
 
 pub(super) struct Connection {
-    pub(super) stream: Stream,
-    pub(super) peer: SocketAddr,
+    stream: Stream,
+    peer: SocketAddr,
     /// As whom the peer has logged in.
-    pub(super) principal: Principal,
+    principal: Principal,
     /// What it has by that, on a listener with SASL.
-    pub(super) session: Option<Session>,
-    pub(super) shared: Arc<ListenerShared>,
-    pub(super) shutdown: watch::Receiver<bool>,
+    session: Option<Session>,
+    shared: Arc<ListenerShared>,
+    shutdown: watch::Receiver<bool>,
     idle_limit: IdleLimit,
     /// When the last request had arrived, ms since 1970.
-    pub(super) last_request_ms: Arc<AtomicMonotonicTime>,
+    last_request_ms: Arc<AtomicMonotonicTime>,
     /// What the client called itself.
-    pub(super) client_software: Option<Arc<str>>,
-    pub(super) wrong_node: WrongNodeDetector,
-    pub(super) payer: Payer,
+    client_software: Option<Arc<str>>,
+    wrong_node: WrongNodeDetector,
+    payer: Payer,
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
-    pub(super) read_ahead: BytesMut,
-    pub(super) pipeline: Pipeline,
-    pub(super) counted: Connected,
-    pub(super) task: Arc<ConnectionTask>,
+    read_ahead: BytesMut,
+    pipeline: Pipeline,
+    counted: Connected,
+    task: Arc<ConnectionTask>,
 }
 
 impl Connection {

@@ -24,6 +24,8 @@ use crate::{
 
 /// The page cache holds no less of a file.
 const PAGE_BYTES_MIN: u64 = 4096;
+/// The parts of a response up to this size are joined without a reallocation.
+const SMALL_RESPONSE_BYTES: usize = 256;
 
 /// Writes a response; file ranges go from the page cache to the socket without passing through us, unless this process encrypts them.
 ///
@@ -31,11 +33,7 @@ const PAGE_BYTES_MIN: u64 = 4096;
 pub(crate) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Duration) -> io::Result<SentBytes> {
     let mut sent = SentBytes::default();
     // Small responses are one write: prefix, header and body are joined, large ones keep their own buffers.
-    let joined_bytes = reply.parts.iter().map_while(|part| match part {
-        Part::Bytes(bytes) if bytes.len() <= JOINED_PART_BYTES => Some(bytes.len()),
-        _ => None,
-    });
-    let mut pending = BytesMut::with_capacity(joined_bytes.sum());
+    let mut pending = BytesMut::with_capacity(SMALL_RESPONSE_BYTES);
     // Without it a few records and the bytes around them are three packets, each of which wakes the peer.
     let has_files = reply.parts.iter().any(|part| matches!(part, Part::File(_)));
     let cork = |stream: &Stream, is_corked| match stream {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use kedge_metadata_state::{Image, image::is_true};
-use kedge_migration::{codes, readiness::Problem, reconcile::assigned_brokers};
+use kedge_migration::{codes, plural::counted, readiness::Problem, reconcile::assigned_brokers};
 use kedge_raft::initial_log;
 use kedge_zookeeper::offline::ClusterState;
 
@@ -147,7 +147,7 @@ impl Offline<'_> {
         report: &mut Report,
     ) -> Result<Converted, Halt> {
         let tree = self.zookeeper.read_metadata().await?;
-        self.observer.progress(&format!("read {} topics from ZooKeeper", tree.image.topics.by_id.len()));
+        self.observer.progress(&format!("read {} from ZooKeeper", counted(tree.image.topics.by_id.len(), "topics")));
         let summary = self.zookeeper.second_reader.read().await?;
         self.observer.progress(&format!("read {} partitions again with the second reader", summary.partitions()));
         if !may_be_running {

@@ -308,7 +308,7 @@ codes! {
         "Restart each Apache Kafka broker in KRaft mode. A Kedge broker switches by itself. If a broker has failed \
          since the migration started, restart it, or roll back and start again with --without-broker ID.";
     pub(crate) HELD 607 Block, "the migration is on hold",
-        "An operator ran kedge migrate hold.",
+        "An operator ran kedge migrate hold, or a guard rail has put the migration on hold.",
         "Run kedge migrate resume.";
     pub WRONG_STATE 608 Block, "the command is not valid in the current state",
         "The command has already taken effect, or it requires another migration state.",

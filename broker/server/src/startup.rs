@@ -22,7 +22,7 @@ use crate::{
         listeners::LISTENER_GRACE,
         log_dirs::{cluster_id, directory_id, format_if_new},
     },
-    quorum::new_metadata_log,
+    quorum::{connectors::Connectors, new_metadata_log},
     roles::{
         broker::{self, RunningBroker},
         controller::{self, CurrentController, RunningController, VoterIdentity},
@@ -231,7 +231,7 @@ async fn start_controller(
     common: &Common,
 ) -> Result<RunningController, StartupError> {
     let origin = zookeeper_mode::adopt_added_controller(config, cluster_id)?;
-    let may_form_quorum = new_metadata_log::check(config, cluster_id, origin, &common.security.to_controllers).await?;
+    let may_form_quorum = new_metadata_log::check(config, cluster_id, origin, &Connectors::of(common)).await?;
     let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum };
     let start = controller::start(config, cluster_id, identity, common);
     match config.process_roles.broker {

@@ -7,6 +7,7 @@
 //! - `other_controllers` asks whether the cluster has a metadata log already.
 //! - `former_log` keeps Apache Kafka brokers from fetching a log that has replaced theirs.
 
+pub(crate) mod connectors;
 mod former_log;
 pub(crate) mod new_metadata_log;
 mod other_controllers;

@@ -12,12 +12,11 @@ use std::{
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem, LogError, LogManager, OsFileSystem};
 use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
-use kedge_net::connector::SharedConnector;
 use kedge_replica::link::LinkError;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{other_controllers, voters};
+use super::{connectors::Connectors, other_controllers, voters};
 use crate::{
     lifecycle::Lifecycle,
     node::log_dirs::meta_properties,
@@ -49,7 +48,7 @@ pub(crate) async fn check(
     config: &KafkaConfig,
     cluster_id: &str,
     origin: Origin,
-    to_controllers: &SharedConnector,
+    to_controllers: &Connectors,
 ) -> Result<bool, StartupError> {
     let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
     let has_run = OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
@@ -86,12 +85,12 @@ pub(crate) async fn check(
 async fn lacks_log_of_others(
     config: &KafkaConfig,
     cluster_id: &str,
-    connector: &SharedConnector,
+    to_controllers: &Connectors,
 ) -> Result<bool, StartupError> {
     if has_records(&config.metadata_log_dir.join(METADATA_LOG))? {
         return Ok(false);
     }
-    let Some(address) = other_controllers::find_with_metadata(config, cluster_id, connector).await? else {
+    let Some(address) = other_controllers::find_with_metadata(config, cluster_id, to_controllers).await? else {
         return Ok(false);
     };
     info!("the controller at {address} has this cluster's metadata log, so this controller will not form a new quorum");
@@ -160,9 +159,9 @@ fn has_records(metadata_log: &Path) -> Result<bool, LogError> {
 async fn wait_for_voter_with_metadata(
     config: &KafkaConfig,
     cluster_id: &str,
-    connector: &SharedConnector,
+    to_controllers: &Connectors,
 ) -> Result<(), StartupError> {
-    while other_controllers::find_with_metadata(config, cluster_id, connector).await?.is_none() {
+    while other_controllers::find_with_metadata(config, cluster_id, to_controllers).await?.is_none() {
         sleep(RETRY_INTERVAL).await;
     }
     Ok(())
@@ -178,6 +177,10 @@ mod tests {
     };
 
     use super::*;
+
+    fn unsecured(plain: connector::SharedConnector) -> Connectors {
+        Connectors { secured: plain.clone(), plain }
+    }
 
     /// The only voter, with one partition.
     fn node(dir: &Path, is_of_zookeeper: bool) -> KafkaConfig {
@@ -202,18 +205,18 @@ mod tests {
     async fn the_partitions_of_a_zookeeper_broker_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let config = node(dir.path(), true);
-        let refusal = check(&config, "cluster", Origin::Other, &connector::plain()).await.unwrap_err();
+        let refusal = check(&config, "cluster", Origin::Other, &unsecured(connector::plain())).await.unwrap_err();
         assert!(matches!(refusal, StartupError::PartitionsOfZooKeeper { .. }), "{refusal}");
         assert!(refusal.to_string().contains("kedge migrate"));
         std::fs::remove_dir(dir.path().join("orders-0")).unwrap();
-        check(&config, "cluster", Origin::Other, &connector::plain()).await.unwrap();
+        check(&config, "cluster", Origin::Other, &unsecured(connector::plain())).await.unwrap();
     }
 
     #[tokio::test]
     async fn a_single_voter_with_partitions_needs_its_metadata_log() {
         let dir = tempfile::tempdir().unwrap();
         let config = node(dir.path(), false);
-        let connector = connector::plain();
+        let connector = unsecured(connector::plain());
         assert!(matches!(
             check(&config, "cluster", Origin::Other, &connector).await,
             Err(StartupError::PartitionsWithoutMetadata { .. })
@@ -244,7 +247,9 @@ mod tests {
             let socket = network.listen(other.parse().unwrap()).unwrap();
             let _voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
             assert_eq!(
-                check(&config, "cluster", Origin::Other, &network.connector([127, 0, 0, 1].into())).await.ok(),
+                check(&config, "cluster", Origin::Other, &unsecured(network.connector([127, 0, 0, 1].into())))
+                    .await
+                    .ok(),
                 is_formed.then_some(false)
             );
         }

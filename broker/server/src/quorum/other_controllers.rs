@@ -9,35 +9,34 @@ use kedge_net::{
     node_api::own_identity,
 };
 use kedge_protocol::{ErrorCode, messages::FetchRequest};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::sleep};
 use tracing::{debug, warn};
 
-use super::voters;
+use super::{connectors::Connectors, voters};
 use crate::{log_id_api, startup_error::StartupError};
 
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const FETCH_VERSION: i16 = 15;
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// A new cluster has to start while a host is down. One timeout does not show that, because a busy host is as slow with its first
-/// TLS handshake.
-const CONNECTION_ATTEMPTS: u32 = 3;
+const TIMEOUT_IF_SLOW: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The address of a controller of this cluster that has committed metadata. Call it before the controller listener is bound, or
 /// controllers that start together would wait for each other.
 pub(super) async fn find_with_metadata(
     config: &KafkaConfig,
     cluster_id: &str,
-    connector: &SharedConnector,
+    connectors: &Connectors,
 ) -> Result<Option<String>, StartupError> {
     let mut addresses = BTreeSet::from_iter(config.other_controller_addresses().cloned());
     let initial_voters = voters::initial(config)?.map(|voters| voters.addresses()).unwrap_or_default();
     addresses.extend(initial_voters.into_iter().filter(|(id, _)| *id != config.node_id).map(|(_, address)| address));
     let mut requests = JoinSet::new();
     for address in addresses {
-        let connector = connector.clone();
+        let connectors = connectors.clone();
         let cluster_id = cluster_id.to_owned();
         requests.spawn(async move {
-            let answer = ask(&connector, &address, &cluster_id).await;
+            let answer = ask(&connectors, &address, &cluster_id).await;
             (address, answer)
         });
     }
@@ -56,34 +55,36 @@ pub(super) async fn find_with_metadata(
     Ok(None)
 }
 
-/// A controller that accepts connections is running and may have the log, so it is asked until it answers.
-async fn ask(connector: &SharedConnector, address: &str, cluster_id: &str) -> Result<bool, ClientError> {
-    loop {
-        match has_metadata(connect(connector, address).await?, cluster_id).await {
-            Err(ClientError::TimedOut(_)) => warn!(
-                "waiting for the controller at {address} to say whether it has a metadata log. It accepts connections, but does \
-                 not answer. If it hangs, restart it"
-            ),
-            answer => return answer,
-        }
+/// A slow controller may have the log, so it is asked until it answers, even if it is restarted in the meantime.
+async fn ask(connectors: &Connectors, address: &str, cluster_id: &str) -> Result<bool, ClientError> {
+    let mut answer = has_metadata(&connectors.secured, address, cluster_id, TIMEOUT).await;
+    if let Err(error) = &answer
+        && !connectors.is_slow(address, error).await
+    {
+        return answer;
     }
+    while let Err(error) = &answer {
+        warn!(
+            "waiting for the controller at {address} to say whether it has a metadata log: {error}. See \"Startup does not \
+             finish\" in docs/troubleshooting.md"
+        );
+        sleep(RETRY_INTERVAL).await;
+        answer = has_metadata(&connectors.secured, address, cluster_id, TIMEOUT_IF_SLOW).await;
+    }
+    answer
 }
 
-async fn connect(connector: &SharedConnector, address: &str) -> Result<NodeConnection, ClientError> {
-    let mut attempt = 1;
-    loop {
-        match NodeConnection::connect(connector, address, "kedge", TIMEOUT).await {
-            Err(ClientError::TimedOut(_)) if attempt < CONNECTION_ATTEMPTS => attempt += 1,
-            connection => return connection,
-        }
-    }
-}
-
-async fn has_metadata(mut connection: NodeConnection, cluster_id: &str) -> Result<bool, ClientError> {
+async fn has_metadata(
+    connector: &SharedConnector,
+    address: &str,
+    cluster_id: &str,
+    timeout: Duration,
+) -> Result<bool, ClientError> {
+    let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await?;
     // Every version reports finalized features once it has applied records. A passive voter may know only its log's ID.
-    let versions = connection.call(FIRST_VERSION_WITH_FEATURES, &own_identity(), TIMEOUT).await?;
+    let versions = connection.call(FIRST_VERSION_WITH_FEATURES, &own_identity(), timeout).await?;
     let has_features = !versions.finalized_features.is_empty() && versions.finalized_features_epoch >= 0;
-    if !has_features && log_id_api::ask(&mut connection, TIMEOUT).await?.is_none_or(|it| it.metadata_log_id.is_none()) {
+    if !has_features && log_id_api::ask(&mut connection, timeout).await?.is_none_or(|it| it.metadata_log_id.is_none()) {
         return Ok(false);
     }
     // The cluster ID is checked before the rest of a fetch. Without an answer, the log has to count as this cluster's.
@@ -94,10 +95,10 @@ async fn has_metadata(mut connection: NodeConnection, cluster_id: &str) -> Resul
 
 #[cfg(test)]
 mod tests {
-    use std::net::IpAddr;
+    use std::sync::Arc;
 
     use kedge_net::{
-        connector::memory::MemoryNetwork,
+        connector::{Connector, Opened, memory::MemoryNetwork},
         dispatch::ApiTable,
         listener::{self, ListenerShared},
     };
@@ -107,8 +108,24 @@ mod tests {
     const OWN: [u8; 4] = [127, 0, 0, 1];
     const OTHER: [u8; 4] = [127, 0, 0, 2];
 
-    /// Whether a controller with metadata is found, if nothing arrives in one direction at first.
-    async fn is_found_despite(from: IpAddr, to: IpAddr, delay: Duration) -> bool {
+    #[derive(Debug)]
+    struct WithHandshake(SharedConnector, Duration);
+
+    #[async_trait::async_trait]
+    impl Connector for WithHandshake {
+        async fn connect(&self, address: &str) -> std::io::Result<Opened> {
+            let opened = self.0.connect(address).await?;
+            sleep(self.1).await;
+            Ok(opened)
+        }
+    }
+
+    fn network() -> MemoryNetwork {
+        MemoryNetwork::new(|| Duration::ZERO)
+    }
+
+    /// Whether the other controller, which has metadata, is found.
+    async fn is_found(network: &MemoryNetwork, handshake: Duration) -> bool {
         let address = "127.0.0.2:9093";
         let controller_quorum_voters = [(2, address.to_owned())].into();
         let config = KafkaConfig { node_id: 1, controller_quorum_voters, ..KafkaConfig::for_test() };
@@ -117,26 +134,37 @@ mod tests {
             response.finalized_features = vec![Default::default()];
             response.finalized_features_epoch = 0;
         }));
-        let network = MemoryNetwork::new(|| Duration::ZERO);
         let socket = network.listen(address.parse().unwrap()).unwrap();
         let _voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
-        let connector = network.connector(OWN.into());
-        network.cut(from, to);
-        tokio::spawn(async move {
-            tokio::time::sleep(delay).await;
-            network.mend(from, to);
-        });
-        find_with_metadata(&config, "cluster", &connector).await.unwrap().is_some()
+        let plain = network.connector(OWN.into());
+        let connectors = Connectors { secured: Arc::new(WithHandshake(plain.clone(), handshake)), plain };
+        find_with_metadata(&config, "cluster", &connectors).await.unwrap().is_some()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_controller_that_accepts_connections_is_asked_until_it_answers() {
-        assert!(is_found_despite(OTHER.into(), OWN.into(), Duration::from_secs(301)).await);
+    async fn a_slow_handshake_is_waited_for() {
+        assert!(is_found(&network(), Duration::from_secs(6)).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_connection_is_waited_for_but_a_host_that_is_down_is_not() {
-        assert!(is_found_despite(OWN.into(), OTHER.into(), Duration::from_secs(12)).await);
-        assert!(!is_found_despite(OWN.into(), OTHER.into(), Duration::from_secs(16)).await);
+    async fn a_controller_that_hangs_is_waited_for_through_its_restart() {
+        let network = network();
+        network.cut(OTHER.into(), OWN.into());
+        let restart = async {
+            sleep(Duration::from_secs(300)).await;
+            network.refuse(OWN.into(), OTHER.into());
+            network.reset(OWN.into(), OTHER.into());
+            sleep(Duration::from_secs(300)).await;
+            network.admit(OWN.into(), OTHER.into());
+            network.mend(OTHER.into(), OWN.into());
+        };
+        assert!(tokio::join!(is_found(&network, Duration::ZERO), restart).0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_host_that_is_down_is_not_waited_for() {
+        let network = network();
+        network.cut(OWN.into(), OTHER.into());
+        assert!(!is_found(&network, Duration::ZERO).await);
     }
 }

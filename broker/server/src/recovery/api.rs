@@ -141,7 +141,7 @@ pub(crate) async fn ask_all(
     join_all(addresses.into_iter().map(ask_one)).await
 }
 
-async fn ask(connector: &SharedConnector, address: &str) -> Result<Backup, NoBackup> {
+pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<Backup, NoBackup> {
     let not_connected = |error: ClientError| match error {
         ClientError::NotServed { .. } => NoBackup::OtherProgram,
         error if error.is_refusal() => NoBackup::Failed(error.to_string()),

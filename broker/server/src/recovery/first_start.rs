@@ -1,12 +1,15 @@
 //! Keeps a controller whose log was just recovered from forming a second quorum.
 
+use futures_util::future::join_all;
 use kedge_config::KafkaConfig;
-use kedge_net::connector::SharedConnector;
 use kedge_raft::RaftNode;
 use tracing::warn;
 
-use super::{api, backup::Backup};
-use crate::startup_error::StartupError;
+use super::{
+    api::{self, NoBackup},
+    backup::Backup,
+};
+use crate::{quorum::connectors::Connectors, startup_error::StartupError};
 
 /// Lets the voter become a candidate, unless another controller leads or was recovered too. Its own listener must be serving, so that
 /// of two controllers that start together, at least one finds the other.
@@ -14,14 +17,14 @@ pub(crate) async fn check(
     config: &KafkaConfig,
     cluster_id: &str,
     raft: &RaftNode,
-    connector: &SharedConnector,
+    connectors: &Connectors,
 ) -> Result<(), StartupError> {
     let log = raft.metadata_log();
     let Some(own_id) = log.id().filter(|id| id.recovery().is_some() && !raft.are_elections_allowed()) else {
         return Ok(());
     };
-    let addresses = Vec::from_iter(config.other_controller_addresses().cloned());
-    for (address, answer) in api::ask_all(connector, addresses).await {
+    let requests = Vec::from_iter(config.other_controller_addresses().map(|address| ask(connectors, address)));
+    for (address, answer) in join_all(requests).await {
         match answer {
             Ok(Backup { cluster_id: other_cluster, node_id, metadata: Some(other), has_leader, .. })
                 if other_cluster == cluster_id =>
@@ -37,4 +40,18 @@ pub(crate) async fn check(
     }
     raft.allow_elections();
     Ok(())
+}
+
+/// A slow controller may be leading, so it is asked until it answers or stops.
+async fn ask<'a>(connectors: &Connectors, address: &'a str) -> (&'a str, Result<Backup, NoBackup>) {
+    loop {
+        match api::ask(&connectors.secured, address).await {
+            Err(NoBackup::Unreachable(error)) if connectors.is_slow(address, &error).await => {
+                warn!(
+                    "waiting for the controller at {address} to say whether it leads a quorum: {error}. If it hangs, stop it"
+                )
+            }
+            answer => return (address, answer),
+        }
+    }
 }

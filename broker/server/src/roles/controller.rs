@@ -38,6 +38,7 @@ use crate::{
         listeners::{LISTENER_GRACE, bind, serve},
     },
     quorum::{
+        connectors::Connectors,
         raft_connections::{RaftConnections, handle_raft_rpc},
         raft_quorum::RaftQuorum,
         registration,
@@ -188,7 +189,7 @@ pub(crate) async fn start(
     let own = registration::own(config, listener, (common.environment.new_id)());
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
-    recovery::first_start::check(config, cluster_id, &raft, &common.security.to_controllers).await?;
+    recovery::first_start::check(config, cluster_id, &raft, &Connectors::of(common)).await?;
     tokio::spawn(registration::keep_registered(
         config.clone(),
         common.security.to_controllers.clone(),

@@ -156,7 +156,9 @@ fn notes(outcome: &Outcome) -> Vec<String> {
     }
     if outcome.topics_without_id > 0 {
         let count = view::thousands(outcome.topics_without_id);
-        notes.push(format!("Topics that have no ID yet: {count}. The rehearsal gave each an ID, as a Kedge controller does."));
+        notes.push(format!(
+            "Topics that have no ID yet: {count}. The rehearsal gave each an ID, as a Kedge controller does."
+        ));
     }
     if outcome.unchecked_passwords > 0 {
         notes.push(format!(

@@ -129,9 +129,7 @@ async fn check_that_no_topic_is_hidden(peer: &mut Peer, all: &MetadataResponse) 
     let answer = metadata(peer, Some(stored.filter(|name| !listed.contains(name)).collect())).await?;
     match answer.topics.iter().filter(|it| it.error_code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0).count() {
         0 => Ok(()),
-        count => {
-            Err(ToolError(format!("the metadata lacks {count} of the topics; this needs Describe on all topics")))
-        }
+        count => Err(ToolError(format!("the metadata lacks {count} of the topics; this needs Describe on all topics"))),
     }
 }
 

@@ -11,11 +11,11 @@
 #   scripts/demo.sh --offline        stops Apache Kafka 2.0, converts it in place, and starts Apache Kafka 4.4; it writes no report
 #
 # The migrations use kedge migrate plan and kedge migrate run, with the example hook. Only the undo and the rollback after it are single
-# commands. --to-apache and --apache-brokers also print how much time the runs have added to the restarts.
+# commands. --to-apache and --apache-brokers also log how much time the runs have added to the restarts.
 #
-# The demo writes a report as HTML and JSON. KEDGE_REPORT sets its path, without the extension. The exit code is 0 only if no record was
-# lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
-# connection unexpectedly.
+# The demo writes a log, and a report as HTML and JSON. KEDGE_REPORT sets their path, without the extension. The exit code is 0 only if
+# no record was lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly,
+# and no client lost a connection unexpectedly.
 set -euo pipefail
 usage() { echo "usage: scripts/demo.sh [--combined | --spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
 partitions=

@@ -1,15 +1,19 @@
 //! The demos, which `scripts/demo.sh` sets up and runs. Each runs one scenario on a real cluster, and exits with 0 only if nothing was
 //! lost. Begin with `migration`, the default.
 
+mod console;
 mod migration;
 mod offline;
 mod overhead;
+mod shared;
 mod spread;
 mod to_apache;
 
-use std::{process::ExitCode, time::Instant};
+use std::process::ExitCode;
 
 use clap::Parser;
+
+use crate::console::Console;
 
 /// Without options, migrates a live cluster from ZooKeeper to KRaft, rolls back, migrates again, finalizes and undoes that
 #[derive(Parser)]
@@ -35,19 +39,22 @@ struct Arguments {
     offline: bool,
 }
 
-/// Prints a step with the time since the start.
-trait Say: Fn(&str) + Copy + 'static {}
-
-impl<F: Fn(&str) + Copy + 'static> Say for F {}
-
 fn main() -> ExitCode {
-    let began = Instant::now();
-    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
-    match Arguments::parse() {
-        Arguments { spread: true, .. } => spread::run(say),
-        Arguments { to_apache: true, .. } => to_apache::run(&to_apache::KEDGE_BROKERS, say),
-        Arguments { apache_brokers: true, .. } => to_apache::run(&to_apache::APACHE_BROKERS, say),
-        Arguments { offline: true, .. } => offline::run(say),
-        Arguments { partitions, combined, .. } => migration::run(partitions, combined, say),
+    let arguments = Arguments::parse();
+    let log = shared::report_name("demo").with_extension("log");
+    let console = match Console::new(&log) {
+        Ok(console) => console,
+        Err(error) => {
+            eprintln!("cannot write {}: {error}", log.display());
+            return ExitCode::FAILURE;
+        }
+    };
+    console.print(&format!("The details go to {}", log.display()));
+    match arguments {
+        Arguments { spread: true, .. } => spread::run(&console),
+        Arguments { to_apache: true, .. } => to_apache::run(&to_apache::KEDGE_BROKERS, &console),
+        Arguments { apache_brokers: true, .. } => to_apache::run(&to_apache::APACHE_BROKERS, &console),
+        Arguments { offline: true, .. } => offline::run(&console),
+        Arguments { partitions, combined, .. } => migration::run(partitions, combined, &console),
     }
 }

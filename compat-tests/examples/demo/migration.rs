@@ -4,7 +4,7 @@
 //!
 //! `scripts/demo.sh` runs it. `kedge migrate run` takes every step up to the finalization.
 
-use std::{process::ExitCode, time::Instant};
+use std::process::ExitCode;
 
 use kedge_compat_tests::report::Scenario;
 use kedge_harness::{
@@ -15,12 +15,16 @@ use kedge_harness::{
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
     partitions::{Producer, Topics, metadata, poll},
-    recorder::Recorder,
-    shown::{self, RECORDS_PER_PHASE, show},
+    recorder::{Output, Recorder, scenario},
     topics::wait_for_full_isr,
     walk::walk,
 };
 use kedge_real_parts::{Properties, TestSite};
+
+use crate::{
+    console::Console,
+    shared::{self, RECORDS_PER_PHASE, show},
+};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 const REPORT: &str = "demo-report";
@@ -30,45 +34,45 @@ const PARTITIONS_PER_TOPIC: usize = 5;
 /// Applies to the topics without load that `--partitions` adds.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
-pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::Say) -> ExitCode {
+pub(crate) fn run(partitions: Option<u32>, is_combined: bool, console: &Console) -> ExitCode {
     let n_partitions = partitions.map_or(TOPICS * PARTITIONS_PER_TOPIC, |count| count as usize);
     let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), &say);
-    let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
+    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), console);
+    let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, console);
     let bootstrap = subject.cluster.bootstrap();
-    shown::create_canary_topic(&bootstrap);
-    let load = shown::load(&site, &bootstrap, &topics, &say);
-    let (plan, admin_address) = write_plan(&subject, is_combined, &say);
+    shared::create_canary_topic(&bootstrap);
+    let load = shared::load(&site, &bootstrap, &topics, console);
+    let (plan, admin_address) = write_plan(&subject, is_combined, console);
 
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
+    let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, console.clone());
     recorder.phase(if is_combined { "the brokers become the voters" } else { "the controllers start" });
     let options = if is_combined { "--until prepare" } else { "--until start-controllers" };
-    say(&format!("kedge migrate run {options}"));
-    plan.events(options).for_each(|event| show_event(&event, say));
+    console.progress(&format!("kedge migrate run {options}"));
+    plan.events(options).for_each(|event| show_event(&event, |line| console.progress(line)));
     recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");
     // The run would do this only when it migrates, and the dashboard should show the time before that too.
     subject.command("monitor", &["--canary", "on", "--guard-rails", "on"]).success().unwrap();
-    say(&format!("Dashboard: http://{admin_address}/ui"));
+    console.print(&format!("       Dashboard: http://{admin_address}/ui"));
     walk(&mut recorder, &mut subject, Some(&plan), RECORDS_PER_PHASE);
-    let name = format!("{}-migration", shown::report_name(REPORT).display());
+    let name = format!("{}-migration", shared::report_name(REPORT).display());
     subject.command("report", &["--out", &name]).success().unwrap();
-    say("Stopping the clients, and checking that every acknowledged record can be read");
-    let loaded = shown::scenario(SHAPE, topics.len(), PARTITIONS_PER_TOPIC);
+    console.step("Stop the clients, and check every acknowledged record");
+    let loaded = scenario(SHAPE, topics.len(), PARTITIONS_PER_TOPIC);
     let scenario = Scenario { n_topics: topics.len() + n_extra_topics, n_partitions, ..loaded };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
-    let exit_code = show(&recorded, REPORT, &site, &say);
-    say(&format!("The report of kedge migrate report: {name}.html and {name}.json"));
+    let exit_code = show(&recorded, REPORT, &site, console);
+    console.print(&format!("         {name}.html"));
     exit_code
 }
 
 /// Returns the plan, and the admin address of a voter.
-fn write_plan(subject: &MigrationCluster, is_combined: bool, say: &impl Fn(&str)) -> (Hooked, String) {
+fn write_plan(subject: &MigrationCluster, is_combined: bool, console: &Console) -> (Hooked, String) {
     let cluster = &subject.cluster;
     let mut plan = Hooked::new(&cluster.site, &cluster.bootstrap());
     (1..).zip(&cluster.brokers).for_each(|(id, broker)| plan.adopt(id, &broker.process));
     let first_voter = if is_combined { 1 } else { FIRST_CONTROLLER_ID };
     let options = if is_combined { "--route combined --to kedge" } else { "--route kedge --to kedge" };
-    say(&format!("kedge migrate plan {options}"));
+    console.step(&format!("Plan: kedge migrate plan {options}"));
     plan.plan(&subject.connect, (first_voter..).zip(subject.controllers.split(',')), options);
     if is_combined {
         return (plan, cluster.brokers[0].admin_address().to_owned());
@@ -84,26 +88,24 @@ fn write_plan(subject: &MigrationCluster, is_combined: bool, say: &impl Fn(&str)
 }
 
 /// Starts ZooKeeper and the brokers, and creates the topics for the load.
-fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (MigrationCluster, Vec<String>) {
+fn prepare(site: &TestSite, n_topics: usize, console: &Console) -> (MigrationCluster, Vec<String>) {
+    console.step("Start 3 ZooKeeper servers and 3 Kedge brokers");
     let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
     let subject = ClusterBuilder::new(site, Route::None, SHAPE).properties(&properties).unarmed().prepare();
-    say("Started 3 ZooKeeper servers and 3 Kedge brokers in ZooKeeper mode");
     let bootstrap = subject.cluster.bootstrap();
-    let began = Instant::now();
+    console.step(&format!("Create {n_topics} topics with {} partitions", n_topics * PARTITIONS_PER_TOPIC));
     let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
     set_broker_config(site, &bootstrap, "log.retention.ms", "604800001");
     wait_for_full_isr(&bootstrap, &topics[n_topics - 1], SOON);
-    let partitions = n_topics * PARTITIONS_PER_TOPIC;
-    say(&format!("Created {n_topics} topics with {partitions} partitions in {:.1} s", began.elapsed().as_secs_f32()));
     (subject, topics)
 }
 
 /// Creates more topics with `n_partitions` partitions in total, and writes a record to each partition. Returns the number of topics.
-fn add_partitions(subject: &MigrationCluster, n_partitions: usize, say: &impl Fn(&str)) -> usize {
+fn add_partitions(subject: &MigrationCluster, n_partitions: usize, console: &Console) -> usize {
     if n_partitions == 0 {
         return 0;
     }
-    let began = Instant::now();
+    console.step(&format!("Create {n_partitions} more partitions, and write to each"));
     let brokers = &subject.cluster.brokers;
     let controller = poll("a controller", || {
         let controller_id = metadata(&brokers[0].bootstrap(), &[])?.controller_id;
@@ -118,6 +120,5 @@ fn add_partitions(subject: &MigrationCluster, n_partitions: usize, say: &impl Fn
         // The write uses acks=all, so it waits until the followers have created their replicas.
         topics.write_to_each(&controller, &mut Producer::new(&controller));
     }
-    say(&format!("Created and wrote to {n_partitions} more partitions in {:.1} s", began.elapsed().as_secs_f32()));
     n_partitions.div_ceil(PARTITIONS_PER_EXTRA_TOPIC)
 }

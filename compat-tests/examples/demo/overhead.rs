@@ -1,4 +1,4 @@
-//! Prints how much time `kedge migrate run` has added to the restarts. The figures depend on the machine, so nothing is asserted.
+//! Logs how much time `kedge migrate run` has added to the restarts. The figures depend on the machine, so nothing is asserted.
 
 use kedge_compat_tests::report::TimestampMs;
 use kedge_harness::restart_watch::Restart;

@@ -14,14 +14,18 @@ use kedge_harness::{
     cluster::{Cluster, Mode, Shape, broker_properties, with_all},
     many_topics::create_topics,
     node_calls::active_status,
-    recorder::Recorder,
+    recorder::{Output, Recorder, scenario},
     shares::{SharesWatch, all_topics, shares},
-    shown::{self, RECORDS_PER_PHASE, show},
     topics::wait_for_full_isr,
     wait_for,
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 use serde_json::{Value, json};
+
+use crate::{
+    console::Console,
+    shared::{self, RECORDS_PER_PHASE, show},
+};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 30;
@@ -32,29 +36,29 @@ const STOCK_RECORDS: usize = 150_000;
 /// How long the filling of that topic, or one rebalancing, may take.
 const ORDER_DEADLINE: Duration = Duration::from_secs(180);
 
-pub(crate) fn run(say: impl crate::Say) -> ExitCode {
+pub(crate) fn run(console: &Console) -> ExitCode {
     let site = TestSite::new("spread").unwrap();
+    console.step("Start 3 Kedge controllers and 3 Kedge brokers in KRaft mode");
     let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &extra_properties());
-    say("Started 3 Kedge controllers and 3 Kedge brokers in KRaft mode");
     let bootstrap = cluster.bootstrap();
+    console.step(&format!("Create {TOPICS} topics with {} partitions, and fill one", TOPICS * PARTITIONS_PER_TOPIC));
     let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, REPLICATION_FACTOR);
     wait_for_full_isr(&bootstrap, &topics[TOPICS - 1], SOON);
     stock(&site, &bootstrap, &topics[0]);
-    say(&format!("Created {TOPICS} topics with {} partitions, and filled one topic", TOPICS * PARTITIONS_PER_TOPIC));
-    let load = shown::load(&site, &bootstrap, &topics[1..], &say);
+    let load = shared::load(&site, &bootstrap, &topics[1..], console);
 
     // The first two brokers stay for the whole time.
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &cluster.brokers[..2], Box::new(say));
+    let mut recorder = Recorder::begin(&site, load, &bootstrap, &cluster.brokers[..2], console.clone());
     recorder.brokers_come_and_go();
     let watch = SharesWatch::begin(&bootstrap);
     let controllers = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
     let mut spread = Spread { cluster, controllers };
     spread.walk(&mut recorder);
     recorder.shares(watch.end());
-    say("Stopping the clients, and checking that every acknowledged record can be read");
-    let scenario = Scenario { n_loaded_topics: TOPICS - 1, ..shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC) };
+    console.step("Stop the clients, and check every acknowledged record");
+    let scenario = Scenario { n_loaded_topics: TOPICS - 1, ..scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC) };
     let recorded = recorder.end(scenario, TEST_CLUSTER_ID, &spread.bootstrap(), &spread.cluster.brokers[..2]);
-    show(&recorded, "spread-report", &site, &say)
+    show(&recorded, "spread-report", &site, console)
 }
 
 /// Properties for every node. The disk limit is lifted, so that the demo does not depend on this machine's free space.
@@ -89,7 +93,7 @@ struct Spread {
 
 impl Spread {
     fn walk(&mut self, recorder: &mut Recorder) {
-        recorder.phase("three brokers");
+        recorder.steady_phase("three brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
         recorder.phase("add brokers 4 and 5");
@@ -100,7 +104,7 @@ impl Spread {
             let replicas = |id: &str| brokers[id]["replicas"].as_u64().unwrap_or(0);
             replicas("4") > 0 && replicas("5") > 0
         });
-        recorder.phase("five brokers");
+        recorder.steady_phase("five brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
         recorder.phase("drain brokers 4 and 5");
@@ -110,7 +114,7 @@ impl Spread {
         for mut broker in self.cluster.brokers.drain(3..) {
             broker.stop();
         }
-        recorder.phase("three brokers again");
+        recorder.steady_phase("three brokers again");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
         recorder.phase("replace broker 3 with 6");
@@ -118,7 +122,7 @@ impl Spread {
         self.add_broker(6);
         self.balance(&["start", "--drain", "3"]);
         self.follow(recorder, "3 dies, 6 takes its place", |brokers| is_empty(brokers, "3"));
-        recorder.phase("broker 3 replaced");
+        recorder.steady_phase("broker 3 replaced");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
     }
 

@@ -14,16 +14,19 @@ use kedge_harness::{
     metadata_watch::MetadataWatch,
     migration::MigrationCluster,
     node::{Node, Program},
-    recorder::{Recorder, now_ms},
+    recorder::{Output, Recorder, now_ms, scenario},
     restart_watch::RestartWatch,
-    shown::{self, show},
     tools::run_tool,
     topics::all_in_sync,
 };
 use kedge_real_parts::{ClassPath, Properties, TestSite};
 use serde_json::json;
 
-use crate::overhead::RunTimes;
+use crate::{
+    console::Console,
+    overhead::RunTimes,
+    shared::{self, show},
+};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
@@ -83,37 +86,37 @@ struct Demo {
     times: RunTimes,
 }
 
-pub(crate) fn run(variant: &Variant, say: impl crate::Say) -> ExitCode {
+pub(crate) fn run(variant: &Variant, console: &Console) -> ExitCode {
     let site = TestSite::new(variant.name).unwrap();
+    console.step(&format!("Start ZooKeeper and 3 {} brokers, and create {TOPICS} topics", variant.program));
     let (mut operator, mut brokers) = start_cluster(&site, variant.version);
     let bootstrap = brokers.iter().map(Node::bootstrap).collect::<Vec<_>>().join(",");
     let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
-    shown::create_canary_topic(&bootstrap);
-    say(&format!("Started ZooKeeper and 3 {} brokers, and created {TOPICS} topics", variant.program));
-    let load = shown::load(&site, &bootstrap, &topics, &say);
+    shared::create_canary_topic(&bootstrap);
+    let load = shared::load(&site, &bootstrap, &topics, console);
 
     let mut cluster = Hooked::new(&site, &bootstrap);
     cluster.install_apache(variant.version);
     (1..).zip(&mut brokers).for_each(|(id, broker)| cluster.adopt(id, broker.process()));
     let options = format!("--route {} --to apache-4", variant.route);
-    say(&format!("kedge migrate plan {options}"));
+    console.step(&format!("Plan: kedge migrate plan {options}"));
     cluster.plan(&operator.connect, (FIRST_CONTROLLER_ID..).zip(operator.controllers.split(',')), &options);
 
     let watch = RestartWatch::start(&cluster);
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], Box::new(say));
+    let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], console.clone());
     recorder.brokers_restart();
-    recorder.phase(&format!("{} on ZooKeeper", variant.program));
+    recorder.steady_phase(&format!("{} on ZooKeeper", variant.program));
     recorder.steady(RECORDS_PER_STEP, SOON, "");
     let mut demo = Demo { cluster, recorder, times: RunTimes::default() };
     demo.migrate(variant, &mut operator);
     demo.replace_controllers();
     demo.upgrade_features();
-    demo.times.print(&watch.stop(), say);
+    demo.times.print(&watch.stop(), |line| console.log(line));
 
-    say("Stopping the clients, and checking that every acknowledged record can be read");
-    let scenario = shown::scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
+    console.step("Stop the clients, and check every acknowledged record");
+    let scenario = scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
     let recorded = demo.recorder.end(scenario, &operator.cluster_id, &bootstrap, &[]);
-    show(&recorded, &format!("{}-report", variant.name), &site, &say)
+    show(&recorded, &format!("{}-report", variant.name), &site, console)
 }
 
 /// Returns ZooKeeper with the operator's commands, and the brokers.

@@ -41,7 +41,6 @@ pub mod requests;
 pub mod restart_watch;
 pub mod secured;
 pub mod shares;
-pub mod shown;
 pub mod small_walk;
 pub mod streams;
 pub mod tools;

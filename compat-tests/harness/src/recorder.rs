@@ -14,23 +14,59 @@ use serde_json::Value;
 
 use super::{
     Kedge,
+    cluster::Shape,
     load::Load,
     many_topics::{differences, dump},
 };
+
+/// The rate that the report requires of each producer.
+const RECORDS_PER_SECOND: u32 = 200;
 
 /// Milliseconds since 1970, by the same clock as the clients' reports.
 pub fn now_ms() -> TimestampMs {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as TimestampMs)
 }
 
-/// Receives the progress lines of a scenario.
-pub type Say = Box<dyn Fn(&str)>;
+/// A scenario in which every topic is under load, and every broker has a replica of each partition.
+pub fn scenario(shape: Shape, n_topics: usize, partitions_per_topic: usize) -> Scenario {
+    Scenario {
+        n_zookeeper_servers: shape.n_zookeeper_servers,
+        n_brokers: shape.n_brokers,
+        n_controllers: shape.n_controllers,
+        n_topics,
+        n_partitions: n_topics * partitions_per_topic,
+        replication_factor: shape.n_brokers,
+        records_per_second: RECORDS_PER_SECOND,
+        n_loaded_topics: n_topics,
+    }
+}
+
+/// Shows a running scenario.
+pub trait Output {
+    /// A step begins.
+    fn step(&self, name: &str);
+    /// What is happening within the step.
+    fn progress(&self, line: &str);
+}
+
+/// Prints every line, for a test's log.
+pub struct PlainOutput;
+
+impl Output for PlainOutput {
+    fn step(&self, name: &str) {
+        println!("== {name}");
+    }
+
+    fn progress(&self, line: &str) {
+        println!("{line}");
+    }
+}
 
 /// Collects the evidence for a [`Report`] while a scenario runs.
 pub struct Recorder {
     site: TestSite,
     pub load: Load,
-    say: Say,
+    output: Box<dyn Output>,
     began: Instant,
     evidence: Evidence,
     identities: BTreeMap<i32, (u32, u64)>,
@@ -42,12 +78,18 @@ pub struct Recorder {
 impl Recorder {
     /// Notes the metadata that clients see, the brokers' process IDs and the clients' connection counts, to compare them at the end. The
     /// load should have run for some seconds.
-    pub fn begin(site: &TestSite, mut load: Load, bootstrap: &str, brokers: &[Kedge], say: Say) -> Recorder {
+    pub fn begin(
+        site: &TestSite,
+        mut load: Load,
+        bootstrap: &str,
+        brokers: &[Kedge],
+        output: impl Output + 'static,
+    ) -> Recorder {
         load.update();
         let identities = (1..).zip(brokers).map(|(broker_id, broker)| (broker_id, broker.identity()));
         Recorder {
             site: site.clone(),
-            say,
+            output: Box::new(output),
             began: Instant::now(),
             evidence: Evidence::default(),
             identities: identities.collect(),
@@ -65,13 +107,18 @@ impl Recorder {
 
     /// Prints a progress line.
     pub fn say(&self, line: &str) {
-        (self.say)(line);
+        self.output.progress(line);
     }
 
     /// Ends the present phase, if there is one, and begins another.
     pub fn phase(&mut self, name: &str) {
+        self.output.step(name);
+        self.steady_phase(name);
+    }
+
+    /// The same for a phase in which only the clients are at work. It is not shown as a step.
+    pub fn steady_phase(&mut self, name: &str) {
         self.end_phase();
-        self.say(&format!("== {name}"));
         self.evidence.phases.push(Phase { name: name.to_owned(), began_ms: now_ms(), ended_ms: TimestampMs::MAX });
     }
 
@@ -125,7 +172,7 @@ impl Recorder {
         self.evidence.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
     }
 
-    /// Prints one line with each producer's rate and maximum latency in the last second, followed by `more`.
+    /// Prints `more`, and each producer's rate and maximum latency in the last second.
     pub fn progress(&mut self, more: &str) {
         self.load.update();
         let since_ms = now_ms().saturating_sub(1_000);
@@ -139,7 +186,8 @@ impl Recorder {
             let slowest_ms = last.iter().max().map_or(0, |latency_us| latency_us / 1000);
             format!("{producer} {:>3}/s, max {slowest_ms} ms", last.len())
         });
-        let line = producers.chain((!more.is_empty()).then(|| more.to_owned())).collect::<Vec<_>>().join("  |  ");
+        let line =
+            (!more.is_empty()).then(|| more.to_owned()).into_iter().chain(producers).collect::<Vec<_>>().join("  |  ");
         self.say(&format!("   {line}"));
     }
 

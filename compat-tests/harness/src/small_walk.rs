@@ -9,7 +9,7 @@ use super::{
     cluster::Shape,
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
-    recorder::Recorder,
+    recorder::{PlainOutput, Recorder, scenario},
     walk::walk,
 };
 
@@ -33,11 +33,10 @@ pub fn small_walk(shape: Shape, version: ZooKeeperVersion) {
     load.add_group(Library::Librdkafka, "librdkafka-readers", 2);
     load.wait_for_more(500, SOON);
 
-    let say = Box::new(|line: &str| println!("{line}"));
-    let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, say);
+    let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, PlainOutput);
     walk(&mut recorder, &mut subject, None, RECORDS_A_PHASE);
     // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
-    let scenario = Scenario { records_per_second: 1, ..super::shown::scenario(shape, N_TOPICS, PARTITIONS) };
+    let scenario = Scenario { records_per_second: 1, ..scenario(shape, N_TOPICS, PARTITIONS) };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
     assert_eq!(recorded.report.violations, Vec::<String>::new());
 }

@@ -23,21 +23,21 @@ const ORDER_DEADLINE: Duration = Duration::from_secs(90);
 ///
 /// With a plan, `kedge migrate run` takes the steps up to the finalization. It has no undo, and the plan has the old ZooKeeper's address.
 pub fn walk(recorder: &mut Recorder, subject: &mut MigrationCluster, plan: Option<&Hooked>, records_per_phase: usize) {
-    recorder.phase("ZooKeeper mode");
+    recorder.steady_phase("ZooKeeper mode");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
     go(recorder, subject, plan, "forward", "start", &["dual"]);
-    recorder.phase("dual-write");
+    recorder.steady_phase("dual-write");
     recorder.steady(records_per_phase, SOON, "state dual");
     compare(recorder, subject);
     go(recorder, subject, plan, "back", "rollback", &["zk", "prepared"]);
-    recorder.phase("ZooKeeper mode again");
+    recorder.steady_phase("ZooKeeper mode again");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
     go(recorder, subject, plan, "forward again", "start", &["dual"]);
-    recorder.phase("dual-write again");
+    recorder.steady_phase("dual-write again");
     recorder.steady(records_per_phase, SOON, "state dual");
     compare(recorder, subject);
     go(recorder, subject, plan, "finalize", "finalize", &["final"]);
-    recorder.phase("KRaft mode");
+    recorder.steady_phase("KRaft mode");
     recorder.steady(records_per_phase, SOON, "state final");
     recorder.phase("ZooKeeper stopped");
     subject.stop_zookeeper();
@@ -52,7 +52,7 @@ pub fn walk(recorder: &mut Recorder, subject: &mut MigrationCluster, plan: Optio
     recorder.steady(records_per_phase, SOON, "state dual");
     compare(recorder, subject);
     go(recorder, subject, None, "back again", "rollback", &["zk", "prepared"]);
-    recorder.phase("ZooKeeper mode on the new ZooKeeper");
+    recorder.steady_phase("ZooKeeper mode on the new ZooKeeper");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
 }
 

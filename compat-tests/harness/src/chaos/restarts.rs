@@ -151,7 +151,7 @@ impl Run<'_> {
         served.and(server.wait_until_started())
     }
 
-    /// Follows `docs/upgrading.md`. `safe-to-restart` cannot judge the last release's replicas, so it waits for them itself.
+    /// Upgrades the nodes in the order of `docs/upgrading.md`, and waits for the replicas itself.
     fn upgrade(&mut self) -> Checked<()> {
         let leader_id = self.nodes.commands.quorum().map_err(not_recovered)?.leader_id;
         let old = self.nodes.servers.iter().filter(|server| server.setup.program == Program::LastRelease);

@@ -5,71 +5,56 @@ use std::{
     process::ExitCode,
 };
 
-use kedge_compat_tests::report::{Report, Scenario, figure_label, to_html};
-use kedge_real_parts::TestSite;
-use serde_json::Value;
-
-use super::{
+use kedge_compat_tests::report::{Report, figure_label, to_html};
+use kedge_harness::{
     SOON,
-    cluster::Shape,
     load::{Library, Load},
-    recorder::Recorded,
+    recorder::{Output, Recorded},
     topics::create_on_the_wire,
 };
+use kedge_real_parts::TestSite;
 
-/// The rate that the report requires of each producer. The producers run a little faster.
-pub const RECORDS_PER_SECOND: u32 = 200;
+use crate::console::Console;
+
+/// A little more than the report requires of each producer.
 const PRODUCER_RATE: u32 = 240;
 /// The records that each producer writes in each steady phase.
-pub const RECORDS_PER_PHASE: usize = 2_000;
-
-/// A scenario in which every topic is under load, and every broker has a replica of each partition.
-pub fn scenario(shape: Shape, n_topics: usize, partitions_per_topic: usize) -> Scenario {
-    Scenario {
-        n_zookeeper_servers: shape.n_zookeeper_servers,
-        n_brokers: shape.n_brokers,
-        n_controllers: shape.n_controllers,
-        n_topics,
-        n_partitions: n_topics * partitions_per_topic,
-        replication_factor: shape.n_brokers,
-        records_per_second: RECORDS_PER_SECOND,
-        n_loaded_topics: n_topics,
-    }
-}
+pub(crate) const RECORDS_PER_PHASE: usize = 2_000;
 
 /// Starts two producers and two consumer groups, and waits until records are acknowledged.
-pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&str)) -> Load {
+pub(crate) fn load(site: &TestSite, bootstrap: &str, topics: &[String], console: &Console) -> Load {
+    console.step("Start Java and librdkafka producers (acks=all) and consumer groups");
     let mut load = Load::new(site, bootstrap, topics);
     load.add_producer(Library::Java, PRODUCER_RATE);
     load.add_producer(Library::Librdkafka, PRODUCER_RATE);
     load.add_group(Library::Java, "java-readers", 2);
     load.add_group(Library::Librdkafka, "librdkafka-readers", 2);
     load.wait_for_more(RECORDS_PER_PHASE, SOON);
-    say("Started a Java and a librdkafka producer (idempotent, acks=all), and two consumer groups");
     load
 }
 
 /// The canary would create its topic later, after the recorder has listed the topics. The cluster must have three brokers.
-pub fn create_canary_topic(bootstrap: &str) {
+pub(crate) fn create_canary_topic(bootstrap: &str) {
     create_on_the_wire(bootstrap, "__kedge_canary", (3, 3), &[]).unwrap().unwrap();
 }
 
-/// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether its checks passed.
-pub fn show(recorded: &Recorded, name: &str, site: &TestSite, say: &impl Fn(&str)) -> ExitCode {
+/// Writes the report as `NAME.json` and `NAME.html`, and prints the result. The exit code says whether its checks passed.
+pub(crate) fn show(recorded: &Recorded, name: &str, site: &TestSite, console: &Console) -> ExitCode {
     let [json_file, html_file] = ["json", "html"].map(|extension| report_name(name).with_extension(extension));
     std::fs::write(&json_file, recorded.report.to_json()).unwrap();
     std::fs::write(&html_file, to_html(&recorded.report, recorded.load.latencies())).unwrap();
-    print(&recorded.report, say);
-    say(&format!("Report: {} and {}", html_file.display(), json_file.display()));
+    log_figures(&recorded.report, console);
+    print_result(&recorded.report, console);
+    console.print(&format!("Report:  {}", html_file.display()));
     if recorded.report.is_good {
         return ExitCode::SUCCESS;
     }
-    println!("{}", site.log_tails());
+    console.log(&site.log_tails());
     ExitCode::FAILURE
 }
 
 /// The report's path without an extension: `target/NAME`, or what `KEDGE_REPORT` says.
-pub fn report_name(name: &str) -> PathBuf {
+pub(crate) fn report_name(name: &str) -> PathBuf {
     std::env::var_os("KEDGE_REPORT").map_or_else(
         || {
             let target = std::env::current_exe().ok();
@@ -80,22 +65,28 @@ pub fn report_name(name: &str) -> PathBuf {
     )
 }
 
-fn print(report: &Report, say: &impl Fn(&str)) {
+fn log_figures(report: &Report, console: &Console) {
     let width = report.evidence.phases.iter().map(|phase| phase.name.len()).max().unwrap_or(0);
-    say("== Produce latency by phase");
+    console.log("== Produce latency by phase");
     for (number, phase) in report.evidence.phases.iter().enumerate() {
         let seconds = (phase.ended_ms - phase.began_ms) as f64 / 1000.0;
         for (producer, phases) in &report.latencies {
             let it = &phases[number];
-            say(&format!(
+            console.log(&format!(
                 "{:<width$} {seconds:>5.1} s  {producer:<13} {:>6} records  p50 {:>6} ms  p99 {:>7} ms  max {:>7} ms",
                 phase.name, it.acknowledged, it.p50_ms, it.p99_ms, it.max_ms
             ));
         }
     }
-    say("== Results");
+    for (name, value) in report.evidence.figures.iter().filter(|(_, value)| !value.is_null()) {
+        console.log(&format!("{}: {value}", figure_label(name)));
+    }
+}
+
+fn print_result(report: &Report, console: &Console) {
+    console.print("");
     for line in &report.evidence.oracle {
-        say(&format!(
+        console.print(&format!(
             "{}: {} records acknowledged, {} read, {} errors",
             line.reader,
             line.acknowledged,
@@ -103,14 +94,11 @@ fn print(report: &Report, say: &impl Fn(&str)) {
             line.faults.len()
         ));
     }
-    for (name, value) in report.evidence.figures.iter().filter(|(_, value)| !matches!(value, Value::Null)) {
-        say(&format!("{}: {value}", figure_label(name)));
-    }
     if report.is_good {
-        say("PASSED");
-        report.passed_checks().iter().for_each(|check| say(&format!("  {check}")));
+        console.print("PASSED");
+        report.passed_checks().iter().for_each(|check| console.print(&format!("  {check}")));
     }
     for violation in report.violations.iter().take(50) {
-        say(&format!("FAILED: {violation}"));
+        console.print(&format!("FAILED: {violation}"));
     }
 }

@@ -114,6 +114,9 @@ fn run(arguments: &Arguments) -> Result<(), String> {
 /// Replaces the results of one suite.
 fn publish(page: &Path, suite: Suite, mut outcome: Outcome) -> Result<(), String> {
     outcome.lines.retain(|line| suite.cases().iter().any(|case| case.name == line.case));
+    if matches!(suite, Suite::Other) && outcome.lines.iter().any(|line| line.headline.is_some()) {
+        return Err("a case with a headline has to be in the main suite".to_owned());
+    }
     write(page, &with_results(page, suite, &to_markdown(&outcome))?)?;
     match suite {
         Suite::Main => write(&page.with_file_name(CHART_FILE), &to_svg(&outcome)),

@@ -7,6 +7,7 @@
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 out="${1:-${CARGO_TARGET_DIR:-$here/target}/dist}"
+source "$here/scripts/lib/binary.sh"
 version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"$/\1/p' "$here/Cargo.toml")
 arch=$(dpkg --print-architecture)
 work=$(mktemp -d)
@@ -31,12 +32,15 @@ cp -R "$tree/share/." "$root/usr/share/"
 gzip -9n "$root"/usr/share/man/man1/*.1
 install -D -m 644 "$tree/systemd/kedge.service" "$root/usr/lib/systemd/system/kedge.service"
 sed 's#^log.dirs=.*#log.dirs=/var/lib/kedge#' "$tree/config/server.properties" >"$root/etc/kedge/server.properties"
-cp -R "$tree/config" "$tree/monitoring" "$tree/run" "$root/usr/share/kedge/"
+cp -R "$tree"/{compose,config,kubernetes,monitoring,run} "$root/usr/share/kedge/"
 install -D -m 644 "$here/LICENSE" "$root/usr/share/doc/kedge/copyright"
+cp -R "$tree/docs" ${KEDGE_EXTRA_DOCS:+"$KEDGE_EXTRA_DOCS/."} "$root/usr/share/doc/kedge/"
 install -m 755 "$here"/scripts/dist/debian/{postinst,prerm,postrm} "$root/DEBIAN/"
 install -m 644 "$here/scripts/dist/debian/conffiles" "$root/DEBIAN/"
 size_kib=$(du -sk --apparent-size "$root" | cut -f 1)
-sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE_KIB@/$size_kib/" "$here/scripts/dist/debian/control.in" >"$root/DEBIAN/control"
+glibc=$(needed_glibc "$root/usr/bin/kedge")
+sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE_KIB@/$size_kib/; s/@GLIBC@/$glibc/" \
+    "$here/scripts/dist/debian/control.in" >"$root/DEBIAN/control"
 
 mkdir -p "$out"
 package="$out/kedge_${version}_$arch.deb"

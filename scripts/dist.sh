@@ -7,8 +7,10 @@
 # With KEDGE_PGO=1, scripts/pgo.sh builds it with profile-guided optimization.
 # The debug information of that build goes to target/dist/kedge-VERSION[-FEATURES].debug. A debugger shows
 # files and lines when that file is in the same directory as the binary.
+# The files in the directory KEDGE_EXTRA_DOCS are added. scripts/release.sh puts the website and the licences there.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
+source "$here/scripts/lib/binary.sh"
 version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"$/\1/p' "$here/Cargo.toml")
 target_dir="${CARGO_TARGET_DIR:-$here/target}"
 tree="${1:-$target_dir/dist/kedge-$version}"
@@ -17,14 +19,13 @@ if [ -z "${KEDGE_BIN:-}" ]; then
     if [ "${KEDGE_PGO:-}" = 1 ]; then
         built=$("$here/scripts/pgo.sh")
     else
-        cargo build --profile release-package --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge --features "${KEDGE_FEATURES:-}"
+        cargo build --locked --profile release-package --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge --features "${KEDGE_FEATURES:-}"
         built="$target_dir/release-package/kedge"
     fi
     debug_file="$target_dir/dist/kedge-$version${KEDGE_FEATURES:+-$KEDGE_FEATURES}.debug"
     KEDGE_BIN="$built.stripped"
     mkdir -p "$target_dir/dist"
-    objcopy --only-keep-debug --compress-debug-sections "$built" "$debug_file"
-    objcopy --strip-debug --add-gnu-debuglink="$debug_file" "$built" "$KEDGE_BIN"
+    split_debug_information "$built" "$debug_file" "$KEDGE_BIN"
 fi
 mkdir -p "$tree/bin" "$tree/config/kraft" "$tree/logs" "$tree/monitoring" "$tree/run" "$tree/systemd"
 # A running kedge keeps its file: the new one takes the name in one step.
@@ -57,4 +58,8 @@ for file in config/server.properties config/kraft/{server,broker,controller}.pro
     [ -e "$tree/$file" ] || install -m 644 "$here/scripts/dist/$file" "$tree/$file"
 done
 install -m 644 "$here/LICENSE" "$tree/"
+cp -R "$here"/scripts/dist/{compose,kubernetes} "$tree/"
+# Messages cite these pages.
+cp -R "$here/docs" "$tree/"
+[ -z "${KEDGE_EXTRA_DOCS:-}" ] || cp -R "$KEDGE_EXTRA_DOCS/." "$tree/"
 echo "$tree"

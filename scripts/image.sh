@@ -5,7 +5,8 @@
 #   scripts/image.sh --packages DIR    only downloads the Debian packages into DIR; set KEDGE_IMAGE_PACKAGES=DIR to build with them
 #
 # The archive is an OCI layout. Load it with `docker load`, `podman load` or `ctr images import`, or push it to a registry with
-# `skopeo copy oci-archive:FILE …`. Set KEDGE_BIN to use an existing binary. The same packages and binary produce the same digests.
+# `skopeo copy oci-archive:FILE …`. Set KEDGE_BIN to use an existing binary, or KEDGE_DEB to use an existing package.
+# The same packages and binary produce the same digests.
 set -euo pipefail
 umask 022
 export LC_ALL=C
@@ -37,7 +38,7 @@ if [ -z "${KEDGE_IMAGE_PACKAGES:-}" ]; then
     KEDGE_IMAGE_PACKAGES="$work/packages"
     fetch_packages "$KEDGE_IMAGE_PACKAGES"
 fi
-deb=$("$here/scripts/deb.sh" "$work")
+deb=${KEDGE_DEB:-$("$here/scripts/deb.sh" "$work")}
 version=$(dpkg-deb --field "$deb" Version)
 debian_arch=$(dpkg-deb --field "$deb" Architecture)
 case "$debian_arch" in
@@ -56,7 +57,7 @@ unpack() {
         dpkg-deb --extract "$package" "$root"
         dpkg-deb --field "$package" >"$root/var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"
     done
-    find "$root/usr/share/doc" -type f ! -name copyright -delete
+    find "$root/usr/share/doc" -type f ! -name copyright ! -path "$root/usr/share/doc/kedge/*" -delete
     rm -rf "$root"/usr/share/{man,bash-completion,zsh,fish,info,lintian}
 }
 

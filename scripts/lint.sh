@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the shell, Python and JavaScript files that scripts/lint/exempt.txt does not list.
+# Checks the shell, Python, JavaScript and workflow files that scripts/lint/exempt.txt does not list.
 #
 #   scripts/lint.sh            runs the linters, and the type checkers on what is not a test
 #   scripts/lint.sh --setup    only installs the tools for which there are files
@@ -25,10 +25,11 @@ source_files() {
 }
 
 # Sorts the files by language: by extension, or by the first line if there is none.
-shell=() python=() typed_python=() javascript=() typed_javascript=()
+shell=() python=() typed_python=() javascript=() typed_javascript=() workflows=()
 files=$(source_files | grep -vxFf scripts/lint/exempt.txt)
 while IFS= read -r file; do
     if [ ! -f "$file" ] || [ -L "$file" ]; then continue; fi
+    if [[ $file == .github/workflows/* ]]; then workflows+=("$file"); fi
     kind=${file##*/}
     if [[ $kind != *.* ]]; then
         read -r -n 100 kind <"$file" || true
@@ -73,6 +74,7 @@ module.exports = [require('@eslint/js').configs.recommended, { languageOptions: 
 END
     fi
 )
+[ ${#workflows[@]} -eq 0 ] || actionlint=$(setup_tool actionlint)
 if [ "$*" = --setup ]; then exit 0; fi
 
 status=0
@@ -86,4 +88,5 @@ check() {
 [ ${#javascript[@]} -eq 0 ] || check "$tools/node_modules/.bin/eslint" --config "$tools/eslint.config.cjs" "${javascript[@]}"
 [ ${#typed_javascript[@]} -eq 0 ] || check "$tools/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --skipLibCheck \
     --module nodenext --lib es2023 --typeRoots "$tools/node_modules/@types" --types node "${typed_javascript[@]}"
+[ ${#workflows[@]} -eq 0 ] || check "$actionlint" -shellcheck "$tools/venv/bin/shellcheck" "${workflows[@]}"
 exit "$status"

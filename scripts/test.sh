@@ -7,9 +7,10 @@
 #   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache, scale, or chaos-ROUTE for the chaos
 #                                  runs of the route kedge, combined, apache-brokers or offline
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
-#   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
+#   scripts/test.sh --setup        only fetches the real parts and the tools (see scripts/lib/setup.sh)
 #
 # KEDGE_LONG=1 adds the tests of --long, and what they need, to any mode but --fast.
+# KEDGE_BIN=FILE gives the real-process tests an existing binary with Kerberos, such as that of a release.
 # KEDGE_ALLOWED_SKIPS=FILE fails a run in which a test skips something that FILE does not list (not with --real).
 #
 # Each stage writes its output to a log in target/test-logs; the end of it is shown if the stage fails. The time of every
@@ -62,8 +63,11 @@ else
 fi
 # Built by itself, the binary has the features that users get and none that a test turns on.
 build_kedge=(cargo build --profile "$kedge_profile" --package kedge-server --bin kedge --features kerberos)
+kedge=$(realpath -m "${KEDGE_BIN:-$target_dir/$kedge_profile/kedge}")
+if [ -n "${KEDGE_BIN:-}" ]; then build_kedge=("$kedge" --version); fi
+unset KEDGE_BIN
 class_archives="$target_dir/debug/examples/class_archives"
-real_tests=(env "KEDGE_BIN=$target_dir/$kedge_profile/kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
+real_tests=(env "KEDGE_BIN=$kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
 
 runs_part() { [ "$part" = all ] || [ "$part" = "$1" ]; }
 needs_last_release() { [ -n "${KEDGE_LONG:-}" ] && [[ $part = all || $part = chaos-* ]]; }
@@ -79,13 +83,13 @@ style_and_fast_tests() {
 case "$mode" in
     setup)
         kedge_setup_tests
-        setup_nextest
+        setup_test_tools
         if needs_last_release; then setup_last_release; fi
         bash scripts/lint.sh --setup
         ;;
     real)
         kedge_setup_tests
-        setup_nextest
+        setup_test_tools
         if needs_last_release; then setup_last_release; fi
         cargo build "${selection[@]}" --bin kedge --test real --example class_archives
         "${build_kedge[@]}"
@@ -102,7 +106,7 @@ case "$mode" in
     full | long)
         stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
         stage format cargo fmt --all --check
-        background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_nextest; bash scripts/lint.sh --setup'
+        background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_test_tools; bash scripts/lint.sh --setup'
         # Clippy checks the other examples, and no test runs them.
         stage build-tests cargo build "${selection[@]}" --bins --tests --example class_archives
         wait_for_background_stage
@@ -111,6 +115,8 @@ case "$mode" in
         if [ "$part" != fast ]; then background_stage build-kedge nice -n 19 "${build_kedge[@]}"; fi
         if runs_part fast; then
             stage lint-scripts bash scripts/lint.sh
+            stage dependencies scripts/dependencies.sh
+            stage manual scripts/manual.sh
             style_and_fast_tests
         fi
         if [ "$part" != fast ]; then

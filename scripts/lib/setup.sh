@@ -11,7 +11,8 @@
 #   guest/         Debian's kernel, for the test of the kernel's TLS
 #   prometheus/    Debian's Prometheus, for the test of the alert rules. Only with KEDGE_LONG=1
 #   last-release/  the last release of Kedge, built from this repository's history. Only for the chaos runs
-#   nextest-VERSION/  cargo-nextest, which runs the real-process tests
+#   TOOL-VERSION/  the tools of setup_tool
+#   zig/           the C compiler and linker of scripts/portable.sh
 #   venv/          the Python clients of scripts/parts/requirements.txt
 # Every step is skipped when its result is there and its input has not changed, so a warm run takes under a second and
 # needs no network.
@@ -22,8 +23,10 @@ KEDGE_PARTS_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/../parts" && pwd)"
 # What the feature `kerberos` is built with.
 KEDGE_KERBEROS_BUILD=(libkrb5-dev libclang-dev pkg-config)
 KEDGE_LAST_RELEASE=8c4999a
-KEDGE_NEXTEST_VERSION=0.9.132
-KEDGE_NEXTEST="${KEDGE_NEXTEST:-$KEDGE_CACHE/nextest-$KEDGE_NEXTEST_VERSION/bin/cargo-nextest}"
+# This version of actionlint compiles with Debian 12's Go.
+declare -A KEDGE_TOOL_VERSIONS=([actionlint]=1.7.7 [cargo-deny]=0.19.0 [cargo-nextest]=0.9.132 [lychee]=0.23.0 [mdbook]=0.5.2)
+KEDGE_NEXTEST_OF_CACHE="$KEDGE_CACHE/cargo-nextest-${KEDGE_TOOL_VERSIONS[cargo-nextest]}/bin/cargo-nextest"
+KEDGE_NEXTEST="${KEDGE_NEXTEST:-$KEDGE_NEXTEST_OF_CACHE}"
 
 setup_say() { printf 'set-up: %s\n' "$*"; }
 setup_fail() { printf 'set-up failed: %s\n' "$*" >&2; return 1; }
@@ -168,21 +171,33 @@ setup_lock() {
     flock 9
 }
 
-# Installs conda-forge's build of nextest where micromamba is available, and compiles it otherwise.
-setup_nextest() (
-    local prefix="$KEDGE_CACHE/nextest-$KEDGE_NEXTEST_VERSION" log="$KEDGE_CACHE/nextest.log"
+# setup_tool NAME: prints the path of a tool. Installs conda-forge's build of it where micromamba is available, and compiles it otherwise.
+setup_tool() (
+    local name=$1 version=${KEDGE_TOOL_VERSIONS[$1]}
+    local prefix="$KEDGE_CACHE/$name-$version" log="$KEDGE_CACHE/$name.log"
+    local compile=(env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$prefix" "$name@$version")
+    if [ "$name" = actionlint ]; then compile=(env "GOBIN=$prefix/bin" go install "github.com/rhysd/actionlint/cmd/actionlint@v$version"); fi
     setup_lock || exit
-    if command -v "$KEDGE_NEXTEST" >/dev/null; then exit 0; fi
-    [ "$KEDGE_NEXTEST" = "$prefix/bin/cargo-nextest" ] || { setup_fail "KEDGE_NEXTEST is $KEDGE_NEXTEST, which is not a program"; exit; }
 
-    if command -v micromamba >/dev/null; then
-        setup_say "installing cargo-nextest $KEDGE_NEXTEST_VERSION from conda-forge"
-        setup_logged "$log" micromamba create --yes --prefix "$prefix" --channel conda-forge "cargo-nextest=$KEDGE_NEXTEST_VERSION" && exit
+    if [ ! -x "$prefix/bin/$name" ] && command -v micromamba >/dev/null; then
+        setup_say "installing $name $version from conda-forge" >&2
+        setup_logged "$log" micromamba create --yes --prefix "$prefix" --channel conda-forge "$name=$version" || rm -rf "$prefix"
     fi
-    setup_say "compiling cargo-nextest $KEDGE_NEXTEST_VERSION, which takes a few minutes"
-    setup_logged "$log" env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$prefix" "cargo-nextest@$KEDGE_NEXTEST_VERSION" \
-        || setup_fail "cargo-nextest cannot be installed (log: $log); install it yourself and set KEDGE_NEXTEST to its path"
+    if [ ! -x "$prefix/bin/$name" ]; then
+        setup_say "compiling $name $version, which takes a few minutes" >&2
+        setup_logged "$log" "${compile[@]}" \
+            || { setup_fail "$name cannot be installed (log: $log); install micromamba, or put the program in $prefix/bin"; exit; }
+    fi
+    echo "$prefix/bin/$name"
 )
+
+# The tools of scripts/test.sh.
+setup_test_tools() {
+    local name
+    for name in cargo-deny lychee mdbook; do setup_tool "$name" >/dev/null || return; done
+    if [ "$KEDGE_NEXTEST" = "$KEDGE_NEXTEST_OF_CACHE" ]; then setup_tool cargo-nextest >/dev/null || return; fi
+    command -v "$KEDGE_NEXTEST" >/dev/null || setup_fail "KEDGE_NEXTEST is $KEDGE_NEXTEST, which is not a program"
+}
 
 # Builds the last release, from which some chaos runs upgrade.
 setup_last_release() (

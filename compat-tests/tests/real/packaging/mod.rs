@@ -5,6 +5,7 @@ pub(crate) mod dist;
 mod long_kubernetes;
 mod pgo;
 mod pods;
+mod release;
 mod released;
 mod tutorial_kraft;
 mod tutorial_three_brokers;

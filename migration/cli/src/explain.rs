@@ -83,7 +83,8 @@ mod tests {
         let expected = "\
 KM607     the migration is on hold
 severity  blocking (the migration stops, or the command is refused)
-cause     An operator ran kedge migrate hold, or a guard rail has put the migration on hold.
+cause     An operator ran kedge migrate hold, or a guard rail has put the
+          migration on hold.
 fix       Run kedge migrate resume.
 ";
         for spelling in ["KM607", "km607", "607"] {

@@ -150,10 +150,8 @@ pub async fn start_in(
     );
     let clock = environment.clock.clone();
     let mut security = security::read(&config, &clock).await?;
-    if let Some((network, own)) = &environment.network {
-        security.to_brokers = network.connector(*own);
-        security.to_controllers = network.connector(*own);
-    }
+    security.to_brokers = environment.connector_or(security.to_brokers);
+    security.to_controllers = environment.connector_or(security.to_controllers);
     let common = Common {
         certificates: Arc::new(Certificates::new(config.clone(), &security)),
         security,

@@ -7,7 +7,7 @@ use kedge_log::{FileSystem, OsFileSystem};
 use kedge_migration::runtime::ports::SecondReader;
 use kedge_net::{
     clock::{SharedClock, SystemClock},
-    connector::memory::MemoryNetwork,
+    connector::{SharedConnector, memory::MemoryNetwork},
     random::random_uuid,
 };
 use kedge_protocol::Uuid;
@@ -48,6 +48,11 @@ impl Environment {
             second_reader: None,
             raft_write_thread: WriteThread::Dedicated,
         }
+    }
+
+    /// The connector to other nodes: `configured`, unless the environment replaces the network.
+    pub(crate) fn connector_or(&self, configured: SharedConnector) -> SharedConnector {
+        self.network.as_ref().map_or(configured, |(network, own)| network.connector(*own))
     }
 
     /// The ZooKeeper connector: `configured`, unless the environment replaces it.

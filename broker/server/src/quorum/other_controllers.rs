@@ -1,6 +1,6 @@
 //! Asks the other controllers whether the cluster already has a metadata log, before a controller without one starts.
 
-use std::{collections::BTreeSet, io::ErrorKind, time::Duration};
+use std::{io::ErrorKind, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_net::{
@@ -9,17 +9,18 @@ use kedge_net::{
     node_api::own_identity,
 };
 use kedge_protocol::{ErrorCode, messages::FetchRequest};
-use tokio::{task::JoinSet, time::sleep};
+use tokio::task::JoinSet;
 use tracing::{debug, warn};
 
-use super::{connectors::Connectors, voters};
+use super::{
+    connectors::{Connectors, IfItStops, RequestError, other_addresses},
+    voters,
+};
 use crate::{log_id_api, startup_error::StartupError};
 
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const FETCH_VERSION: i16 = 15;
-const TIMEOUT: Duration = Duration::from_secs(5);
-const TIMEOUT_IF_SLOW: Duration = Duration::from_secs(60);
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+const FETCH_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The address of a controller of this cluster that has committed metadata. Call it before the controller listener is bound, or
 /// controllers that start together would wait for each other.
@@ -28,7 +29,7 @@ pub(super) async fn find_with_metadata(
     cluster_id: &str,
     connectors: &Connectors,
 ) -> Result<Option<String>, StartupError> {
-    let mut addresses = BTreeSet::from_iter(config.other_controller_addresses().cloned());
+    let mut addresses = other_addresses(config);
     let initial_voters = voters::initial(config)?.map(|voters| voters.addresses()).unwrap_or_default();
     addresses.extend(initial_voters.into_iter().filter(|(id, _)| *id != config.node_id).map(|(_, address)| address));
     let mut requests = JoinSet::new();
@@ -44,7 +45,9 @@ pub(super) async fn find_with_metadata(
         match answered.expect("a request does not panic") {
             (address, Ok(true)) => return Ok(Some(address)),
             (address, Ok(false)) => debug!(address, "the controller has no metadata of this cluster"),
-            (address, Err(ClientError::Io(error))) if error.kind() == ErrorKind::ConnectionRefused => {
+            (address, Err(RequestError::Connection(ClientError::Io(error))))
+                if error.kind() == ErrorKind::ConnectionRefused =>
+            {
                 debug!(address, "the controller is not running")
             }
             (address, Err(error)) => {
@@ -55,23 +58,10 @@ pub(super) async fn find_with_metadata(
     Ok(None)
 }
 
-/// A slow controller may have the log, so it is asked until it answers, even if it is restarted in the meantime.
-async fn ask(connectors: &Connectors, address: &str, cluster_id: &str) -> Result<bool, ClientError> {
-    let mut answer = has_metadata(&connectors.secured, address, cluster_id, TIMEOUT).await;
-    if let Err(error) = &answer
-        && !connectors.is_slow(address, error).await
-    {
-        return answer;
-    }
-    while let Err(error) = &answer {
-        warn!(
-            "waiting for the controller at {address} to say whether it has a metadata log: {error}. See \"Startup does not \
-             finish\" in docs/troubleshooting.md"
-        );
-        sleep(RETRY_INTERVAL).await;
-        answer = has_metadata(&connectors.secured, address, cluster_id, TIMEOUT_IF_SLOW).await;
-    }
-    answer
+/// A controller that stops keeps its log, so its answer is still needed.
+async fn ask(connectors: &Connectors, address: &str, cluster_id: &str) -> Result<bool, RequestError> {
+    let request = |timeout: Duration| has_metadata(&connectors.secured, address, cluster_id, timeout);
+    connectors.ask(address, "whether it has a metadata log", IfItStops::WaitForRestart, request).await
 }
 
 async fn has_metadata(
@@ -79,17 +69,21 @@ async fn has_metadata(
     address: &str,
     cluster_id: &str,
     timeout: Duration,
-) -> Result<bool, ClientError> {
+) -> Result<bool, RequestError> {
     let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await?;
     // Every version reports finalized features once it has applied records. A passive voter may know only its log's ID.
     let versions = connection.call(FIRST_VERSION_WITH_FEATURES, &own_identity(), timeout).await?;
     let has_features = !versions.finalized_features.is_empty() && versions.finalized_features_epoch >= 0;
-    if !has_features && log_id_api::ask(&mut connection, timeout).await?.is_none_or(|it| it.metadata_log_id.is_none()) {
-        return Ok(false);
+    if !has_features {
+        let response = log_id_api::ask(&mut connection, timeout).await;
+        let response = response.map_err(|error| RequestError::Failed(error.to_string()))?;
+        if response.is_none_or(|it| it.metadata_log_id.is_none()) {
+            return Ok(false);
+        }
     }
     // The cluster ID is checked before the rest of a fetch. Without an answer, the log has to count as this cluster's.
     let request = FetchRequest { cluster_id: Some(cluster_id.to_owned()), ..FetchRequest::default() };
-    let response = connection.call(FETCH_VERSION, &request, TIMEOUT / 2).await;
+    let response = connection.call(FETCH_VERSION, &request, FETCH_TIMEOUT).await;
     Ok(!response.is_ok_and(|response| response.error_code == ErrorCode::INCONSISTENT_CLUSTER_ID.0))
 }
 
@@ -102,6 +96,7 @@ mod tests {
         dispatch::ApiTable,
         listener::{self, ListenerShared},
     };
+    use tokio::time::sleep;
 
     use super::*;
 

@@ -135,21 +135,25 @@ pub(crate) async fn ask_all(
     addresses: impl IntoIterator<Item = String>,
 ) -> Vec<(String, Result<Backup, NoBackup>)> {
     let ask_one = |address: String| async move {
-        let answer = ask(connector, &address).await;
+        let answer = ask(connector, &address, CONNECT_TIMEOUT).await;
         (address, answer)
     };
     join_all(addresses.into_iter().map(ask_one)).await
 }
 
-pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<Backup, NoBackup> {
+pub(super) async fn ask(
+    connector: &SharedConnector,
+    address: &str,
+    connect_timeout: Duration,
+) -> Result<Backup, NoBackup> {
     let not_connected = |error: ClientError| match error {
         ClientError::NotServed { .. } => NoBackup::OtherProgram,
         error if error.is_refusal() => NoBackup::Failed(error.to_string()),
         error => NoBackup::Unreachable(error),
     };
-    let connected = NodeConnection::connect(connector, address, "kedge-metadata-quorum", CONNECT_TIMEOUT).await;
+    let connected = NodeConnection::connect(connector, address, "kedge-metadata-quorum", connect_timeout).await;
     let mut connection = connected.map_err(not_connected)?;
-    let api_version = connection.agree(METADATA_BACKUP_API, 0..=0, CONNECT_TIMEOUT).await.map_err(not_connected)?;
+    let api_version = connection.agree(METADATA_BACKUP_API, 0..=0, connect_timeout).await.map_err(not_connected)?;
     let response = connection.exchange(METADATA_BACKUP_API, api_version, Bytes::new(), BACKUP_TIMEOUT).await;
     let response = response.map_err(|error| NoBackup::Failed(error.to_string()))?.take_rest();
     let decoded = match &response[..] {

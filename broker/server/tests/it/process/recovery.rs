@@ -2,6 +2,8 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
+use rustix::process::Signal;
+
 use super::{
     cluster::{
         BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
@@ -60,7 +62,11 @@ fn a_dynamic_quorum_is_recovered_only_once() {
     cluster.recover(2);
     cluster.start_node(2);
     cluster.assert_has_all_records();
+    // A leader that is slow to answer must not be taken for one that is down.
+    cluster.nodes[&2].signal(Signal::STOP);
     cluster.spawn(1);
+    cluster.wait_for(1, "to say whether it leads a quorum");
+    cluster.nodes[&2].signal(Signal::CONT);
     assert_eq!(cluster.nodes.remove(&1).unwrap().exit_code(), Some(1));
     assert!(cluster.has_logged(1, "or was recovered too"));
 

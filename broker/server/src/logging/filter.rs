@@ -183,6 +183,15 @@ mod tests {
     }
 
     #[test]
+    fn a_failed_vote_request_is_logged_like_failed_replication() {
+        let count = |filter| {
+            passing(filter, |_| error!(target: "openraft::core::raft_core", error = "refused", target = 2, "vote"))
+                .len()
+        };
+        assert_eq!([count("info"), count("info,openraft.replication=error")], [0, 1]);
+    }
+
+    #[test]
     fn the_quiet_defaults_never_make_the_raft_library_more_verbose() {
         assert_eq!(raft_messages("error"), ["fatal"]);
         assert!(raft_messages("off").is_empty() && raft_messages("kedge_net=debug").is_empty());

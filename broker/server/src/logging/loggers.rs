@@ -54,8 +54,7 @@ impl Loggers {
 
     fn is_enabled(&self, metadata: &Metadata<'_>) -> bool {
         // No line shows a span, and the spans of libraries record the arguments of functions.
-        !metadata.is_span()
-            && *metadata.level() <= self.0.levels.read().of(&names::of_target(metadata.target())).filter()
+        !metadata.is_span() && *metadata.level() <= self.0.levels.read().of(&names::of_event(metadata)).filter()
     }
 }
 

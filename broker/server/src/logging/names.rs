@@ -2,6 +2,8 @@
 //!
 //! A logger's name is its tracing target, with dots in place of `::`.
 
+use tracing::Metadata;
+
 pub(crate) const ROOT: &str = "root";
 pub(crate) const AUTHORIZER: &str = "kafka.authorizer.logger";
 pub(super) const REQUESTS: &str = "kafka.request.logger";
@@ -57,6 +59,15 @@ const OTHER_NAMES: [&str; 6] =
 
 pub(super) fn of_target(target: &str) -> String {
     target.replace("::", ".")
+}
+
+/// The Raft library logs each failed request to another voter under the same target as its fatal errors. Those lines go to the logger of
+/// its other failed requests, which is off by default.
+pub(super) fn of_event(metadata: &Metadata<'_>) -> String {
+    let has_field = |name: &str| metadata.fields().field(name).is_some();
+    let is_failed_request =
+        metadata.target() == "openraft::core::raft_core" && has_field("target") && has_field("error");
+    of_target(if is_failed_request { "openraft::replication" } else { metadata.target() })
 }
 
 /// Whether `logger` is `parent`, or below it.

@@ -79,7 +79,7 @@ impl Output {
     }
 
     fn write(&self, event: &Event<'_>) {
-        let logger = names::of_target(event.metadata().target());
+        let logger = names::of_event(event.metadata());
         let mut line = String::new();
         if self.format.write(&mut line, event, &logger, self.clock.now_ms()).is_err() {
             return;

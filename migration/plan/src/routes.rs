@@ -91,6 +91,11 @@ impl Comparison {
 pub struct Plan {
     #[serde(skip)]
     pub exit_code: Exit,
+    #[serde(skip)]
+    pub target: Target,
+    /// The number of voters, once the files are written.
+    #[serde(skip)]
+    pub voters: Option<usize>,
     pub cluster_id: String,
     pub zookeeper: String,
     /// Each broker's program, or `down`.
@@ -133,6 +138,8 @@ impl Plan {
         let running = cluster.brokers.iter().map(|(id, broker)| (*id, program(broker.apache_release)));
         Plan {
             exit_code,
+            target,
+            voters: None,
             cluster_id: cluster.id.clone(),
             zookeeper: cluster.zookeeper.clone(),
             brokers: running.chain(cluster.down_brokers.iter().map(|id| (*id, "down".to_owned()))).collect(),

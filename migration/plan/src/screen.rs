@@ -8,10 +8,13 @@ use super::{
     monitoring::Monitoring,
     routes::{Comparison, Plan},
     runbook,
+    steps::{FAULT_TOLERANT_VOTERS, Target},
 };
 
 /// With more files than this, only the runbook is named.
 const FILES_SHOWN: usize = 8;
+const SMALL_QUORUM: &str = "With fewer than three voters, the cluster has no active controller while one of them is down. \
+    For production, name three in --voters.";
 
 pub fn screen(plan: &Plan) -> String {
     let mut programs: BTreeMap<&str, usize> = BTreeMap::new();
@@ -27,6 +30,9 @@ pub fn screen(plan: &Plan) -> String {
     text.push_str(&view::own_problems(&plan.problems));
     if !plan.problems.is_empty() {
         text.push_str(view::EXPLAIN_HINT);
+    }
+    if plan.voters.is_some_and(|count| count < FAULT_TOLERANT_VOTERS) {
+        text.push_str(&view::wrapped("quorum   ", SMALL_QUORUM));
     }
     text.push_str(&monitoring(&plan.monitoring));
     let is_shown = |path: &&String| plan.written.len() <= FILES_SHOWN || path.ends_with(runbook::FILE_NAME);
@@ -74,7 +80,7 @@ fn route(plan: &Plan, it: &Comparison) -> String {
         count => format!("{count} new machines or containers"),
     };
     text.push_str(&view::wrapped("  needs     ", &format!("{} broker restarts · {machines}", it.restarts)));
-    if let Some(restarts) = it.handover_restarts() {
+    if let Some(restarts) = it.handover_restarts().filter(|_| plan.target == Target::Apache4) {
         text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
     }
     text + &view::wrapped("  downtime  ", &it.downtime) + &view::wrapped("  way back  ", it.way_back)

@@ -21,6 +21,7 @@ use crate::{
     refusals,
     routes::{Plan, Route},
     runbook, screen,
+    steps::Target,
 };
 
 const VOTERS: &str = "3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093";
@@ -341,4 +342,17 @@ fn a_quota_callback_that_a_broker_reports_rules_out_kedge_brokers() {
     cluster.refusals = refusals::of_broker(1, &cluster.brokers[&1]);
     let routes = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
     assert_eq!(routes.map(|route| obstacles(&cluster, route).contains(key)), [false, true, true, false]);
+}
+
+#[test]
+fn the_handover_is_shown_only_if_the_cluster_ends_on_apache_kafka() {
+    let is_shown = |target| screen::screen(&Plan::for_target(&cluster(3, 3, 9), None, target)).contains("  handover  ");
+    assert_eq!([Target::Apache4, Target::Kedge].map(is_shown), [true, false]);
+}
+
+#[test]
+fn a_quorum_that_survives_no_failure_is_pointed_out() {
+    let plan = Plan::new(&cluster(3, 3, 9), None);
+    let is_shown = |voters| screen::screen(&Plan { voters, ..plan.clone() }).contains("fewer than three voters");
+    assert_eq!([None, Some(1), Some(2), Some(3)].map(is_shown), [false, true, true, false]);
 }

@@ -119,6 +119,7 @@ fn write_files(
     for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
         comparison.set_separate_controllers(layout.separate_controllers().len());
     }
+    plan.voters = Some(layout.voters.len());
     plan.monitoring.scrape_targets = monitoring::scrape_targets(&layout);
     let client_file = command_config.as_deref().map(read_properties).transpose()?;
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };

@@ -3,12 +3,12 @@
 use std::{
     fs::File,
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use kedge_plan::steps::Setup;
 use rustix::{
-    fs::{FlockOperation, flock},
+    fs::{self, FlockOperation, flock},
     io::Errno,
     process::geteuid,
 };
@@ -65,6 +65,7 @@ impl Store {
                 ));
             }
         }
+        check_can_create(&dir)?;
         Ok(Store { dir, stamp: Stamp::new(assignment.plan_id.clone()), lock: None })
     }
 
@@ -110,5 +111,33 @@ impl Store {
         let mut stored = self.read()?;
         change(&mut stored);
         replace_file(&self.path(), json(stored).to_string(), Access::Private)
+    }
+}
+
+/// A preview writes nothing, but has to fail where the run would.
+fn check_can_create(dir: &Path) -> Result<(), HostError> {
+    let Some(parent) = dir.ancestors().find(|path| path.exists()).filter(|path| *path != dir) else { return Ok(()) };
+    fs::access(parent, fs::Access::WRITE_OK | fs::Access::EXEC_OK).or_else(|error| {
+        refuse(format!(
+            "cannot create {}: {error}. Create the inventory's directory for this user, or change directory or sudo there",
+            dir.display()
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_that_cannot_be_created_is_refused_without_writing() {
+        let root = tempfile::tempdir().unwrap();
+        let parent = root.path().join("lib");
+        let dir = parent.join("kedge-run/node-1");
+        check_can_create(&dir).unwrap();
+        assert!(!parent.exists());
+        // Unlike missing permissions, a file in the way also stops root.
+        File::create(parent).unwrap();
+        assert!(check_can_create(&dir).unwrap_err().to_string().contains("the inventory's directory"));
     }
 }

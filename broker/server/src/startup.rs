@@ -20,7 +20,7 @@ use crate::{
     node::{
         Common, ControllerThreads, Ending, Environment,
         listeners::LISTENER_GRACE,
-        log_dirs::{cluster_id, directory_id, format_if_new},
+        log_dirs::{add_directory_id, add_registered_directory_ids, cluster_id, directory_id, format_if_new},
     },
     quorum::{connectors::Connectors, new_metadata_log},
     roles::{
@@ -192,6 +192,9 @@ pub async fn start_in(
             true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
             false => None,
         };
+        if let Some(broker) = &broker {
+            add_registered_directory_ids(broker.services.replicas.logs());
+        }
         (cluster_id, broker, None, controller, current_controller)
     } else {
         let (broker, zookeeper, current_controller) =
@@ -230,6 +233,7 @@ async fn start_controller(
 ) -> Result<RunningController, StartupError> {
     let origin = zookeeper_mode::adopt_added_controller(config, cluster_id)?;
     let may_form_quorum = new_metadata_log::check(config, cluster_id, origin, &Connectors::of(common)).await?;
+    add_directory_id(&config.metadata_log_dir, common.environment.new_id)?;
     let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum };
     let start = controller::start(config, cluster_id, identity, common);
     match config.process_roles.broker {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_log::{FileSystem as _, LogError, MetaProperties, OsFileSystem};
+use kedge_log::{FileSystem as _, LogError, LogManager, MetaProperties, OsFileSystem};
 use kedge_protocol::Uuid;
 use tracing::{info, warn};
 
@@ -119,6 +119,32 @@ fn not_formatted(dir: &Path, stored: Option<&str>) -> StartupError {
         None => return StartupError::NotFormatted(name),
     };
     StartupError::LostProperties { dir: name, what }
+}
+
+/// Adds a missing `directory.id`, as Apache Kafka does in KRaft mode. Its versions before 3.7 do not write the key, and some remove it.
+///
+/// Those versions refuse directories whose files differ. So call this only when the start in KRaft mode is known not to be a mistake.
+pub(crate) fn add_directory_id(dir: &Path, new_id: impl FnOnce() -> Uuid) -> Result<(), LogError> {
+    let Some(stored) = MetaProperties::read(&OsFileSystem, dir)?.filter(|stored| stored.directory_id.is_none()) else {
+        return Ok(());
+    };
+    let directory_id = new_id();
+    MetaProperties { directory_id: Some(directory_id), ..stored }.write(&OsFileSystem, dir)?;
+    info!(%directory_id, "[Storage] added a directory.id to the meta.properties of {}", dir.display());
+    Ok(())
+}
+
+/// The same for the directories of a broker, with the IDs that it has registered.
+pub(crate) fn add_registered_directory_ids(logs: &LogManager) {
+    for dir in logs.dirs() {
+        let lacks_id = dir.meta_properties.is_some_and(|stored| stored.directory_id.is_none());
+        if dir.online
+            && lacks_id
+            && let Err(problem) = add_directory_id(&dir.path, || dir.directory_id)
+        {
+            warn!(%problem, "cannot store the ID of {}; it will get another at the next start", dir.path.display());
+        }
+    }
 }
 
 pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {

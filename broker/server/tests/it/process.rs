@@ -2,6 +2,7 @@
 
 mod cluster;
 mod console_tools;
+mod directory_ids;
 mod formatted_again;
 mod recovery;
 

@@ -147,6 +147,11 @@ impl Run<'_> {
         if let Some(setup) = setup {
             server.change_setup(setup);
         }
+        let is_old_broker = !server.setup.program.is_kedge() && server.setup.program != APACHE_4;
+        if is_old_broker && self.is_only_broker(id) {
+            return self.start_old_brokers();
+        }
+        let server = self.nodes.server(id);
         server.start();
         served.and(server.wait_until_started())
     }
@@ -215,7 +220,7 @@ impl Run<'_> {
         })
     }
 
-    /// Starts Apache Kafka after a cancelled conversion.
+    /// Starts Apache Kafka in ZooKeeper mode on every broker, when none is running.
     pub(super) fn start_old_brokers(&mut self) -> Checked<()> {
         self.clients.pause_librdkafka();
         self.nodes.brokers_mut().for_each(Server::start);

@@ -11,7 +11,7 @@
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 source "$here/scripts/lib/binary.sh"
-version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"$/\1/p' "$here/Cargo.toml")
+version=$(workspace_version "$here")
 target_dir="${CARGO_TARGET_DIR:-$here/target}"
 tree="${1:-$target_dir/dist/kedge-$version}"
 

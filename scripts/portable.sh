@@ -11,7 +11,9 @@ GLIBC=2.17
 ZIG_PACKAGES=(ziglang==0.17.1 cargo-zigbuild==0.24.1)
 zig="$KEDGE_CACHE/zig"
 host=$(rustc --print host-tuple)
-binary=$(realpath -m "${CARGO_TARGET_DIR:-target}/$host/release-package/kedge")
+# scripts/pgo.sh builds the same profile for the same target.
+target_dir=$(realpath -m "${CARGO_TARGET_DIR:-target}/portable")
+binary="$target_dir/$host/release-package/kedge"
 
 (
     setup_lock
@@ -20,7 +22,7 @@ binary=$(realpath -m "${CARGO_TARGET_DIR:-target}/$host/release-package/kedge")
     "$zig/bin/pip" install --quiet --disable-pip-version-check --no-compile "${ZIG_PACKAGES[@]}"
 ) >&2
 PATH="$zig/bin:$PATH" cargo zigbuild --locked --profile release-package --target "$host.$GLIBC" \
-    --package kedge-server --bin kedge --features kerberos
+    --target-dir "$target_dir" --package kedge-server --bin kedge --features kerberos
 
 needed=$(needed_glibc "$binary")
 if ! printf '%s\n' "$needed" "$GLIBC" | sort --version-sort --check=quiet; then

@@ -21,7 +21,7 @@ if [ -z "${KEDGE_BIN:-}" ] && [ -e "$here/.git" ]; then
     changes=$(git -C "$here" status --porcelain)
     [ -z "$changes" ] || fail "The checkout has uncommitted changes, so the release would not match the commit that it names."
 fi
-version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"$/\1/p' "$here/Cargo.toml")
+version=$(workspace_version "$here")
 name="kedge-$version-linux-$(uname -m)"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -89,7 +89,7 @@ case "$mode" in
         ;;
     real)
         kedge_setup_tests
-        setup_test_tools
+        setup_real_test_tools
         if needs_last_release; then setup_last_release; fi
         cargo build "${selection[@]}" --bin kedge --test real --example class_archives
         "${build_kedge[@]}"

@@ -193,8 +193,13 @@ setup_tool() (
 
 # The tools of scripts/test.sh.
 setup_test_tools() {
+    setup_tool cargo-deny >/dev/null && setup_real_test_tools
+}
+
+# Those that its real-process tests need. One of the tests builds the manual.
+setup_real_test_tools() {
     local name
-    for name in cargo-deny lychee mdbook; do setup_tool "$name" >/dev/null || return; done
+    for name in lychee mdbook; do setup_tool "$name" >/dev/null || return; done
     if [ "$KEDGE_NEXTEST" = "$KEDGE_NEXTEST_OF_CACHE" ]; then setup_tool cargo-nextest >/dev/null || return; fi
     command -v "$KEDGE_NEXTEST" >/dev/null || setup_fail "KEDGE_NEXTEST is $KEDGE_NEXTEST, which is not a program"
 }

@@ -113,11 +113,16 @@ impl Recorder {
     /// Ends the present phase, if there is one, and begins another.
     pub fn phase(&mut self, name: &str) {
         self.output.step(name);
-        self.steady_phase(name);
+        self.begin_phase(name);
     }
 
     /// The same for a phase in which only the clients are at work. It is not shown as a step.
     pub fn steady_phase(&mut self, name: &str) {
+        self.say(name);
+        self.begin_phase(name);
+    }
+
+    fn begin_phase(&mut self, name: &str) {
         self.end_phase();
         self.evidence.phases.push(Phase { name: name.to_owned(), began_ms: now_ms(), ended_ms: TimestampMs::MAX });
     }

@@ -10,7 +10,7 @@ use kedge_harness::{
 };
 use kedge_real_parts::{Host, HostNetwork, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, skipped};
 
-mod image;
+pub(super) mod image;
 mod name_server;
 mod pod;
 

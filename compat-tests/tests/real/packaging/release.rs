@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::Command};
 use kedge_harness::{SOON, page::Page};
 use kedge_real_parts::{KedgeProcess, Parts, TestSite};
 
-use super::stdout_of;
+use super::{pods::image::Image, stdout_of};
 
 /// What every form of a release has beside the binary.
 const DOCUMENTS: [&str; 3] = ["docs/recovery.md", "manual/index.html", "THIRD-PARTY-LICENSES"];
@@ -26,7 +26,7 @@ fn each_form_has_the_binary_the_manual_and_the_licences() {
     assert!(!again.status.success() && String::from_utf8_lossy(&again.stderr).contains("is not empty"), "{again:?}");
 
     let shell = |script: &str| stdout_of(Command::new("sh").args(["-ec", script]).current_dir(site.directory()));
-    assert_eq!(shell("mv release/* . && mkdir opt image && sha256sum --check SHA256SUMS").lines().count(), 3);
+    assert_eq!(shell("mv release/* . && mkdir opt && sha256sum --check SHA256SUMS").lines().count(), 3);
     let mut page = Page::read(&site, "install.md");
     page.names = vec![
         ("/opt".to_owned(), site.directory().join("opt").display().to_string()),
@@ -34,8 +34,9 @@ fn each_form_has_the_binary_the_manual_and_the_licences() {
         ("x86_64".to_owned(), std::env::consts::ARCH.to_owned()),
     ];
     page.run_phase("tarball");
-    shell("dpkg-deb --extract *.deb package && tar -xf *.image.tar");
-    shell("for blob in blobs/sha256/*; do if gzip -t $blob; then tar -xf $blob -C image; fi; done");
+    shell("dpkg-deb --extract *.deb package");
+    let image = Image::open(&site, &site.directory().join(shell("ls *.image.tar").trim()));
+    fs::rename(image.unpack(&site), site.directory().join("image")).unwrap();
 
     for (prefix, documents) in [("opt/kedge", ""), ("package/usr", "share/doc/kedge"), ("image/usr", "share/doc/kedge")]
     {

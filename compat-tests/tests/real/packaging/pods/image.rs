@@ -26,7 +26,6 @@ fn sha256(shell: &str, file: &Path) -> String {
 }
 
 impl Image {
-    /// Builds it and checks that every blob is what its descriptor says.
     pub(crate) fn build(site: &TestSite) -> Image {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/image.sh");
         let mut build = Command::new(script);
@@ -34,9 +33,13 @@ impl Image {
         // The set-up keeps Debian's packages there.
         let packages = kedge_real_parts::Parts::locate().unwrap().cache().join("image-packages");
         build.env("KEDGE_IMAGE_PACKAGES", packages);
-        let archive = stdout_of(&mut build);
+        Image::open(site, Path::new(stdout_of(&mut build).trim()))
+    }
+
+    /// Checks that every blob is what its descriptor says.
+    pub(crate) fn open(site: &TestSite, archive: &Path) -> Image {
         let layout = site.unique_directory("layout").unwrap();
-        stdout_of(Command::new("tar").arg("-xf").arg(archive.trim()).arg("-C").arg(&layout));
+        stdout_of(Command::new("tar").arg("-xf").arg(archive).arg("-C").arg(&layout));
 
         let json = |file: &Path| -> Value { serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap() };
         let blob = |descriptor: &Value| {

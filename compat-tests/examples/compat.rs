@@ -39,7 +39,7 @@ struct Arguments {
     /// The oldest Kafka of that cluster: steps that it has not are left out, and sarama speaks as to it
     #[arg(long, value_name = "VERSION", requires = "bootstrap", default_value = NEWEST)]
     release: String,
-    /// Runs this tour, even if it is done, and no other; may be given more than once. `apache` records Apache Kafka anew
+    /// Runs this tour, even if it is done, and keeps the results of the others; may be given more than once. `apache` records Apache Kafka anew
     #[arg(long = "tour", value_name = "NAME", conflicts_with = "bootstrap", value_parser = tour_names())]
     tours: Vec<String>,
     /// Draws the combinations
@@ -90,11 +90,13 @@ fn run_matrix(arguments: &Arguments) -> bool {
         std::fs::rename(file.with_extension("new"), &file).unwrap();
     };
     let is_named = |name: &str| arguments.tours.iter().any(|it| it == name);
-    if matrix.apache.is_empty() || is_named("apache") {
+    if is_named("apache") || arguments.tours.is_empty() && matrix.apache.is_empty() {
         record_apache(&mut matrix);
         keep(&matrix);
     }
-    let (all, apache) = (tours(arguments.seed), matrix.apache.clone());
+    let all = tours(arguments.seed);
+    let apache = if matrix.apache.is_empty() { Matrix::recorded().apache } else { matrix.apache.clone() };
+    let commit = commit_of_binary();
     let is_due = |tour: &&Tour| is_named(&tour.name) || arguments.tours.is_empty() && !matrix.has(tour);
     let due: Vec<&Tour> = all.iter().filter(is_due).collect();
     let matrix = Mutex::new(matrix);
@@ -109,28 +111,35 @@ fn run_matrix(arguments: &Arguments) -> bool {
             began.elapsed().as_secs()
         );
         let mut matrix = matrix.lock();
-        matrix.record(tour, cells);
+        matrix.record(tour, &commit, cells);
         keep(&matrix);
     });
     let matrix = matrix.into_inner();
-    match all.iter().filter(|tour| !matrix.has(tour)).count() {
-        0 => {
-            let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
-            std::fs::write(docs.join("compatibility.json"), matrix.to_json()).unwrap();
-            std::fs::write(docs.join("compatibility.md"), page::to_markdown(&matrix)).unwrap();
-            if failures(&matrix.cells) == 0 {
-                // The next run begins anew.
-                std::fs::remove_file(&file).unwrap();
-            }
-            println!(
-                "{} of {} cells fail unexplained: docs/compatibility.md",
-                failures(&matrix.cells),
-                matrix.cells.len()
-            );
-        }
-        left => println!("{left} tours are left: the page is not written"),
+    write_page(&Matrix::recorded().updated_with(&matrix));
+    let has_passed = failures(&matrix.cells) == 0;
+    if has_passed && all.iter().all(|tour| matrix.has(tour)) {
+        // The next run begins anew.
+        std::fs::remove_file(&file).unwrap();
     }
-    failures(&matrix.cells) == 0
+    has_passed
+}
+
+fn commit_of_binary() -> String {
+    let version = kedge_harness::version_line(&TestSite::new("matrix_version").unwrap());
+    let (_, commit) = version.split_once("(commit ").expect("the version names a commit");
+    commit.trim_end().trim_end_matches(')').to_owned()
+}
+
+fn write_page(matrix: &Matrix) {
+    let left = tours(matrix.seed).iter().filter(|tour| !matrix.has(tour)).count();
+    if left > 0 {
+        println!("{left} tours are left: the page is not written");
+        return;
+    }
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
+    std::fs::write(docs.join("compatibility.json"), matrix.to_json()).unwrap();
+    std::fs::write(docs.join("compatibility.md"), page::to_markdown(matrix)).unwrap();
+    println!("{} of {} cells fail unexplained: docs/compatibility.md", failures(&matrix.cells), matrix.cells.len());
 }
 
 fn failures(cells: &[Cell]) -> usize {
@@ -152,12 +161,12 @@ fn record_apache(matrix: &mut Matrix) {
 fn frameworks(tour: &Tour) -> Vec<Cell> {
     let mut outcomes = BTreeMap::new();
     let run = |(file, test): (&str, &str)| {
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.args(["test", "--package", env!("CARGO_PKG_NAME"), "--features", "real-parts", "--test", "real"]);
-        cargo.arg(format!("{file}::{test}"));
-        let output = cargo.args(["--", "--test-threads=1"]).output().unwrap();
+        // The script reuses the build of a test run, and fails if no test has this name.
+        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/test.sh"));
+        script.args(["--real", &format!("::{file}::{test}"), "--test-threads=1"]);
+        let output = script.env("KEDGE_BIN", KedgeProcess::binary().unwrap()).output().unwrap();
         let said = String::from_utf8_lossy(&output.stdout);
-        if output.status.success() && said.contains(" ... ok") {
+        if output.status.success() {
             return Outcome::Pass;
         }
         println!("{said}{}", String::from_utf8_lossy(&output.stderr));

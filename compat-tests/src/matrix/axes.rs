@@ -10,6 +10,8 @@ pub const ZOOKEEPERS: [&str; 6] = ["3.4.14", "3.5.10", "3.6.4", "3.7.2", "3.8.6"
 pub const PEERS: [&str; 8] = ["0.11.0.3", "1.1.1", "2.0.0", "2.4.1", "2.8.2", "3.3.2", "3.6.2", "3.9.2"];
 /// Apache Kafka as a broker and as a controller in a handover.
 pub const SUCCESSORS: [&str; 2] = ["4.0.2", "4.4.0"];
+/// The oldest Apache Kafka that can stay on the brokers during a migration.
+pub const OLDEST_KEPT_BROKER: &str = "3.7.1";
 /// The client of tours which vary something else.
 pub const USUAL_CLIENT: &str = "java-3.9.2";
 /// The step that a client without it leaves out.
@@ -18,6 +20,39 @@ pub const GROUP_OF_TWO: &str = "group of two";
 pub const STAYING_CONNECTED: &str = "staying connected";
 const N_SAMPLES: usize = 4;
 const CLIENTS_PER_SAMPLE: usize = 5;
+
+/// A route of `kedge migrate plan`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Route {
+    /// Kedge brokers, with separate controllers.
+    Kedge,
+    /// Kedge brokers that are also the voters.
+    Combined,
+    /// Apache Kafka brokers, with Kedge controllers.
+    ApacheBrokers,
+    /// A conversion of the stopped cluster.
+    Offline,
+}
+
+impl Route {
+    /// As `--route` takes it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Route::Kedge => "kedge",
+            Route::Combined => "combined",
+            Route::ApacheBrokers => "apache-brokers",
+            Route::Offline => "offline",
+        }
+    }
+
+    fn phases(self) -> &'static [Phase] {
+        match self {
+            Route::Kedge => &Phase::ALL,
+            Route::Combined | Route::ApacheBrokers => &[Phase::Zookeeper, Phase::Dual, Phase::Back, Phase::Final],
+            Route::Offline => &[Phase::Final],
+        }
+    }
+}
 
 /// A library at one version.
 #[derive(Debug, PartialEq, Eq)]
@@ -166,6 +201,8 @@ pub fn is_at_least(version: &str, least: &str) -> bool {
 pub struct Tour {
     /// What `--tour` takes.
     pub name: String,
+    /// How its cluster is migrated, if it has a ZooKeeper.
+    pub route: Route,
     /// None for a handover and for the frameworks.
     pub zookeeper: Option<&'static str>,
     /// Without one it is Kedge from the beginning.
@@ -178,7 +215,13 @@ impl Tour {
     /// The tour of these clients on the usual cluster.
     pub fn of_clients(is_wanted: impl Fn(&str) -> bool) -> Tour {
         let clients = CLIENTS.iter().filter(|client| is_wanted(client.name)).collect();
-        Tour { name: "clients".to_owned(), zookeeper: ZOOKEEPERS.last().copied(), peer: None, clients }
+        Tour {
+            name: "clients".to_owned(),
+            route: Route::Kedge,
+            zookeeper: ZOOKEEPERS.last().copied(),
+            peer: None,
+            clients,
+        }
     }
 
     /// Its clients, or the frameworks.
@@ -192,7 +235,7 @@ impl Tour {
     /// Its phases. The frameworks have none.
     pub fn phases(&self) -> &'static [Phase] {
         match (self.zookeeper, self.peer) {
-            (Some(_), _) => &Phase::ALL,
+            (Some(_), _) => self.route.phases(),
             (None, Some(_)) => &Phase::HANDOVER,
             (None, None) => &[],
         }
@@ -252,6 +295,13 @@ pub fn tours(seed: u64) -> Vec<Tour> {
         peer: Some(it),
         ..recent.clone()
     }));
+    for (route, oldest) in
+        [(Route::Combined, PEERS[0]), (Route::ApacheBrokers, OLDEST_KEPT_BROKER), (Route::Offline, PEERS[0])]
+    {
+        for (peer, template) in [(oldest, &usual), (PEERS[PEERS.len() - 1], &recent)] {
+            tours.push(Tour { name: format!("{}-{peer}", route.name()), route, peer: Some(peer), ..template.clone() });
+        }
+    }
     let mut random = Random::new(seed);
     let mut draw = |n: usize| random.below(n);
     // Brokers are restarted under them: a reader without a group follows no leader.
@@ -264,8 +314,14 @@ pub fn tours(seed: u64) -> Vec<Tour> {
             let at = draw(left.len());
             clients.extend(is_at_least(peer, left[at].since).then(|| left.remove(at)));
         }
-        tours.push(Tour { name: format!("sample-{number}"), zookeeper: Some(zookeeper), peer: Some(peer), clients });
+        tours.push(Tour {
+            name: format!("sample-{number}"),
+            zookeeper: Some(zookeeper),
+            peer: Some(peer),
+            clients,
+            ..usual
+        });
     }
-    tours.push(Tour { name: "frameworks".to_owned(), zookeeper: None, peer: None, clients: Vec::new() });
+    tours.push(Tour { name: "frameworks".to_owned(), zookeeper: None, peer: None, clients: Vec::new(), ..usual });
     tours
 }

@@ -120,6 +120,9 @@ pub struct Matrix {
     schema: u32,
     /// It draws the sampled tours.
     pub seed: u64,
+    /// For each tour, the commit of the Kedge binary that it ran.
+    #[serde(default)]
+    pub commits: BTreeMap<String, String>,
     /// What each client met on Apache Kafka 3.9.2.
     pub apache: BTreeMap<String, Reference>,
     /// In the order of the tours.
@@ -129,7 +132,7 @@ pub struct Matrix {
 impl Matrix {
     /// Nothing has been run.
     pub fn new(seed: u64) -> Matrix {
-        Matrix { schema: SCHEMA, seed, apache: BTreeMap::new(), cells: Vec::new() }
+        Matrix { schema: SCHEMA, seed, commits: BTreeMap::new(), apache: BTreeMap::new(), cells: Vec::new() }
     }
 
     /// The one that lies in the repository.
@@ -138,7 +141,8 @@ impl Matrix {
     }
 
     /// Puts the cells of a tour in the place of those that it had.
-    pub fn record(&mut self, tour: &Tour, cells: Vec<Cell>) {
+    pub fn record(&mut self, tour: &Tour, commit: &str, cells: Vec<Cell>) {
+        self.commits.insert(tour.name.clone(), commit.to_owned());
         self.cells.retain(|cell| cell.tour != tour.name);
         self.cells.extend(cells);
         let tours = axes::tours(self.seed);
@@ -146,6 +150,20 @@ impl Matrix {
             let at = tours.iter().position(|tour| tour.name == cell.tour);
             (at, at.and_then(|at| tours[at].subjects().iter().position(|name| *name == cell.client)), cell.phase)
         });
+    }
+
+    /// Takes over what a later run has recorded, and keeps the tours that it has left out. With another seed, no tour is kept.
+    pub fn updated_with(mut self, later: &Matrix) -> Matrix {
+        if self.seed != later.seed {
+            self = Matrix { apache: self.apache, ..Matrix::new(later.seed) };
+        }
+        self.apache.extend(later.apache.clone());
+        for tour in axes::tours(self.seed) {
+            if let Some(commit) = later.commits.get(&tour.name) {
+                self.record(&tour, commit, later.cells.iter().filter(|cell| cell.tour == tour.name).cloned().collect());
+            }
+        }
+        self
     }
 
     /// Whether no cell of the tour is absent.
@@ -170,9 +188,10 @@ impl Matrix {
         let apache: Vec<_> =
             self.apache.iter().map(|(name, steps)| format!("{}: {}", json(name), json(steps))).collect();
         let (apache, cells) = (apache.join(",\n"), self.cells.iter().map(json).collect::<Vec<_>>().join(",\n"));
+        let commits = json(&self.commits);
         let Matrix { schema, seed, .. } = self;
         format!(
-            "{{\"schema\": {schema}, \"seed\": {seed},\n\"apache\": {{\n{apache}\n}},\n\"cells\": [\n{cells}\n]}}\n"
+            "{{\"schema\": {schema}, \"seed\": {seed},\n\"commits\": {commits},\n\"apache\": {{\n{apache}\n}},\n\"cells\": [\n{cells}\n]}}\n"
         )
     }
 }

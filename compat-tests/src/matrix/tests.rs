@@ -44,14 +44,14 @@ fn a_step_differs_if_it_fails_or_comes_to_something_else() {
 fn a_failure_stands_in_the_answer_its_row_and_the_reasons() {
     let (mut matrix, tour) = (Matrix::new(1), Tour::of_clients(|name| name == "kcat-1.7.1"));
     let mut cells = tour.blank(&Outcome::Pass);
-    matrix.record(&tour, cells[1..].to_vec());
+    matrix.record(&tour, "1234abcd", cells[1..].to_vec());
     assert!(!matrix.has(&tour));
     cells[2].outcome = Outcome::Fails("resume: <old> records".to_owned());
     cells.reverse();
-    matrix.record(&tour, cells);
+    matrix.record(&tour, "1234abcd", cells);
     assert!(matrix.has(&tour));
     let page = page::to_markdown(&matrix);
-    let row = "| kcat 1.7.1 |  | pass | pass | **fails** (1) | pass | pass | pass |";
+    let row = "- kcat 1.7.1: `dual` **fails** (1); the rest pass.";
     for words in ["works, but see kcat 1.7.1", row, "1. resume: &lt;old> records"] {
         assert!(page.contains(words), "{words} is not in {page}");
     }
@@ -75,4 +75,19 @@ fn a_known_client_fault_explains_only_its_own_phase_step_and_symptom() {
     assert!(is_unexplained("2.0.0", Phase::Back, &["acks=1 gzip: stored as none; on Apache Kafka: stored as gzip"]));
     assert!(is_unexplained("2.0.0", Phase::Back, &[stall, "resume: 3 records are read again"]));
     assert_eq!(Matrix::recorded().cells.iter().find(|cell| cell.fails_unexplained()), None);
+}
+
+#[test]
+fn a_tour_that_is_recorded_again_changes_only_its_own_results_and_commit() {
+    let tours = tours(1);
+    let mut whole = Matrix::new(1);
+    tours.iter().for_each(|tour| whole.record(tour, "old", tour.blank(&Outcome::Pass)));
+    assert!(page::to_markdown(&whole).contains("All results are from Kedge's commit `old`."));
+    let mut later = Matrix::new(1);
+    later.record(&tours[1], "new", tours[1].blank(&Outcome::Fails("resume: late".to_owned())));
+    let updated = whole.clone().updated_with(&later);
+    assert_eq!(updated.cells.len(), whole.cells.len());
+    assert!(updated.cells.iter().all(|cell| cell.fails_unexplained() == (cell.tour == tours[1].name)));
+    assert!(page::to_markdown(&updated).contains("- Commit `new`: `zookeeper-3.4.14`\n"));
+    assert_eq!(whole.updated_with(&Matrix::new(2)), Matrix::new(2));
 }

@@ -3,4 +3,5 @@
 mod body;
 mod driver;
 pub mod probe;
+mod routes;
 pub mod tour;

@@ -7,7 +7,7 @@ use std::{
 
 use kedge_compat_tests::matrix::{
     Cell, Outcome, Phase, Reference, Seen,
-    axes::{Client, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
+    axes::{self, Client, OLDEST_KEPT_BROKER, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
     differences,
 };
 use kedge_real_parts::{
@@ -19,6 +19,7 @@ use super::{
     body::{self, Standing},
     driver::{Driver, program},
     probe::Probe,
+    routes::RouteCluster,
 };
 use crate::{
     Kedge, SOON,
@@ -31,7 +32,7 @@ use crate::{
     wait_for,
 };
 
-const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
+pub(super) const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
 pub const NEWEST: &str = PEERS[PEERS.len() - 1];
 const AT_ONCE: usize = 6;
 const PEER_CLASS_PATHS: [ClassPath; PEERS.len()] = {
@@ -111,6 +112,10 @@ pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
         walk.or_fail(&Phase::HANDOVER, Walk::through_the_handover);
         return walk.cells;
     }
+    if tour.route != axes::Route::Kedge {
+        walk.or_fail(tour.phases(), Walk::along_the_route);
+        return walk.cells;
+    }
     walk.or_fail(&Phase::ALL[..5], Walk::through_the_move);
     match tour.why_not_born_kraft() {
         Some(why) => walk.fill(&[Phase::BornKraft], &Outcome::NotApplicable(why.to_owned())),
@@ -143,8 +148,14 @@ impl Walk<'_> {
     }
 
     fn peer(&self) -> Option<ClassPath> {
-        let mut known = PEERS.iter().zip(PEER_CLASS_PATHS).chain(SUCCESSORS.iter().zip(SUCCESSOR_CLASS_PATHS));
+        let mut known = (PEERS.iter().zip(PEER_CLASS_PATHS))
+            .chain(SUCCESSORS.iter().zip(SUCCESSOR_CLASS_PATHS))
+            .chain([(&OLDEST_KEPT_BROKER, ClassPath::Kafka3_7_1)]);
         known.find(|(version, _)| Some(**version) == self.tour.peer).map(|(_, class_path)| class_path)
+    }
+
+    fn zookeeper(&self) -> ZooKeeperVersion {
+        SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()]
     }
 
     fn arrive(&self, site: &TestSite, bootstrap: &str) -> Guests {
@@ -176,8 +187,7 @@ impl Walk<'_> {
     }
 
     fn through_the_move(&mut self, site: &TestSite) {
-        let server = SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()];
-        let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
+        let zookeeper = ZooKeeperEnsemble::start(site, 1, self.zookeeper()).unwrap();
         let builder = ClusterBuilder::new(site, Route::Separate, SHAPE).zookeeper(zookeeper);
         let unstarted = builder.properties(&properties()).configure();
         let configs = &unstarted.brokers;
@@ -228,6 +238,15 @@ impl Walk<'_> {
         subject.finalize();
         subject.stop_zookeeper();
         self.visit(guests, Phase::Final);
+    }
+
+    fn along_the_route(&mut self, site: &TestSite) {
+        let mut cluster = RouteCluster::start(site, self.tour.route, self.peer().unwrap(), self.zookeeper());
+        let guests = &mut self.arrive(site, cluster.bootstrap());
+        for phase in self.tour.phases() {
+            cluster.enter(*phase);
+            self.visit(guests, *phase);
+        }
     }
 
     fn through_the_handover(&mut self, site: &TestSite) {

@@ -38,3 +38,11 @@ fn an_old_server_and_an_old_peer() {
     let tours = kedge_compat_tests::matrix::axes::tours(0);
     tours.iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);
 }
+
+#[cfg(feature = "long")]
+#[test]
+fn the_other_routes() {
+    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    let names = ["combined-3.9.2", "apache-brokers-3.9.2", "offline-3.9.2"];
+    names.iter().for_each(|name| still_passes(tours.iter().find(|tour| tour.name == *name).unwrap()));
+}

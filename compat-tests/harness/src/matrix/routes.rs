@@ -1,0 +1,65 @@
+//! The cluster of a tour that `kedge migrate run` migrates.
+
+use kedge_compat_tests::matrix::{Phase, axes::Route};
+use kedge_real_parts::{ClassPath, TestSite, ZooKeeperVersion};
+
+use super::tour::{SHAPE, properties};
+use crate::{
+    builder::{self, ClusterBuilder, Nodes},
+    cluster::FIRST_CONTROLLER_ID,
+    hooked::{APPROVE_ALL, Hooked},
+    node::{Node, Program},
+    topics::all_in_sync,
+};
+
+pub(super) struct RouteCluster {
+    hooked: Hooked,
+    nodes: Nodes,
+    route: Route,
+}
+
+impl RouteCluster {
+    /// Starts Apache Kafka on ZooKeeper, and writes the plan.
+    pub(super) fn start(site: &TestSite, route: Route, kafka: ClassPath, zookeeper: ZooKeeperVersion) -> RouteCluster {
+        let mut nodes = ClusterBuilder::new(site, builder::Route::None, SHAPE)
+            .zookeeper_version(zookeeper)
+            .properties(&properties().with("kedge.admin.listen", ""))
+            .program(1..=SHAPE.n_brokers as i32, Program::Apache(kafka))
+            .start_nodes();
+        let addresses: Vec<String> = nodes.brokers.iter().map(Node::bootstrap).collect();
+        let mut hooked = Hooked::new(site, &addresses.join(","));
+        hooked.install_apache(kafka);
+        (1..).zip(&mut nodes.brokers).for_each(|(id, broker)| hooked.adopt(id, broker.process()));
+        let (first_voter_id, target) = match route {
+            Route::Kedge | Route::ApacheBrokers => (FIRST_CONTROLLER_ID, "kedge"),
+            Route::Combined => (1, "kedge"),
+            Route::Offline => (1, "apache-4"),
+        };
+        let options = format!("--route {} --to {target}", route.name());
+        hooked.plan(&nodes.connect, (first_voter_id..).zip(&nodes.voter_addresses), &options);
+        RouteCluster { hooked, nodes, route }
+    }
+
+    pub(super) fn bootstrap(&self) -> &str {
+        &self.hooked.bootstrap
+    }
+
+    /// Runs the plan until the cluster is in this phase.
+    pub(super) fn enter(&mut self, phase: Phase) {
+        let options = match phase {
+            Phase::Zookeeper => "--until first-broker",
+            Phase::Dual => "--until migrate",
+            Phase::Back => "--back --until migrate",
+            Phase::Final => "",
+            _ => unreachable!("a run does not stop in {phase:?}"),
+        };
+        self.hooked.run(&format!("{APPROVE_ALL} {options}"), 0, "");
+        all_in_sync(self.bootstrap());
+        if phase == Phase::Final {
+            self.nodes.zookeeper.as_mut().expect("every route begins on ZooKeeper").stop_all().unwrap();
+            let command_line = self.hooked.command_line(1);
+            let ends_on_apache_4 = matches!(self.route, Route::ApacheBrokers | Route::Offline);
+            assert_eq!(command_line.contains("4.4.0"), ends_on_apache_4, "broker 1 runs {command_line}");
+        }
+    }
+}

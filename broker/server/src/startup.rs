@@ -20,7 +20,7 @@ use crate::{
     node::{
         Common, ControllerThreads, Ending, Environment,
         listeners::LISTENER_GRACE,
-        log_dirs::{add_directory_id, add_registered_directory_ids, cluster_id, directory_id, format_if_new},
+        log_dirs::{add_directory_id, cluster_id, directory_id, format_if_new},
     },
     quorum::{connectors::Connectors, new_metadata_log},
     roles::{
@@ -192,9 +192,6 @@ pub async fn start_in(
             true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
             false => None,
         };
-        if let Some(broker) = &broker {
-            add_registered_directory_ids(broker.services.replicas.logs());
-        }
         (cluster_id, broker, None, controller, current_controller)
     } else {
         let (broker, zookeeper, current_controller) =

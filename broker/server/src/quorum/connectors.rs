@@ -69,7 +69,8 @@ impl Connectors {
         }
     }
 
-    /// Repeats `request`, whose argument is a timeout, until it succeeds. Returns an error only if no controller runs at the address.
+    /// Repeats `request`, whose argument is a timeout, until it succeeds. Returns an error only if the address is unreachable, or keeps
+    /// closing connections without a response.
     pub(crate) async fn ask<T, F: Future<Output = Result<T, RequestError>>>(
         &self,
         address: &str,

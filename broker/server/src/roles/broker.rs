@@ -47,7 +47,7 @@ use crate::{
     node::{
         Common, Environment, description,
         listeners::{bind, serve},
-        log_dirs::directory_id,
+        log_dirs::{add_registered_directory_ids, directory_id},
     },
     quorum::new_metadata_log,
     recovery::{
@@ -135,6 +135,7 @@ pub(crate) async fn start(
     let own = registration(config, common, &sockets, services.replicas.logs());
     new_metadata_log::check_broker(config.node_id, &lifecycle).await?;
     lifecycle.register(&own).await?;
+    add_registered_directory_ids(services.replicas.logs());
     lifecycle.catch_up().await;
     // The first image opens this broker's partitions. Only then may the broker ask to be unfenced.
     let _ = loaded.wait_for(|loaded| *loaded).await;

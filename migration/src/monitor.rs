@@ -148,9 +148,11 @@ impl Monitor {
         classes: BTreeMap<String, ClassProof>,
         at_ms: TimestampMs,
     ) {
+        let entries_before = Some(self.history.entry_count());
         let verifications = &mut self.history.verifications;
+        let command = command.to_owned();
         let verdict = verdict.to_string();
-        verifications.push(Verification { at_ms, command: command.to_owned(), verdict, difference_count, classes });
+        verifications.push(Verification { at_ms, entries_before, command, verdict, difference_count, classes });
         if verifications.len() > VERIFICATIONS_MAX {
             // A daily `verify` must not push out the comparison of a rollback or a finalization.
             let older = &verifications[..VERIFICATIONS_MAX];
@@ -282,6 +284,16 @@ mod tests {
         fn check(&mut self) -> Option<String> {
             self.monitor.check_health(&self.image, MirrorLag::Records(0), at(0))
         }
+    }
+
+    #[test]
+    fn a_verification_counts_the_entries_before_it_including_dropped_ones() {
+        let mut term = Term::new();
+        (0..ENTRIES_MAX + 2).for_each(|_| term.commit(Some(&Command::Resume), 0, |_| {}));
+        term.monitor.found_equal("verify", Arc::new(term.image.clone()), 0);
+        term.commit(Some(&Command::Resume), 0, |_| {});
+        let stored = Monitor::new(&term.image, at(0)).history;
+        assert_eq!(stored.verifications[0].entries_before, Some(ENTRIES_MAX as u64 + 2));
     }
 
     #[test]

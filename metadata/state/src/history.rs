@@ -51,6 +51,13 @@ pub struct History {
     pub reported_losses: u64,
 }
 
+impl History {
+    /// How many entries were ever added.
+    pub fn entry_count(&self) -> u64 {
+        self.dropped_entries + self.entries.len() as u64
+    }
+}
+
 /// A command, a change of state, or both.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryEntry {
@@ -85,6 +92,10 @@ pub struct Issuer {
 pub struct Verification {
     /// When it ended.
     pub at_ms: TimestampMs,
+    /// How many history entries precede it, including the dropped ones. The times cannot order the two, because they may come from
+    /// different controllers' clocks. None if an earlier version stored it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entries_before: Option<u64>,
     /// The command that it belongs to: `verify`, `rollback` or `finalize`.
     pub command: String,
     /// `equal`, `different` or `not-comparable`.

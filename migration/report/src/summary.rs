@@ -83,9 +83,15 @@ pub fn next_step(status: &MigrationStatus) -> NextStep {
 
 /// Whether the last comparison found no difference, and was made since the state last became `dual`.
 fn is_verified(status: &MigrationStatus) -> bool {
-    let in_dual = status.history.entries.iter().rev().take_while(|entry| entry.state == MigrationPhase::Dual);
-    let since_ms = in_dual.last().map_or(status.since_ms, |entry| entry.at_ms);
-    status.history.verifications.last().is_some_and(|it| it.verdict == "equal" && it.at_ms >= since_ms)
+    let history = &status.history;
+    let Some(last) = history.verifications.last().filter(|it| it.verdict == "equal") else { return false };
+    let in_dual = history.entries.iter().rev().take_while(|entry| entry.state == MigrationPhase::Dual);
+    match last.entries_before {
+        // A migration that an earlier version began may have no entry in `dual`.
+        Some(before) if before >= history.entry_count() => true,
+        Some(before) => history.entry_count() - before < in_dual.count() as u64,
+        None => last.at_ms >= in_dual.last().map_or(status.since_ms, |entry| entry.at_ms),
+    }
 }
 
 /// Whether a rollback is possible, and why not. None if there is nothing to roll back.

@@ -105,6 +105,22 @@ fn the_next_step_follows_the_state() {
 }
 
 #[test]
+fn a_wrong_clock_does_not_decide_whether_a_verification_is_current() {
+    let suggests_verify = |dual_since_ms, entries_before| {
+        let mut status = status("dual");
+        status.history.dropped_entries = 10;
+        status.history.entries[1].at_ms = dual_since_ms;
+        status.history.entries.push(status.history.entries[1].clone());
+        status.history.verifications[0].entries_before = Some(entries_before);
+        summary::next_step(&status).command.contains("verify")
+    };
+    // The state became `dual` with the twelfth entry, and the verification's time is 3000.
+    for dual_since_ms in [2000, 4000] {
+        assert_eq!([11, 12, 13].map(|before| suggests_verify(dual_since_ms, before)), [true, false, false]);
+    }
+}
+
+#[test]
 fn the_suggested_check_can_approve_a_restart_of_the_only_broker() {
     let mut status = status("dual");
     status.brokers.retain(|id, _| *id == 2);

@@ -155,6 +155,7 @@ fn add_history(status: &mut MigrationStatus) {
     status.history.entries.push(HistoryEntry { at_ms: 0, generation: 0, state, command, issuer, problem: None });
     status.history.verifications.push(Verification {
         at_ms: 0,
+        entries_before: None,
         command: String::new(),
         verdict: String::new(),
         difference_count: 0,

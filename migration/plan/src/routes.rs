@@ -257,7 +257,7 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
             "kedge migrate rollback, without a restart. After you finalize, kedge migrate undo comes first.",
         ),
         Route::Offline => (
-            "Stop all brokers, convert the metadata, and start Apache Kafka 4 on the same log directories.",
+            "Stop all brokers, convert the metadata, and start them in KRaft mode on the same log directories.",
             cluster.brokers.len(),
             "kedge migrate offline cancel, until the first node starts. After that, only a backup.",
         ),

@@ -79,7 +79,8 @@ fn route(plan: &Plan, it: &Comparison) -> String {
         1 => "1 new machine or container".to_owned(),
         count => format!("{count} new machines or containers"),
     };
-    text.push_str(&view::wrapped("  needs     ", &format!("{} broker restarts · {machines}", it.restarts)));
+    let restarts = view::counted(it.restarts, "broker restarts");
+    text.push_str(&view::wrapped("  needs     ", &format!("{restarts} · {machines}")));
     if let Some(restarts) = it.handover_restarts().filter(|_| plan.target == Target::Apache4) {
         text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
     }

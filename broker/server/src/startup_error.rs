@@ -77,7 +77,8 @@ pub enum StartupError {
     /// A controller with a log that was just recovered would form a second quorum.
     #[error(
         "this controller's metadata log was recovered, but controller {controller_id} has a leader or was recovered too. To join \
-         that controller, run kedge metadata-quorum reset-controller here (docs/recovery.md)"
+         that controller, run kedge metadata-quorum reset-controller here. To replace its quorum, stop all controllers and \
+         run recover again (docs/recovery.md)"
     )]
     SecondQuorum {
         /// The other controller.

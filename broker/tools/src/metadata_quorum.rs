@@ -16,7 +16,7 @@ use kedge_net::{
     connector::SharedConnector,
 };
 use kedge_protocol::{
-    Uuid,
+    ErrorCode, Uuid,
     messages::{DescribeClusterRequest, DescribeQuorumResponse, describe_quorum_response as response},
 };
 use serde_json::Value;
@@ -178,6 +178,9 @@ impl Quorum {
         check(described.error_code, described.error_message)?;
         let partition = described.topics.into_iter().flat_map(|topic| topic.partitions).next();
         let partition = partition.ok_or_else(|| ToolError::new("the response contains no partition"))?;
+        if ErrorCode(partition.error_code) == ErrorCode::NOT_LEADER_OR_FOLLOWER {
+            return Err(ToolError::new("it knows no leader of the quorum (NOT_LEADER_OR_FOLLOWER)"));
+        }
         check(partition.error_code, partition.error_message.clone())?;
         if !partition.current_voters.iter().any(|voter| voter.replica_id == partition.leader_id) {
             return Err(ToolError(format!("the leader {} is not among the voters", partition.leader_id)));
@@ -284,9 +287,8 @@ mod tests {
         dispatch::ApiTable,
         listener::{self, ListenerShared, RunningListener},
     };
-    use kedge_protocol::{
-        ErrorCode,
-        messages::{DescribeClusterResponse, DescribeQuorumRequest, describe_cluster_response::DescribeClusterBroker},
+    use kedge_protocol::messages::{
+        DescribeClusterResponse, DescribeQuorumRequest, describe_cluster_response::DescribeClusterBroker,
     };
     use tokio::net::TcpListener;
 

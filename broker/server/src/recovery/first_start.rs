@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::try_join_all;
 use kedge_config::KafkaConfig;
+use kedge_metadata_state::MetadataLogId;
 use kedge_raft::RaftNode;
 use kedge_tools::metadata_quorum::leader_at;
 use tracing::warn;
@@ -30,38 +31,46 @@ pub(crate) async fn check(
         return Ok(());
     };
     let addresses = other_addresses(config);
-    let requests = Vec::from_iter(addresses.iter().map(|address| ask(connectors, address)));
-    for (address, answer) in addresses.iter().zip(join_all(requests).await) {
-        match answer {
-            Ok(Some(Backup { cluster_id: other_cluster, node_id, metadata: Some(other), has_leader, .. }))
-                if other_cluster == cluster_id =>
-            {
-                let is_other_branch = other.origin() == Some(own_id.origin()) && other.log_id.as_ref() != Some(&own_id);
-                if is_other_branch && (has_leader || other.is_just_recovered()) {
-                    return Err(StartupError::SecondQuorum { controller_id: node_id });
-                }
-            }
-            Ok(Some(_)) => {}
-            Ok(None) => match leader_at(&connectors.secured, address, cluster_id).await {
-                Ok(controller_id) => return Err(StartupError::SecondQuorum { controller_id }),
-                Err(error) => warn!("starting the recovered quorum beside the controller at {address}: {error}"),
-            },
-            Err(error) => warn!("starting the recovered quorum without the controller at {address}: {error}"),
-        }
-    }
+    let checks = Vec::from_iter(addresses.iter().map(|address| check_one(connectors, address, cluster_id, &own_id)));
+    try_join_all(checks).await?;
     raft.allow_elections();
     Ok(())
 }
 
-/// None if the controller runs Apache Kafka or an earlier version of Kedge. One that has stopped leads no quorum, so it need not answer.
-async fn ask(connectors: &Connectors, address: &str) -> Result<Option<Backup>, RequestError> {
-    let request = |timeout: Duration| async move {
+/// A controller that has stopped leads no quorum, so it need not answer.
+async fn check_one(
+    connectors: &Connectors,
+    address: &str,
+    cluster_id: &str,
+    own_id: &MetadataLogId,
+) -> Result<(), StartupError> {
+    let find_other_quorum = |timeout: Duration| async move {
         match api::ask(&connectors.secured, address, timeout).await {
-            Ok(backup) => Ok(Some(backup)),
-            Err(NoBackup::OtherProgram) => Ok(None),
+            Ok(other) => {
+                Ok((other.cluster_id == cluster_id && has_other_quorum(&other, own_id)).then_some(other.node_id))
+            }
+            // Its log cannot be compared, and it may have a leader again after an election. So wait until it has one, or stops.
+            Err(NoBackup::OtherProgram) => match leader_at(&connectors.secured, address, cluster_id).await {
+                Ok(leader_id) => Ok(Some(leader_id)),
+                Err(error) => Err(RequestError::Failed(format!(
+                    "it runs Apache Kafka or an earlier Kedge, and must be stopped for a recovery ({error})"
+                ))),
+            },
             Err(NoBackup::Unreachable(error)) => Err(RequestError::Connection(error)),
             Err(NoBackup::Failed(reason)) => Err(RequestError::Failed(reason)),
         }
     };
-    connectors.ask(address, "whether it leads a quorum", IfItStops::GiveUp, request).await
+    match connectors.ask(address, "whether it leads a quorum", IfItStops::GiveUp, find_other_quorum).await {
+        Ok(Some(controller_id)) => return Err(StartupError::SecondQuorum { controller_id }),
+        Ok(None) => {}
+        Err(error) => warn!("starting the recovered quorum without the controller at {address}: {error}"),
+    }
+    Ok(())
+}
+
+fn has_other_quorum(other: &Backup, own_id: &MetadataLogId) -> bool {
+    other.metadata.as_ref().is_some_and(|metadata| {
+        let is_other_branch = metadata.origin() == Some(own_id.origin()) && metadata.log_id.as_ref() != Some(own_id);
+        is_other_branch && (other.has_leader || metadata.is_just_recovered())
+    })
 }

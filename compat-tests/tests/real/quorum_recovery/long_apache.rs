@@ -5,14 +5,15 @@ use std::fs;
 use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{Shape, node_id},
+    cluster::{Shape, node_id, started},
     handover::Handover,
     load::Load,
     node::{Node, Program},
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
     topics::{create_in_sync, topic_id},
+    wait_for,
 };
-use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
+use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 
 use super::{assert_usable, operator::Operator};
 
@@ -73,6 +74,40 @@ fn two_voters_and_then_all_are_lost_while_apache_kafka_leads() {
     second_changes.assert_nothing_is_lost(&bootstrap);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
     assert_equal_segments(&[handover.config(1), handover.config(2)], TOPIC, PARTITIONS);
+}
+
+#[test]
+fn a_recovered_controller_waits_while_apache_kafka_runs_without_a_leader() {
+    let site = TestSite::new("recovery_beside_apache").unwrap();
+    let cluster = builder(&site).start();
+    let bootstrap = cluster.bootstrap();
+    let operator = Operator::new(&site, TEST_CLUSTER_ID, &bootstrap);
+    let mut load = start_load(&cluster);
+    let mut handover = Handover::of_cluster(cluster, TEST_CLUSTER_ID, APACHE);
+    handover.write_files();
+    let (apache_id, changes) = handover.hand_quorum_over();
+    let kedge_ids = handover.voter_ids.iter().filter(|id| **id != apache_id);
+    let lost: Vec<_> = kedge_ids.map(|id| handover.config(*id).clone()).collect();
+    lose_disks(&mut handover, &lost);
+    let apache_address = handover.config(apache_id).address_of("CONTROLLER");
+    let describe = ["metadata-quorum", "--bootstrap-controller", &apache_address, "describe", "--status"];
+    wait_for("Apache Kafka resigns", || {
+        KedgeProcess::run(&site, describe, SOON).unwrap().stderr.contains("knows no leader")
+    });
+
+    Kedge::format(&site, &lost[0], TEST_CLUSTER_ID, &[]);
+    // Unreachable, so that `recover` does not notice it.
+    handover.node(apache_id).process().pause();
+    operator.recover(&lost[0], &["--from", &operator.back_up_node(handover.config(apache_id))]);
+    handover.node(apache_id).process().resume();
+    let mut recovered = Kedge::spawn_formatted(&site, lost[0].clone());
+    recovered.process.wait_for_log_line(&["must be stopped for a recovery"], SOON).unwrap();
+
+    handover.node(apache_id).process().kill_hard();
+    let _controllers = started(vec![recovered, Kedge::spawn(&site, lost[1].clone())]);
+    assert_usable(&bootstrap, &mut load, "recovered");
+    changes.assert_nothing_is_lost(&bootstrap);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
 }
 
 #[test]

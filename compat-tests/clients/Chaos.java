@@ -46,8 +46,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * <p>Arguments: `CLIENT_FILE HISTORY_FILE SEED ISOLATION_LEVEL PARTITIONS TRANSACTIONAL_TOPIC OTHER_TOPIC BROKERS HAS_AUTHORIZER REUSES_NAMES
  * DELETES_USERS`. The client file has `bootstrap.servers` and the security settings.
  *
- * <p>Commands on standard input: `pause` and `resume` for the metadata writes, and `finish`, which stops the writers, and reads every partition
- * and committed offset. Each command is echoed as `done COMMAND` on standard output.
+ * <p>Commands on standard input: `pause`, `resume`, `restrict-deletions` and `allow-deletions` for the metadata writes, and `finish`, which stops
+ * the writers, and reads every partition and committed offset. Each command is echoed as `done COMMAND` on standard output.
  *
  * <p>The history has Load.java's `acked`, `read` and `failed` lines, those of the metadata writer, and these. OUTCOME is `acknowledged`, `refused`
  * or `unknown`.
@@ -74,6 +74,8 @@ public final class Chaos {
     private final Set<String> groups = ConcurrentHashMap.newKeySet();
     private final Map<TopicPartition, Long> committedByGroup = new ConcurrentHashMap<>();
     private final Semaphore adminTurn = new Semaphore(1, true);
+    /** Only topics with a replica on every broker may be deleted. */
+    volatile boolean areDeletionsRestricted;
     private volatile boolean isWriting = true;
     private volatile boolean isReading = true;
 
@@ -114,6 +116,8 @@ public final class Chaos {
             switch (command) {
                 case "pause" -> adminTurn.acquire();
                 case "resume" -> adminTurn.release();
+                case "restrict-deletions" -> areDeletionsRestricted = true;
+                case "allow-deletions" -> areDeletionsRestricted = false;
                 case "finish" -> finish(writers, members);
                 default -> throw new IllegalArgumentException("unknown command " + command);
             }

@@ -112,9 +112,13 @@ final class MetadataWriter {
         return operations.get(turn++ % operations.size()).run() != Outcome.UNKNOWN;
     }
 
+    private List<Integer> allBrokers() {
+        return IntStream.rangeClosed(1, options.brokers()).boxed().collect(Collectors.toList());
+    }
+
     /** With two replicas, one broker knows the topic without hosting it. */
     private List<Integer> someBrokers(int limit) {
-        List<Integer> ids = IntStream.rangeClosed(1, options.brokers()).boxed().collect(Collectors.toList());
+        List<Integer> ids = allBrokers();
         Collections.shuffle(ids, random);
         return ids.subList(0, Math.min(Math.min(ids.size(), limit), 2 + random.nextInt(2)));
     }
@@ -146,7 +150,10 @@ final class MetadataWriter {
     }
 
     private Outcome reassign() throws InterruptedException {
-        List<Integer> replicas = someBrokers(options.maxReassignedReplicas());
+        return reassignTo(someBrokers(options.maxReassignedReplicas()));
+    }
+
+    private Outcome reassignTo(List<Integer> replicas) throws InterruptedException {
         return change("reassign", old -> new Topic(old.limit(), old.partitions(), replicas), (name, topic) -> {
             NewPartitionReassignment target = new NewPartitionReassignment(topic.replicas());
             return admin.alterPartitionReassignments(Map.of(new TopicPartition(name, 0), Optional.of(target))).all();
@@ -154,15 +161,20 @@ final class MetadataWriter {
     }
 
     private Outcome delete() throws InterruptedException {
-        if (abandoned.size() > ABANDONED_TOPICS_KEPT) {
+        boolean isRestricted = history.areDeletionsRestricted;
+        if (abandoned.size() > ABANDONED_TOPICS_KEPT && !isRestricted) {
             String name = abandoned.remove();
             await("delete-topic", "topic/" + name, ABSENT, admin.deleteTopics(List.of(name)).all());
         }
         if (topics.size() <= TOPICS_KEPT) return create();
-        return change("delete-topic", old -> null, (name, topic) -> admin.deleteTopics(List.of(name)).all());
+        List<String> names = new ArrayList<>(topics.keySet());
+        if (isRestricted) names.removeIf(name -> topics.get(name).replicas().size() < options.brokers());
+        if (names.isEmpty()) return reassignTo(allBrokers());
+        String name = names.get(random.nextInt(names.size()));
+        return writeTopic("delete-topic", name, null, admin.deleteTopics(List.of(name)).all());
     }
 
-    /** Changes one of the topics. The next state is null for a deletion. */
+    /** Changes one of the topics. */
     private Outcome change(String operation, Function<Topic, Topic> next, BiFunction<String, Topic, Future<?>> request)
             throws InterruptedException {
         if (topics.isEmpty()) return create();
@@ -171,6 +183,7 @@ final class MetadataWriter {
         return writeTopic(operation, name, topic, request.apply(name, topic));
     }
 
+    /** The topic is null for a deletion. */
     private Outcome writeTopic(String operation, String name, Topic topic, Future<?> write) throws InterruptedException {
         Outcome outcome = await(operation, "topic/" + name, topic == null ? ABSENT : topic, write);
         if (outcome == Outcome.UNKNOWN) {

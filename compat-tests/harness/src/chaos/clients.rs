@@ -151,6 +151,16 @@ impl Clients {
         result
     }
 
+    /// From now on, only topics with a replica on every broker are deleted.
+    pub(super) fn restrict_deletions(&mut self) -> Checked<()> {
+        // The pause waits for a deletion that is in flight.
+        ["pause", "restrict-deletions", "resume"].into_iter().try_for_each(|command| self.command(command, SOON))
+    }
+
+    pub(super) fn allow_deletions(&mut self) -> Checked<()> {
+        self.command("allow-deletions", SOON)
+    }
+
     /// For the start of an Apache Kafka broker that may find no active controller in ZooKeeper. Unlike Kedge, it first reports every
     /// topic as unknown, and librdkafka then fails its records.
     pub(super) fn pause_librdkafka(&mut self) {

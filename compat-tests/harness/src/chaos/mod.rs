@@ -169,6 +169,10 @@ impl<'a> Run<'a> {
         }
         let is_harmless = !steps.is_empty() && steps.iter().all(|step| matches!(step.action, Action::SetClock(..)));
         let view_before = is_harmless.then(|| self.first_view()).transpose()?;
+        let restricts_deletions = !steps.is_empty() && !is_harmless && self.apache_may_miss_deletion(state_before);
+        if restricts_deletions {
+            self.clients.restrict_deletions()?;
+        }
         let waits_for_log = steps.iter().any(|step| matches!(step.action, Action::WaitForLog(_)));
         let mut logs = if waits_for_log { self.follow_logs() } else { Vec::new() };
         let mut began = Instant::now();
@@ -193,6 +197,9 @@ impl<'a> Run<'a> {
         }
         self.wait_for_recovery()?;
         self.stop_operator();
+        if restricts_deletions {
+            self.clients.allow_deletions()?;
+        }
         if damages_records {
             self.nodes.commands.scrub()?;
             self.summary.count_checked("scrubs that left no damage", 1);
@@ -201,6 +208,13 @@ impl<'a> Run<'a> {
             self.follow_conversion(command);
         }
         view_before.map_or(Ok(()), |before| self.check_undisturbed(&before))
+    }
+
+    /// Whether one Apache Kafka broker may be the controller of another in this round. A broker that loses its session then learns only
+    /// of the deletions of topics that it hosts.
+    fn apache_may_miss_deletion(&self, state_before: State) -> bool {
+        let apache = self.nodes.brokers().iter().filter(|broker| matches!(broker.setup.program, Program::Apache(_)));
+        apache.count() > 1 && (state_before.is_on_zookeeper() || self.state.is_on_zookeeper())
     }
 
     fn stop_operator(&mut self) {

@@ -13,7 +13,7 @@ use kedge_harness::{
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
     wait_for,
 };
-use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite};
+use kedge_real_parts::{Host, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const TOPIC: &str = "reused";
@@ -161,4 +161,47 @@ fn only_a_leftover_replica_with_records_keeps_a_broker_on_zookeeper() {
     subject.cluster.brokers[0].restart();
     subject.wait_until_brokers_are(true, SOON);
     create_and_use(&subject.cluster);
+}
+
+/// No Kedge node takes part. This is why the chaos runs restrict their deletions under an Apache Kafka controller in ZooKeeper mode.
+#[test]
+fn apache_kafka_without_a_session_misses_the_deletion_of_a_topic_that_it_does_not_host() {
+    let site = TestSite::new("apache_misses_deletion").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let [controller, mut broker] = [1, 2].map(|id| {
+        let config = KafkaConfig::zookeeper_broker(&site, id, &zookeeper.connect_string(CHROOT)).unwrap();
+        config.with("zookeeper.session.timeout.ms", 6_000).start().unwrap()
+    });
+    let address = broker.bootstrap();
+    let wait_for_topics = |expected: &[&str]| {
+        wait_for(format!("broker 2 lists exactly {expected:?}"), || {
+            let mut names = Vec::from_iter(all_topics(&address)?.topics.into_iter().filter_map(|topic| topic.name));
+            names.sort();
+            if names == expected { Ok(()) } else { Err(format!("{names:?}")) }
+        });
+    };
+    let bootstrap = controller.bootstrap();
+    let wait_for_brokers = |count| {
+        wait_for(format!("{count} live brokers"), || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == count));
+    };
+    wait_for_brokers(2);
+    create_on_brokers(&bootstrap, "hosted", &[1, 2], &[]);
+    create_on_brokers(&bootstrap, "not-hosted", &[1], &[]);
+    wait_for_topics(&["hosted", "not-hosted"]);
+
+    broker.process().pause();
+    wait_for_brokers(1);
+    for topic in ["hosted", "not-hosted"] {
+        zookeeper.shell(&["create", &format!("{CHROOT}/admin/delete_topics/{topic}")]).unwrap().success().unwrap();
+    }
+    zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/topics/not-hosted"), SOON).unwrap();
+    broker.process().resume();
+    zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/topics/hosted"), SOON).unwrap();
+    // The controller's requests for a later topic follow those for the deletions.
+    create_on_brokers(&bootstrap, "later", &[1], &[]);
+    wait_for_topics(&["later", "not-hosted"]);
+
+    broker.stop().unwrap();
+    broker.restart().unwrap();
+    wait_for_topics(&["later"]);
 }

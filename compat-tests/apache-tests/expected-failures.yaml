@@ -72,6 +72,13 @@
     - DeleteTopicTest#testResumeDeleteTopicWithRecoveredFollower[2]
 
 - kind: difference
+  reason: The test counts every `.deleted` file as a segment, and so also the empty file that records a leader epoch (decision 0033).
+  fails_with:
+    - "timed out waiting for removing deleted log segment"
+  tests:
+    - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
+
+- kind: difference
   reason: A topic ID that is changed in the znode takes effect at once, and the replicas of the old ID go offline.
   fails_with:
     - "metadata not propagated"

@@ -68,6 +68,31 @@ fn a_crash_between_any_two_changes_loses_nothing() {
     }
 }
 
+/// The move renames the directory in which these files wait for their removal.
+#[test]
+fn segments_that_are_deleted_during_a_move_leave_no_files() {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1", "d2"]);
+    let source = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    (0..12).for_each(|_| append(&manager, 0, 4, 0, None));
+    source.set_high_watermark(48);
+    manager.create_future(&orders(0), manager.dirs()[1].directory_id).unwrap();
+    let future = manager.future_log(&orders(0)).unwrap();
+    while future.follow(&source, 300).unwrap() > 0 {}
+    for log in [&source, &future] {
+        log.advance_log_start_offset(40).unwrap();
+        assert!(log.apply_retention().unwrap() > 0);
+    }
+    manager.promote_future(&orders(0)).unwrap().unwrap();
+    let deleted = || Vec::from_iter(bench.names("d2/orders-0").into_iter().filter(|name| name.ends_with(".deleted")));
+    assert!(deleted().iter().any(|name| name.ends_with(".log.deleted")));
+
+    bench.clock.advance(60_000);
+    manager.deletion_pass().unwrap();
+    assert_eq!(deleted(), ["00000000000000000000.epoch-0.deleted"]);
+    assert!(!bench.names("d1").iter().any(|name| name.starts_with("orders")));
+}
+
 /// The source is led, cut, led anew and shortened from its start, between steps and in the middle of them.
 #[test]
 fn a_copy_ends_as_its_source_whatever_befalls_that() {

@@ -105,13 +105,25 @@ pub fn run(args: &QuorumConnection, command: &QuorumCommand, out: &mut impl Writ
     Ok(out.write_all(text.as_bytes())?)
 }
 
-/// The leader of the quorum of the controller at this address. Fails if it has none, or belongs to another cluster.
-pub async fn leader_at(connector: &SharedConnector, address: &str, cluster_id: &str) -> Result<i32, ToolError> {
+/// Why [`leader_at`] has found no leader.
+#[derive(Debug, thiserror::Error)]
+pub enum NoLeader {
+    /// The controller has this other cluster ID.
+    #[error("it belongs to cluster {0}")]
+    OtherCluster(String),
+    /// A request failed, or the controller knows no leader.
+    #[error(transparent)]
+    Unknown(#[from] ToolError),
+}
+
+/// The leader of the quorum of the controller at this address.
+pub async fn leader_at(connector: &SharedConnector, address: &str, cluster_id: &str) -> Result<i32, NoLeader> {
     let (found, mut leader) = reach(connector, address, CONTROLLERS, CLIENT_ID).await?;
     if found != cluster_id {
-        return Err(ToolError(format!("it belongs to cluster {found}")));
+        return Err(NoLeader::OtherCluster(found));
     }
-    Ok(Quorum::read(found, leader.describe_quorum().await?)?.partition.leader_id)
+    let described = leader.describe_quorum().await.map_err(ToolError::from)?;
+    Ok(Quorum::read(found, described)?.partition.leader_id)
 }
 
 /// The quorum, and the node that has described it. A controller that is cut off, or has an outdated log, names a former leader or none.
@@ -325,6 +337,16 @@ mod tests {
             let (quorum, _) = answer.unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(quorum.cluster_id, "c");
         }
+    }
+
+    #[tokio::test]
+    async fn another_cluster_is_told_from_a_quorum_without_a_leader() {
+        let leader = controller(None).await;
+        let follower = controller(Some(leader.local_address)).await;
+        let outdated = controller(Some(follower.local_address)).await;
+        let address = outdated.local_address.to_string();
+        assert!(matches!(leader_at(&connector::plain(), &address, "c").await, Err(NoLeader::Unknown(_))));
+        assert!(matches!(leader_at(&connector::plain(), &address, "d").await, Err(NoLeader::OtherCluster(_))));
     }
 
     fn quorum() -> Quorum {

@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::MetadataLogId;
 use kedge_raft::RaftNode;
-use kedge_tools::metadata_quorum::leader_at;
+use kedge_tools::metadata_quorum::{NoLeader, leader_at};
 use tracing::warn;
 
 use super::{
@@ -52,7 +52,8 @@ async fn check_one(
             // Its log cannot be compared, and it may have a leader again after an election. So wait until it has one, or stops.
             Err(NoBackup::OtherProgram) => match leader_at(&connectors.secured, address, cluster_id).await {
                 Ok(leader_id) => Ok(Some(leader_id)),
-                Err(error) => Err(RequestError::Failed(format!(
+                Err(NoLeader::OtherCluster(_)) => Ok(None),
+                Err(NoLeader::Unknown(error)) => Err(RequestError::Failed(format!(
                     "it runs Apache Kafka or an earlier Kedge, and must be stopped for a recovery ({error})"
                 ))),
             },

@@ -63,7 +63,9 @@ async fn find_other_log(
     for (address, answer) in api::ask_all(&connector, node.controller_addresses(connection)?).await {
         let checked = match answer {
             Ok(other) => check(&other, own, &node.cluster_id).map(|()| other.node_id),
-            Err(NoBackup::OtherProgram) => leader_at(&connector, &address, &node.cluster_id).await,
+            Err(NoBackup::OtherProgram) => {
+                leader_at(&connector, &address, &node.cluster_id).await.map_err(ToolError::new)
+            }
             Err(error) => Err(ToolError::new(error)),
         };
         match checked {

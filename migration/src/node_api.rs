@@ -107,7 +107,7 @@ impl NodeRequest {
     pub fn rights(&self) -> &'static [Operation] {
         match self {
             // A node asks for the status to show it on its dashboard.
-            NodeRequest::Describe | NodeRequest::Status | NodeRequest::Balance(Ask::Traffic) => {
+            NodeRequest::Describe | NodeRequest::Status | NodeRequest::Balance(Ask::Traffic | Ask::Logs) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
             NodeRequest::ReadAhead

@@ -41,6 +41,8 @@ pub enum Ask {
     },
     /// Any broker: what clients have written and read.
     Traffic,
+    /// Any broker: how many logs it has, including those of removed replicas that it keeps for a repair.
+    Logs,
 }
 
 /// The answer.
@@ -53,6 +55,8 @@ pub enum Told {
     Plan(Box<PlanView>),
     /// To [`Ask::Traffic`].
     Traffic(Counted),
+    /// To [`Ask::Logs`]. None while the broker applies a metadata change.
+    Logs(Option<usize>),
     /// The order is a fact.
     Done(String),
     /// Nothing was done.
@@ -112,6 +116,9 @@ pub struct BrokerView {
     pub leaders: usize,
     /// Bytes of its replicas, as it said itself; none if it has not.
     pub bytes: Option<u64>,
+    /// For a drained broker without replicas, the logs that it still has, which a repair may need. None if it has not answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_logs: Option<usize>,
 }
 
 /// A move under way.

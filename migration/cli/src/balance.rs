@@ -124,7 +124,7 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, Too
         Told::Status(status) => write!(out, "{}", status_screen(&status))?,
         Told::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
         Told::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
-        Told::Traffic(_) => return Err(ToolError::new("unexpected response: the node sent traffic counters")),
+        Told::Traffic(_) | Told::Logs(_) => return Err(ToolError::new("unexpected response: it is a broker's report")),
         Told::Refused(why) => {
             write!(out, "{}", view::wrapped("refused: ", &why))?;
             return Ok(Exit::Blocked);
@@ -181,11 +181,13 @@ fn status_screen(status: &Status) -> String {
     text.push_str("broker   replicas   leaders        size\n");
     for (id, broker) in &status.brokers {
         let size = broker.bytes.map_or("?".to_owned(), bytes);
-        let note = match () {
-            () if !broker.is_alive => "   offline",
-            () if status.leaving.contains(id) && broker.replicas == 0 => "   empty: safe to remove",
-            () if status.leaving.contains(id) => "   draining",
-            () => "",
+        let note = match broker.kept_logs {
+            _ if !broker.is_alive => "   offline".to_owned(),
+            _ if !status.leaving.contains(id) => String::new(),
+            _ if broker.replicas > 0 => "   draining".to_owned(),
+            Some(0) => "   empty: safe to remove".to_owned(),
+            Some(count) => format!("   draining: still keeps {}", view::counted(count, "logs")),
+            None => "   draining: has not reported its logs".to_owned(),
         };
         text.push_str(&format!("{id:<9}{:>8}{:>10}{size:>12}{note}\n", broker.replicas, broker.leaders));
     }
@@ -262,8 +264,10 @@ mod tests {
         let refusal = RefusalView { goal: Goal::Leave, why: Why::NoRoom, broker: 4, first: Some(named(5)), count: 7 };
         let ahead =
             PlanView { count: 1, bytes: 3 << 30, least_bytes: 3 << 30, moves: vec![step], refusals: vec![refusal] };
+        let bytes = Some(1 << 33);
         let broker =
-            |replicas, is_alive| BrokerView { is_alive, replicas, leaders: replicas / 2, bytes: Some(1 << 33) };
+            |replicas, is_alive| BrokerView { is_alive, replicas, leaders: replicas / 2, bytes, kept_logs: None };
+        let drained = |kept_logs| BrokerView { kept_logs, ..broker(0, true) };
         let moving =
             MovingView { partition: named(1), adding: vec![1], removing: vec![4], bytes: 1 << 30, copied: 1 << 29 };
         let status = Status {
@@ -271,18 +275,29 @@ mod tests {
             activity: Activity::Waiting,
             waits_for: Some(Wait::OutOfSync { first: named(0), replicas: vec![2], count: 3 }),
             is_enabled: true,
-            leaving: vec![4],
+            leaving: vec![4, 5, 6, 7],
             moving: vec![moving],
             ahead,
-            brokers: [(1, broker(12, true)), (2, broker(11, false)), (4, broker(9, true))].into(),
+            brokers: [
+                (1, broker(12, true)),
+                (2, broker(11, false)),
+                (4, broker(9, true)),
+                (5, drained(None)),
+                (6, drained(Some(1))),
+                (7, drained(Some(0))),
+            ]
+            .into(),
             given_up: vec!["orders-9: cancelled: the copy made no progress".to_owned()],
         };
         let screen = status_screen(&status);
         let lines = [
             "state    waiting",
             "waiting  partitions are out of sync: orders-0 on 2, and 2 more",
-            "draining 4",
+            "draining 4, 5, 6, 7",
             "4               9         4      8.0 GB   draining",
+            "5               0         0      8.0 GB   draining: has not reported its logs",
+            "6               0         0      8.0 GB   draining: still keeps 1 log",
+            "7               0         0      8.0 GB   empty: safe to remove",
             "running  orders-1: [4] to [1], 512.0 MB of 1.0 GB copied",
             "aborted  orders-9: cancelled: the copy made no progress",
             "plan     1 reassignment, 3.0 GB to copy (theoretical minimum: 3.0 GB)",

@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The part of the node API that the balancer speaks with brokers.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Node<T> {
+pub(super) enum Node<T> {
     Balance(T),
 }
 

@@ -5,6 +5,7 @@
 //! configs ([`orders`]), what is under way in the metadata itself.
 
 mod gather;
+mod kept_logs;
 mod orders;
 
 use std::{
@@ -261,10 +262,17 @@ impl ControllerTerm {
             return;
         }
         let told = match ask {
-            Ask::Status => Told::Status(Box::new(self.status(&image))),
+            Ask::Status => {
+                let status = kept_logs::add_to(self.status(&image), image, self.config.clone());
+                // A broker that hangs must not hold up the balancer.
+                tokio::spawn(async move { answer.send(Told::Status(Box::new(status.await))) });
+                self.next_plan = Instant::now();
+                return;
+            }
             Ask::Plan { drain } => Told::Plan(Box::new(self.plan(&image, drain))),
-            // Brokers answer this one.
-            Ask::Traffic => Told::Refused("this node is a controller; only brokers report traffic".to_owned()),
+            Ask::Traffic | Ask::Logs => {
+                Told::Refused("this node is a controller; only brokers report their traffic and logs".to_owned())
+            }
             Ask::Start { drain } => {
                 self.is_planned = false;
                 orders::start(&self.config.controller, &image, drain).await

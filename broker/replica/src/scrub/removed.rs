@@ -60,6 +60,13 @@ fn partition_of<'a>(image: &'a Image, log: &PartitionLog) -> Option<&'a Partitio
 }
 
 impl ReplicaManager {
+    /// The number of logs, including the kept ones. On ZooKeeper, a replica leaves the metadata some time before its log is removed, so
+    /// the metadata is not consulted. None while a metadata change is applied, because a log is then briefly in neither list.
+    pub fn count_logs(&self) -> Option<usize> {
+        let _roles = self.roles.try_lock()?;
+        Some(self.logs.partitions().len() + self.logs.removed_logs().len())
+    }
+
     /// Whether the log of a replica that is being removed has to be kept.
     pub(crate) fn keeps_removed_log(&self, topic_partition: &TopicPartition) -> bool {
         let Some(log) = self.logs.get(topic_partition).filter(|_| self.config.scrub.interval.is_some()) else {

@@ -2,7 +2,7 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
-use kedge_balance::report::Ask;
+use kedge_balance::report::{Ask, Told};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::LogManager;
@@ -250,6 +250,7 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Ce
                 &census,
             ),
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
+            NodeRequest::Balance(Ask::Logs) => NodeReply::Balance(Told::Logs(services.replicas.count_logs())),
             _ => {
                 let place = format!("broker {} runs in KRaft mode (process.roles is set)", services.broker_id);
                 NodeReply::refused(&Problem::new(codes::WRONG_ROLE, [place]))

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use kedge_balance::report::Ask;
+use kedge_balance::report::{Ask, Told};
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
 use kedge_inspect::ways;
@@ -97,6 +97,7 @@ impl NodeServices {
                 self.take_over(&cluster_id, highest_stamp, controller_epoch_zk_version).await
             }
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
+            NodeRequest::Balance(Ask::Logs) => NodeReply::Balance(Told::Logs(self.replicas.count_logs())),
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },

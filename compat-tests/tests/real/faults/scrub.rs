@@ -114,17 +114,21 @@ fn a_consumer_gets_only_intact_batches(cluster: &Cluster, bytes: &[u64]) {
     }
 }
 
-fn a_reassignment_keeps_the_intact_copy(cluster: &mut Cluster) {
-    create_and_fill(cluster, "shrinking", &[1, 2], 100);
-    let path = segment(&cluster.brokers[1].config, "shrinking", 0).unwrap();
-    let intact = fs::read(&path).unwrap();
-    flip(&path, 4, 66);
+fn shrink_to_broker_2(cluster: &Cluster) {
     let plan = cluster.brokers[0].config.log_dir().with_file_name("shrinking.json");
     fs::write(&plan, r#"{"version":1,"partitions":[{"topic":"shrinking","partition":0,"replicas":[2]}]}"#).unwrap();
     let bootstrap = cluster.bootstrap();
     let reassign =
         ["reassign", "--bootstrap-server", &bootstrap, "--execute", "--reassignment-json-file", plan.to_str().unwrap()];
     KedgeProcess::run(&cluster.site, reassign, SOON).unwrap().success().unwrap();
+}
+
+fn a_reassignment_keeps_the_intact_copy(cluster: &mut Cluster) {
+    create_and_fill(cluster, "shrinking", &[1, 2], 100);
+    let path = segment(&cluster.brokers[1].config, "shrinking", 0).unwrap();
+    let intact = fs::read(&path).unwrap();
+    flip(&path, 4, 66);
+    shrink_to_broker_2(cluster);
     cluster.brokers[0]
         .process
         .wait_for_log_line(&["deleting the log of a removed replica", "shrinking-0"], SOON)
@@ -170,6 +174,33 @@ fn a_fetch_checks_offsets_and_lengths_by_default() {
     let site = TestSite::new("scrub_on_fetch").unwrap();
     let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &Properties::new());
     a_consumer_gets_only_intact_batches(&cluster, &[6, 7, 10, 11]);
+}
+
+/// Both replicas have the same damage, so the leader cannot release the removed log by itself.
+#[test]
+fn a_drained_broker_is_not_safe_to_remove_while_it_keeps_a_log() {
+    for mode in [Mode::KRaft, Mode::ZooKeeper] {
+        let site = TestSite::new("scrub_drain").unwrap();
+        // The test must not depend on this machine's free disk space.
+        let cluster =
+            Cluster::start(&site, mode, SHAPE, &Properties::new().with("kedge.balance.disk.max.percent", 100));
+        create_and_fill(&cluster, "shrinking", &[1, 2], 100);
+        cluster.brokers[..2].iter().for_each(|it| flip(&segment(&it.config, "shrinking", 0).unwrap(), 4, 66));
+        shrink_to_broker_2(&cluster);
+        let balance = |command: &str| {
+            let line = format!("balance {command} --bootstrap-server {}", cluster.bootstrap());
+            KedgeProcess::run(&site, line.split(' '), SOON).unwrap().success().unwrap()
+        };
+        balance("start --drain 1");
+        wait_for("the kept log", || {
+            let status = balance("status");
+            assert!(!status.contains("safe to remove"), "{status}");
+            status.contains("still keeps 1 log")
+        });
+        assert!(scrub(&cluster, &[]).success().is_err());
+        scrub(&cluster, &["--topic", "shrinking", "--partition", "0", "--accept-loss"]).success().unwrap();
+        wait_for("its deletion", || balance("status").contains("empty: safe to remove"));
+    }
 }
 
 #[test]

@@ -20,9 +20,12 @@ use crate::{
     node::{
         Common, ControllerThreads, Ending, Environment,
         listeners::LISTENER_GRACE,
-        log_dirs::{add_directory_id, cluster_id, directory_id, format_if_new},
+        log_dirs::{add_directory_id, cluster_id, directory_id, format_if_new, is_log_dir_from_zookeeper_mode},
     },
-    quorum::{connectors::Connectors, new_metadata_log},
+    quorum::{
+        connectors::Connectors,
+        new_metadata_log::{self, Origin},
+    },
     roles::{
         broker::{self, RunningBroker},
         controller::{self, CurrentController, RunningController, VoterIdentity},
@@ -230,7 +233,10 @@ async fn start_controller(
 ) -> Result<RunningController, StartupError> {
     let origin = zookeeper_mode::adopt_added_controller(config, cluster_id)?;
     let may_form_quorum = new_metadata_log::check(config, cluster_id, origin, &Connectors::of(common)).await?;
-    add_directory_id(&config.metadata_log_dir, common.environment.new_id)?;
+    // The broker decides for a directory from ZooKeeper mode, once it has checked the quorum.
+    if origin == Origin::Migrated || !is_log_dir_from_zookeeper_mode(config, &config.metadata_log_dir)? {
+        add_directory_id(&config.metadata_log_dir, common.environment.new_id)?;
+    }
     let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum };
     let start = controller::start(config, cluster_id, identity, common);
     match config.process_roles.broker {

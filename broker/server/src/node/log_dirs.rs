@@ -135,16 +135,20 @@ pub(crate) fn add_directory_id(dir: &Path, new_id: impl FnOnce() -> Uuid) -> Res
 }
 
 /// The same for the directories of a broker, with the IDs that it has registered.
-pub(crate) fn add_registered_directory_ids(logs: &LogManager) {
+pub(crate) fn add_registered_directory_ids(logs: &LogManager) -> Result<(), LogError> {
     for dir in logs.dirs() {
         let lacks_id = dir.meta_properties.is_some_and(|stored| stored.directory_id.is_none());
-        if dir.online
-            && lacks_id
-            && let Err(problem) = add_directory_id(&dir.path, || dir.directory_id)
-        {
-            warn!(%problem, "cannot store the ID of {}; it will get another at the next start", dir.path.display());
+        if dir.online && lacks_id {
+            add_directory_id(&dir.path, || dir.directory_id)?;
         }
     }
+    Ok(())
+}
+
+/// Whether this node's broker has used the directory in ZooKeeper mode.
+pub(crate) fn is_log_dir_from_zookeeper_mode(config: &KafkaConfig, dir: &Path) -> Result<bool, LogError> {
+    let properties = MetaProperties::read(&OsFileSystem, dir)?;
+    Ok(config.process_roles.broker && properties.is_some_and(|properties| properties.format_version == 0))
 }
 
 pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {

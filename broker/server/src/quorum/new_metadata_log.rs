@@ -97,14 +97,22 @@ async fn lacks_log_of_others(
     Ok(true)
 }
 
+/// Whether a broker belongs to the quorum that it is about to register with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuorumMatch {
+    Confirmed,
+    /// It is an empty broker from ZooKeeper mode, which may have been started by mistake. It must not store the directory IDs that it
+    /// registers, because they would confirm the same mistake later, when it has partitions.
+    Unconfirmed,
+}
+
 /// Refuses to register a broker whose partitions were written under ZooKeeper with a quorum that never had their metadata.
-pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<(), StartupError> {
+pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<QuorumMatch, StartupError> {
     let logs = lifecycle.replicas.logs();
     let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
     if !identities.any(|properties| properties.format_version == 0) {
-        return Ok(());
+        return Ok(QuorumMatch::Confirmed);
     }
-    let Some((_, first_log)) = logs.partitions().into_iter().next() else { return Ok(()) };
     let read_log = || async {
         let mut published = lifecycle.image.subscribe();
         let caught_up = timeout(REQUEST_TIMEOUT, published.wait_for(|it| it.stamp.metadata_offset >= 0)).await;
@@ -112,10 +120,21 @@ pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> 
         image.ok_or_else(|| LinkError::Unavailable("the quorum's metadata log has not been read yet".to_owned()))
     };
     let image = lifecycle.retry_registration(read_log).await?;
-    if is_unrelated(&image, broker_id, logs) {
-        return Err(StartupError::QuorumWithoutMigration { partition: first_log.directory().display().to_string() });
+    if !is_unrelated(&image, broker_id, logs) {
+        return Ok(QuorumMatch::Confirmed);
     }
-    Ok(())
+    match logs.partitions().into_iter().next() {
+        Some((_, log)) => {
+            Err(StartupError::QuorumWithoutMigration { partition: log.directory().display().to_string() })
+        }
+        None => {
+            warn!(
+                "[Storage] this broker's empty log directories are from ZooKeeper mode, and the quorum has not migrated a \
+                 cluster. If this start is a mistake, stop the broker before it receives partitions"
+            );
+            Ok(QuorumMatch::Unconfirmed)
+        }
+    }
 }
 
 /// Whether a quorum was created without a migration, and knows neither this broker nor any of its topics.

@@ -49,7 +49,7 @@ use crate::{
         listeners::{bind, serve},
         log_dirs::{add_registered_directory_ids, directory_id},
     },
-    quorum::new_metadata_log,
+    quorum::new_metadata_log::{self, QuorumMatch},
     recovery::{
         self,
         broker_copy::{self, CopyWriter},
@@ -133,9 +133,11 @@ pub(crate) async fn start(
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let own = registration(config, common, &sockets, services.replicas.logs());
-    new_metadata_log::check_broker(config.node_id, &lifecycle).await?;
+    let quorum_match = new_metadata_log::check_broker(config.node_id, &lifecycle).await?;
     lifecycle.register(&own).await?;
-    add_registered_directory_ids(services.replicas.logs());
+    if quorum_match == QuorumMatch::Confirmed {
+        add_registered_directory_ids(services.replicas.logs())?;
+    }
     lifecycle.catch_up().await;
     // The first image opens this broker's partitions. Only then may the broker ask to be unfenced.
     let _ = loaded.wait_for(|loaded| *loaded).await;

@@ -2,6 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
+use chrono::{NaiveDateTime, TimeDelta};
 use kedge_harness::{
     Kedge,
     load::client_source,
@@ -69,7 +70,7 @@ fn secured(site: &TestSite, node_id: i32) -> KafkaConfig {
         .with("delegation.token.secret.key", "of-all-nodes")
 }
 
-/// What differs from run to run: ids, HMACs, dates, places in Java's code, and the order of what is a set.
+/// What differs from run to run: ids, HMACs, places in Java's code, and the order of what is a set.
 fn lines(file: &Path, bootstrap: &str) -> Vec<String> {
     let text = std::fs::read_to_string(file).unwrap().replace(bootstrap, "BOOTSTRAP");
     let mut in_run: Vec<String> = Vec::new();
@@ -91,6 +92,24 @@ fn lines(file: &Path, bootstrap: &str) -> Vec<String> {
     in_run.sort_unstable();
     all.append(&mut in_run);
     all
+}
+
+/// Kedge issues its token just after Apache Kafka, which can be in the next minute. All three of its dates are then a minute later.
+fn is_same(apache: &str, kedge: &str) -> bool {
+    const MINUTES: &str = "%Y-%m-%dT%H:%M";
+    let a_minute_later = apache.split(' ').map(|word| match NaiveDateTime::parse_from_str(word, MINUTES) {
+        Ok(date) => (date + TimeDelta::minutes(1)).format(MINUTES).to_string(),
+        Err(_) => word.to_owned(),
+    });
+    apache == kedge || a_minute_later.eq(kedge.split(' '))
+}
+
+#[test]
+fn a_token_may_be_issued_in_the_next_minute_but_must_have_the_same_lifetime() {
+    let apache = "ID  2027-01-03T10:59 2027-01-04T10:59";
+    assert!(is_same(apache, "ID  2027-01-03T11:00 2027-01-04T11:00"));
+    assert!(!is_same(apache, "ID  2027-01-03T10:59 2027-01-04T11:00"));
+    assert!(!is_same(apache, "ID  2027-01-03T11:01 2027-01-04T11:01"));
 }
 
 #[test]
@@ -115,7 +134,7 @@ fn apaches_tools_print_on_kedge_what_they_print_on_apache() {
 
     let on_apache = lines(&file.with_extension("0"), &apache.bootstrap());
     let on_kedge = lines(&file.with_extension("1"), &kedge.bootstrap());
-    let differences = on_apache.iter().zip(&on_kedge).filter(|(apache, kedge)| apache != kedge);
+    let differences = on_apache.iter().zip(&on_kedge).filter(|(apache, kedge)| !is_same(apache, kedge));
     let differences: Vec<String> =
         differences.map(|(apache, kedge)| format!("Apache: {apache}\nKedge:  {kedge}")).collect();
     assert!(differences.is_empty() && on_apache.len() == on_kedge.len(), "{}", differences.join("\n"));

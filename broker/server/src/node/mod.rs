@@ -4,6 +4,7 @@
 mod environment;
 pub(crate) mod listeners;
 pub(crate) mod log_dirs;
+mod runtime;
 pub(crate) mod threads;
 
 use std::sync::Arc;

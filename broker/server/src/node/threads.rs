@@ -10,6 +10,8 @@ use kedge_metadata_state::BrokerId;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
 
+use super::runtime;
+
 /// How long the threads of a stopped node may take to finish their current work.
 const GRACE: Duration = Duration::from_secs(10);
 /// A controller decides in one task; the other threads replicate and send what it has decided.
@@ -48,7 +50,7 @@ impl Threads {
             #[cfg(tokio_unstable)]
             serving.disable_lifo_slot();
         }
-        Ok(Threads { serving: serving.enable_all().build()?, controller: controller_runtime("controller")? })
+        Ok(Threads { serving: runtime::build(&mut serving)?, controller: controller_runtime("controller")? })
     }
 
     /// A handle to the controller's runtime.
@@ -73,7 +75,7 @@ impl Threads {
 
 fn controller_runtime(thread_name: &str) -> io::Result<Runtime> {
     let workers = std::thread::available_parallelism().map_or(1, NonZero::get).min(CONTROLLER_THREADS_MAX);
-    Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name).enable_all().build()
+    runtime::build(Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name))
 }
 
 /// Threads for a controller that may end before its process does. Dropping them ends all of their tasks.

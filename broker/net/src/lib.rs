@@ -37,5 +37,6 @@ pub mod reply;
 pub mod request_metrics;
 mod request_name;
 pub mod rights;
+pub mod runtime;
 pub mod scrub_api;
 mod wrong_node;

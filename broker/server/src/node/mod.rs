@@ -4,7 +4,6 @@
 mod environment;
 pub(crate) mod listeners;
 pub(crate) mod log_dirs;
-mod runtime;
 pub(crate) mod threads;
 
 use std::sync::Arc;

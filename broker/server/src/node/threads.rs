@@ -7,15 +7,16 @@
 use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
 
 use kedge_metadata_state::BrokerId;
+use kedge_net::{blocking::may_block, runtime};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
-
-use super::runtime;
 
 /// How long the threads of a stopped node may take to finish their current work.
 const GRACE: Duration = Duration::from_secs(10);
 /// A controller decides in one task; the other threads replicate and send what it has decided.
 const CONTROLLER_THREADS_MAX: usize = 4;
+/// With one thread, the tasks of a controller that has ended would live on for as long as one of them blocks.
+const CONTROLLER_THREADS_MIN: usize = 2;
 /// With several log directories. Each connection can lose a thread to a disk that hangs, until the broker has noticed that. The runtime
 /// stops when none is left. They are started only when they are needed.
 const BLOCKING_THREADS_MAX: usize = 8_192;
@@ -74,7 +75,8 @@ impl Threads {
 }
 
 fn controller_runtime(thread_name: &str) -> io::Result<Runtime> {
-    let workers = std::thread::available_parallelism().map_or(1, NonZero::get).min(CONTROLLER_THREADS_MAX);
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let workers = cores.clamp(CONTROLLER_THREADS_MIN, CONTROLLER_THREADS_MAX);
     runtime::build(Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name))
 }
 
@@ -115,8 +117,11 @@ impl ControllerThreads {
     pub(crate) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
         let mut start = pin!(start);
         poll_fn(|context| {
-            let _entered = self.0.enter();
-            start.as_mut().poll(context)
+            // If `start` blocked first, tokio would move the caller's worker to a thread of the entered runtime, which could then never stop.
+            may_block(|| {
+                let _entered = self.0.enter();
+                start.as_mut().poll(context)
+            })
         })
         .await
     }
@@ -148,6 +153,45 @@ mod tests {
         threads.end(Ending::Stopped(7));
         assert!(lines.text().contains("[KafkaServer id=7] shut down completed"), "{}", lines.text());
         assert_eq!(Arc::strong_count(&work), 1, "a task is left");
+    }
+
+    #[test]
+    fn a_controller_that_blocks_while_it_starts_gets_no_worker_of_the_serving_runtime() {
+        let serving = runtime::build(Builder::new_multi_thread().worker_threads(1).thread_name("serving")).unwrap();
+        let own = OwnThreads::start("own").unwrap();
+        let controller = own.handle();
+        let task = serving.spawn(async move {
+            let serving = Handle::current();
+            let start = async {
+                may_block(|| {
+                    // The only worker is blocked, so this task runs on the thread that took it over.
+                    let (name, has_run) = mpsc::channel();
+                    serving.spawn(async move { name.send(std::thread::current().name().map(str::to_owned)) });
+                    has_run.recv_timeout(GRACE)
+                })
+            };
+            controller.adopt(start).await
+        });
+        assert_eq!(serving.block_on(task).unwrap().unwrap().as_deref(), Some("serving"));
+    }
+
+    #[test]
+    fn the_tasks_of_an_ended_controller_do_not_wait_for_one_that_blocks() {
+        let own = OwnThreads::start("own").unwrap();
+        let runtime = own.handle().0;
+        let (held, released) = mpsc::channel::<()>();
+        for held in vec![held; 100] {
+            runtime.spawn(async move {
+                let _held = held;
+                std::future::pending::<()>().await;
+            });
+        }
+        let (blocks, is_blocking) = mpsc::channel();
+        let (_release, is_released) = mpsc::channel::<()>();
+        runtime.spawn(async move { may_block(move || (blocks.send(()), is_released.recv())) });
+        is_blocking.recv().unwrap();
+        drop(own);
+        assert_eq!(released.recv_timeout(GRACE), Err(mpsc::RecvTimeoutError::Disconnected));
     }
 
     #[test]

@@ -352,12 +352,12 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
         crate::interrupt::explain_on_interrupt("kedge migrate status");
     }
     let mut out = std::io::stdout().lock();
-    let mut builder = match command {
+    let built = match command {
         // A rehearsal runs a controller and a Raft log, which sometimes block their threads.
-        MigrateCommand::Rehearse(_) => tokio::runtime::Builder::new_multi_thread(),
-        _ => tokio::runtime::Builder::new_current_thread(),
+        MigrateCommand::Rehearse(_) => kedge_net::runtime::build(&mut tokio::runtime::Builder::new_multi_thread()),
+        _ => tokio::runtime::Builder::new_current_thread().enable_all().build(),
     };
-    let runtime = match builder.enable_all().build() {
+    let runtime = match built {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("{error}");

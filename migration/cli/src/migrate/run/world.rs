@@ -94,10 +94,7 @@ impl<'a> RealWorld<'a> {
             cluster: Cluster::new(procedure, &commands).map_err(failed)?,
             commands,
             hosts: hosts::open(&args.plan, procedure, args.options().timeout)?,
-            runtime: tokio::runtime::Builder::new_multi_thread()
-                .worker_threads(1)
-                .enable_all()
-                .build()
+            runtime: kedge_net::runtime::build(tokio::runtime::Builder::new_multi_thread().worker_threads(1))
                 .map_err(failed)?,
             canary: None,
             began: Instant::now(),

@@ -66,9 +66,14 @@ impl MetaProperties {
         Ok(MetaProperties { format_version, cluster_id, node_id, directory_id })
     }
 
+    /// Whether a broker wrote the file in ZooKeeper mode. A migration leaves it that way, so the broker may be in KRaft mode by now.
+    pub fn is_from_zookeeper_mode(&self) -> bool {
+        self.format_version == 0
+    }
+
     /// The file's text, keys sorted.
     pub fn to_text(&self) -> String {
-        let id_key = if self.format_version == 0 { "broker.id" } else { "node.id" };
+        let id_key = if self.is_from_zookeeper_mode() { "broker.id" } else { "node.id" };
         let mut text = String::from("#\n");
         let entries = [
             (id_key, self.node_id.map(|node_id| node_id.to_string())),

@@ -166,7 +166,7 @@ fn read_identity(dir: &Path) -> Result<Identity, OfflineError> {
     let is_guarded = bytes == GUARD.as_bytes();
     if !is_guarded {
         match MetaProperties::read(&OsFileSystem, dir) {
-            Ok(Some(properties)) if properties.format_version == 0 => {
+            Ok(Some(properties)) if properties.is_from_zookeeper_mode() => {
                 return Ok(Identity::ZooKeeper { properties, text: String::from_utf8_lossy(&bytes).into_owned() });
             }
             Ok(_) => {}

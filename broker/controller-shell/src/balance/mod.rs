@@ -261,12 +261,13 @@ impl ControllerTerm {
             self.asked.push((ask, answer));
             return;
         }
+        // An order then takes effect at the next tick, and an operator who polls the status sees a recent plan.
+        self.next_plan = Instant::now();
         let told = match ask {
             Ask::Status => {
                 let status = kept_logs::add_to(self.status(&image), image, self.config.clone());
                 // A broker that hangs must not hold up the balancer.
                 tokio::spawn(async move { answer.send(Told::Status(Box::new(status.await))) });
-                self.next_plan = Instant::now();
                 return;
             }
             Ask::Plan { drain } => Told::Plan(Box::new(self.plan(&image, drain))),
@@ -286,8 +287,6 @@ impl ControllerTerm {
                 told
             }
         };
-        // What was ordered begins with the next beat.
-        self.next_plan = Instant::now();
         let _ = answer.send(told);
     }
 }

@@ -31,7 +31,7 @@ impl LogManager {
     }
 
     pub(super) fn write_identity(&self, properties: &MetaProperties, dir: &Path) -> Result<()> {
-        match self.is_kept_for_old_kafka.load(Ordering::Relaxed) && properties.format_version == 0 {
+        match self.is_kept_for_old_kafka.load(Ordering::Relaxed) && properties.is_from_zookeeper_mode() {
             true => properties.write_hiding_directory_id(self.file_system(), dir),
             false => properties.write(self.file_system(), dir),
         }

@@ -279,9 +279,9 @@ pub(crate) fn info(config: &KafkaConfig, out: &mut impl Write) -> Result<(), Too
     }
     if let Some(properties) = &first {
         let config_is_kraft = config.is_kraft();
-        if config_is_kraft && properties.format_version == 0 {
+        if config_is_kraft && properties.is_from_zookeeper_mode() {
             problems.push("The kafka configuration file appears to be for a cluster in KRaft mode, but the directories are formatted for legacy mode.".to_owned());
-        } else if !config_is_kraft && properties.format_version == 1 {
+        } else if !config_is_kraft && !properties.is_from_zookeeper_mode() {
             problems.push("The kafka configuration file appears to be for a legacy cluster, but the directories are formatted for a cluster in KRaft mode.".to_owned());
         }
     }

@@ -148,7 +148,7 @@ pub(crate) fn add_registered_directory_ids(logs: &LogManager) -> Result<(), LogE
 /// Whether this node's broker has used the directory in ZooKeeper mode.
 pub(crate) fn is_log_dir_from_zookeeper_mode(config: &KafkaConfig, dir: &Path) -> Result<bool, LogError> {
     let properties = MetaProperties::read(&OsFileSystem, dir)?;
-    Ok(config.process_roles.broker && properties.is_some_and(|properties| properties.format_version == 0))
+    Ok(config.process_roles.broker && properties.is_some_and(|properties| properties.is_from_zookeeper_mode()))
 }
 
 pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {

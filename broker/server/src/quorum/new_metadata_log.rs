@@ -60,7 +60,7 @@ pub(crate) async fn check(
     };
     let partition = partition.display().to_string();
     let mut identities = meta_properties(&dirs).into_iter().filter_map(|(_, properties)| properties);
-    if origin != Origin::Migrated && identities.any(|properties| properties.format_version == 0) {
+    if origin != Origin::Migrated && identities.any(|properties| properties.is_from_zookeeper_mode()) {
         return Err(StartupError::PartitionsOfZooKeeper { partition });
     }
     if has_records(&metadata_log)? {
@@ -110,7 +110,7 @@ pub(crate) enum QuorumMatch {
 pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<QuorumMatch, StartupError> {
     let logs = lifecycle.replicas.logs();
     let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
-    if !identities.any(|properties| properties.format_version == 0) {
+    if !identities.any(|properties| properties.is_from_zookeeper_mode()) {
         return Ok(QuorumMatch::Confirmed);
     }
     let read_log = || async {

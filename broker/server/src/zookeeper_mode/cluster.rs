@@ -51,7 +51,7 @@ impl OnDisk {
         }
         for (dir, properties) in dirs {
             let Some(properties) = properties else { continue };
-            if properties.format_version != 0 {
+            if !properties.is_from_zookeeper_mode() {
                 return Err(StartupError::CannotStart(format!(
                     "{}: meta.properties has version {}, but a broker without process.roles needs version 0",
                     dir.display(),

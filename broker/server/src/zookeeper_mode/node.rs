@@ -147,7 +147,7 @@ impl NodeServices {
         let authority = self.link.load().broker_epoch.authority;
         let is_version_1 = |dir: &&kedge_log::LogDirInfo| {
             let properties = MetaProperties::read(&OsFileSystem, &dir.path).ok().flatten();
-            properties.is_none_or(|properties| properties.format_version != 0)
+            properties.is_none_or(|properties| !properties.is_from_zookeeper_mode())
         };
         let blocked = self.progress.blocked().into_iter().map(|problem| {
             // The switch formats each problem as a KM code, a space and a description.

@@ -66,7 +66,7 @@ impl MetaProperties {
         Ok(MetaProperties { format_version, cluster_id, node_id, directory_id })
     }
 
-    /// Whether a broker wrote the file in ZooKeeper mode. A migration leaves it that way, so the broker may be in KRaft mode by now.
+    /// Whether a broker wrote the file in ZooKeeper mode. A live migration leaves it that way, so the broker may be in KRaft mode by now.
     pub fn is_from_zookeeper_mode(&self) -> bool {
         self.format_version == 0
     }

@@ -226,8 +226,9 @@ fn serve(config: KafkaConfig) -> Result<Ending, ToolError> {
         let stop = StopSignals::install()?;
         run_until(config, &threads.of_controller(), stop.wait()).await
     });
-    if let Ok(ending) = ended {
-        threads.end(ending);
+    match ended {
+        Ok(ending) => threads.end(ending),
+        Err(_) => threads.shut_down(),
     }
     ended
 }

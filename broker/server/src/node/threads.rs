@@ -51,7 +51,7 @@ impl Threads {
             #[cfg(tokio_unstable)]
             serving.disable_lifo_slot();
         }
-        Ok(Threads { serving: runtime::build(&mut serving)?, controller: controller_runtime("controller")? })
+        Ok(Threads { serving: runtime::build(&mut serving)?, controller: controller_runtime("controller", cores())? })
     }
 
     /// A handle to the controller's runtime.
@@ -62,20 +62,31 @@ impl Threads {
     /// Shuts the runtimes down, and only then logs that a clean shutdown is complete. Scripts wait for that line before they remove the
     /// directories, so no task of the node may still be running.
     pub fn end(self, ending: Ending) {
-        let runtimes = [self.serving, self.controller].into_iter();
         match ending {
             Ending::Stopped(node_id) => {
-                runtimes.for_each(|runtime| runtime.shutdown_timeout(GRACE));
+                self.shut_down();
                 info!("[KafkaServer id={node_id}] shut down completed");
             }
             // A thread that hangs on a failed disk must not keep the process from exiting.
-            Ending::Failed | Ending::Abandoned => runtimes.for_each(Runtime::shutdown_background),
+            Ending::Failed | Ending::Abandoned => {
+                self.serving.shutdown_background();
+                self.controller.shutdown_background();
+            }
         }
+    }
+
+    /// Lets the threads finish their current work. Unlike a drop, it does not wait forever for one that hangs.
+    pub fn shut_down(self) {
+        self.serving.shutdown_timeout(GRACE);
+        self.controller.shutdown_timeout(GRACE);
     }
 }
 
-fn controller_runtime(thread_name: &str) -> io::Result<Runtime> {
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZero::get)
+}
+
+fn controller_runtime(thread_name: &str, cores: usize) -> io::Result<Runtime> {
     let workers = cores.clamp(CONTROLLER_THREADS_MIN, CONTROLLER_THREADS_MAX);
     runtime::build(Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name))
 }
@@ -86,7 +97,7 @@ pub(crate) struct OwnThreads(Option<Runtime>);
 
 impl OwnThreads {
     pub(crate) fn start(thread_name: &str) -> io::Result<OwnThreads> {
-        Ok(OwnThreads(Some(controller_runtime(thread_name)?)))
+        Ok(OwnThreads(Some(controller_runtime(thread_name, cores())?)))
     }
 
     pub(crate) fn handle(&self) -> ControllerThreads {
@@ -177,7 +188,7 @@ mod tests {
 
     #[test]
     fn the_tasks_of_an_ended_controller_do_not_wait_for_one_that_blocks() {
-        let own = OwnThreads::start("own").unwrap();
+        let own = OwnThreads(Some(controller_runtime("own", 1).unwrap()));
         let runtime = own.handle().0;
         let (held, released) = mpsc::channel::<()>();
         for held in vec![held; 100] {

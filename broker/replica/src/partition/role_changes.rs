@@ -87,7 +87,7 @@ impl Partition {
         let now_ms = self.context.now_ms();
         // The first leader of a new partition gets no retries from an earlier one.
         if image.leader_epoch > 0 || log_end_offset > 0 {
-            self.sequence_gaps.lock().interrupt(now_ms);
+            self.sequence_gaps.lock().note_leader_change(now_ms);
         }
         let leader = match &state.role {
             Role::Leader(before) => before.reelected(image, log_end_offset, now_ms),

@@ -35,21 +35,40 @@ impl ReplicaManager {
         self.rejected_batches.write().insert(key, header.base_sequence, self.context.now_ms());
     }
 
-    /// Fails if the log would accept this batch before an earlier one that was rejected.
+    /// Fails if the log would accept this batch before an earlier one that the producer may have to send again.
     pub(crate) fn check_not_overtaking(&self, partition: &Partition, records: &[u8]) -> Result<(), ErrorCode> {
         let Some(header) = sequenced_header(records) else { return Ok(()) };
+        self.check_own_rejections(partition, &header)?;
+        self.check_former_leaders(partition, &header)
+    }
+
+    /// The producer's first batches may have gone to a former leader. One rejection is enough to find out, because a client retries a
+    /// batch only after all earlier ones. If it has none left, the log has just forgotten the producer.
+    fn check_former_leaders(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
+        if header.base_sequence == 0
+            || !partition.sequence_gaps.lock().has_new_leader(self.context.now_ms())
+            || knows_producer(partition, header)?
+        {
+            return Ok(());
+        }
+        let key = ProducerPartition::new(partition.id().topic_id, partition.id().partition_id, header);
+        // A rejection that the table could not hold would be repeated at every retry.
+        if self.rejected_batches.read().would_add(key, header.base_sequence) { Err(RETRY) } else { Ok(()) }
+    }
+
+    fn check_own_rejections(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
         if !self.rejected_batches.read().has_producer(header.producer_id) {
             return Ok(());
         }
         let TopicIdPartition { topic_id, partition_id } = partition.id();
-        let by_id = ProducerPartition::new(topic_id, partition_id, &header);
-        let by_name = ProducerPartition::new(partition.topic_name(), partition_id, &header);
+        let by_id = ProducerPartition::new(topic_id, partition_id, header);
+        let by_name = ProducerPartition::new(partition.topic_name(), partition_id, header);
         for key in [by_id, by_name] {
             let earliest = self.rejected_batches.read().earliest(key, self.context.now_ms());
             if earliest.is_none_or(|earliest| header.base_sequence <= earliest) {
                 continue;
             }
-            if !partition.with_leader(-1, |log, _, _| Ok(log.knows_producer(header.producer_id)))? {
+            if !knows_producer(partition, header)? {
                 return Err(RETRY);
             }
             self.rejected_batches.write().remove(key);
@@ -65,6 +84,10 @@ impl ReplicaManager {
             code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER && sequenced_header(records).is_some_and(allows_retry);
         if is_early { RETRY } else { code }
     }
+}
+
+fn knows_producer(partition: &Partition, header: &BatchHeader) -> Result<bool, ErrorCode> {
+    partition.with_leader(-1, |log, _, _| Ok(log.knows_producer(header.producer_id)))
 }
 
 /// None for the batches of coordinators, and of producers that are not idempotent.

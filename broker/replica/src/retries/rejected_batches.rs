@@ -63,11 +63,19 @@ impl RejectedBatches {
         (now - rejected.at < RETENTION_MS).then_some(rejected.base_sequence)
     }
 
+    /// Whether [`Self::insert`] would add this batch as the producer's first rejection in the partition.
+    pub(crate) fn would_add(&self, key: ProducerPartition, base_sequence: i32) -> bool {
+        self.has_room(base_sequence) && !self.batches.contains_key(&key)
+    }
+
+    fn has_room(&self, base_sequence: i32) -> bool {
+        // In a large failover, the producers that the logs know must not crowd out the new ones.
+        self.batches.len() < if base_sequence == 0 { BATCHES_MAX } else { BATCHES_MAX / 2 }
+    }
+
     /// Later batches do not extend the wait for an earlier one, because another broker may have appended it.
     pub(crate) fn insert(&mut self, key: ProducerPartition, base_sequence: i32, now: MonotonicTime) {
-        // In a large failover, the producers that the logs know must not crowd out the new ones.
-        let limit = if base_sequence == 0 { BATCHES_MAX } else { BATCHES_MAX / 2 };
-        let has_room = self.batches.len() < limit || self.batches.contains_key(&key);
+        let has_room = self.has_room(base_sequence) || self.batches.contains_key(&key);
         if has_room && self.earliest(key, now).is_none_or(|earliest| base_sequence <= earliest) {
             self.batches.insert(key, Rejected { base_sequence, at: now });
         }
@@ -96,6 +104,7 @@ mod tests {
         (limit..=limit + limit / 2).for_each(|producer_id| table.insert(key(producer_id), 0, now));
         assert_eq!(table.batches.len(), BATCHES_MAX);
         assert!(table.has_producer(limit) && !table.has_producer(limit / 2));
+        assert!(!table.would_add(key(limit / 2), 5));
         table.insert(key(0), 2, now);
         assert_eq!(table.earliest(key(0), now), Some(2));
         table.expire(now + RETENTION_MS);

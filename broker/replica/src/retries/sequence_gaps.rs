@@ -15,18 +15,24 @@ const BATCHES_MAX: usize = 10_000;
 /// The batches that have arrived out of order since a partition's producers last had to retry.
 #[derive(Debug, Default)]
 pub(crate) struct SequenceGaps {
+    leader_changed_at: Option<MonotonicTime>,
     interrupted_at: Option<MonotonicTime>,
     /// When each first arrived, by producer ID, producer epoch and base sequence.
     batches: BTreeMap<(i64, i16, i32), MonotonicTime>,
 }
 
 impl SequenceGaps {
-    /// Producers have to send batches again, so their later ones can arrive first.
-    pub(crate) fn interrupt(&mut self, now: MonotonicTime) {
-        *self = SequenceGaps { interrupted_at: Some(now), batches: BTreeMap::new() };
+    /// After a leader change, producers have to send batches again, so their later ones can arrive first.
+    pub(crate) fn note_leader_change(&mut self, now: MonotonicTime) {
+        *self = SequenceGaps { leader_changed_at: Some(now), interrupted_at: Some(now), batches: BTreeMap::new() };
     }
 
-    /// The same for one producer. The others still learn of a permanent gap in time.
+    /// Whether producers may still have batches in flight to a former leader.
+    pub(crate) fn has_new_leader(&self, now: MonotonicTime) -> bool {
+        self.leader_changed_at.is_some_and(|at| now - at <= RETRY_PERIOD_MS)
+    }
+
+    /// One producer has to send batches again. The others still learn of a permanent gap in time.
     pub(crate) fn interrupt_producer(&mut self, producer_id: i64, now: MonotonicTime) {
         self.interrupted_at = Some(now);
         if self.batches.len() >= BATCHES_MAX {

@@ -78,6 +78,28 @@ async fn the_first_batch_of_a_producer_is_not_overtaken_after_a_rejection() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_first_batch_that_went_to_the_former_leader_is_not_overtaken() {
+    let broker = TestBroker::start(1).with_cluster([0; 3]);
+    broker.learn([led_in(1)]);
+    for (sequence, expected) in [(1, RETRY), (2, RETRY), (0, Ok(0)), (1, Ok(1)), (2, Ok(2))] {
+        assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_producer_that_the_log_has_forgotten_retries_once_and_only_after_a_leader_change() {
+    for (leader_epoch, waited_ms, retries) in [(1, 600_000, 1), (1, 600_001, 0), (0, 0, 0)] {
+        let broker = TestBroker::start(1).with_cluster([0; 3]);
+        broker.learn([led_in(leader_epoch)]);
+        broker.clock.advance(waited_ms);
+        for _ in 0..retries {
+            assert_eq!([send(&broker, 7).await, send(&broker, 8).await], [RETRY; 2]);
+        }
+        assert_eq!([send(&broker, 7).await, send(&broker, 8).await], [Ok(0), Ok(1)], "{leader_epoch} {waited_ms}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_batch_that_was_rejected_before_its_log_existed_is_awaited_for_a_minute() {
     for (waited_ms, expected) in [(29_999, RETRY), (30_000, Ok(0))] {
         let broker = TestBroker::start(1).with_cluster([0; 3]);

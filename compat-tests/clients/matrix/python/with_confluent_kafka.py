@@ -77,12 +77,18 @@ def config(_: Order, topic: str) -> Any:
     return call("describe_configs", admin.ConfigResource("topic", topic))["retention.ms"].value
 
 
+def list_groups(*names: str) -> Any:
+    # librdkafka asks only the brokers in its cached metadata. For five minutes, that lacks a broker that was down when it was read.
+    admin_client().list_topics(timeout=SECONDS)
+    return admin_client().list_groups(*names, timeout=SECONDS)
+
+
 def groups(_: Order, group: str) -> int:
-    return sum(it.id == group for it in admin_client().list_groups(timeout=SECONDS))
+    return sum(it.id == group for it in list_groups())
 
 
 def members(_: Order, group: str) -> int:
-    return len(admin_client().list_groups(group, timeout=SECONDS)[0].members)
+    return len(list_groups(group)[0].members)
 
 
 def offsets(_: Order, group: str, topic: str) -> int:

@@ -71,6 +71,8 @@ impl OfflineCluster {
     ) -> OfflineCluster {
         let properties = Properties::new()
             .with("auto.create.topics.enable", false)
+            // The producer cannot be idempotent, so a change of leader while it writes would duplicate a batch.
+            .with("auto.leader.rebalance.enable", false)
             .with("transaction.state.log.replication.factor", n_brokers)
             .with("broker.session.timeout.ms", 30_000)
             .with("zookeeper.session.timeout.ms", 10_000);

@@ -1,11 +1,12 @@
 //! Deliberate damage that is not recorded in the history, to show that the checks detect it.
 
-use std::{fs::File, os::unix::fs::FileExt};
+use std::{fs::File, ops::Range, os::unix::fs::FileExt};
 
 use kedge_compat_tests::chaos::{
     history::{History, Outcome},
     scenario::Scenario,
 };
+use kedge_protocol::batch::BatchIter;
 use kedge_protocol::messages::{
     DeleteRecordsRequest, IncrementalAlterConfigsRequest,
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
@@ -36,7 +37,7 @@ pub enum Plant {
     ChangedOffset,
     /// A topic's config is changed
     ChangedConfig,
-    /// A byte of a follower's log is changed
+    /// A batch of a follower's log is changed, with a valid CRC
     DamagedReplica,
     /// A broker stays cut off from the other brokers
     IsolatedBroker,
@@ -87,12 +88,19 @@ fn change_config(bootstrap: &str) {
     ask_each(bootstrap, 1, &request, |it| (it.responses[0].error_code == 0).then_some(())).unwrap();
 }
 
-/// Changes the leader epoch of the first batch, which no checksum covers.
+/// Changes the sequence number of the first batch, which consumers ignore. The CRC is changed to match, or the broker would repair the
+/// batch before the replicas are compared.
 fn damage_follower(nodes: &Nodes) {
-    const LEADER_EPOCH_POSITION: u64 = 12;
+    const CRC: Range<usize> = 17..21;
+    const LAST_BYTE_OF_SEQUENCE: usize = 56;
     let partitions = crate::topics::describe(&nodes.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
     let follower =
         nodes.brokers().iter().find(|it| Some(it.id) != partitions[0].leader).expect("the cluster has three brokers");
     let path = segment(follower.config(), TRANSACTIONAL_TOPIC, partitions[0].partition).unwrap();
-    File::options().write(true).open(path).unwrap().write_all_at(&[1], LEADER_EPOCH_POSITION).unwrap();
+    let log = std::fs::read(&path).unwrap();
+    let mut batch = BatchIter::new(&log).next().unwrap().unwrap().bytes.to_vec();
+    batch[LAST_BYTE_OF_SEQUENCE] ^= 1;
+    let crc = crc32c::crc32c(&batch[CRC.end..]);
+    batch[CRC].copy_from_slice(&crc.to_be_bytes());
+    File::options().write(true).open(path).unwrap().write_all_at(&batch, 0).unwrap();
 }

@@ -78,6 +78,8 @@ fn two_brokers_are_lost_in_dual_and_all_metadata_logs_in_final() {
     }
     start_brokers(&mut subject);
     subject.wait_for_state(&["dual"], SOON, |_| ());
+    // The finalization is refused until the recovered controller has asked the brokers.
+    subject.wait_until_brokers_are(true, SOON);
     assert_usable(&bootstrap, &mut load, "recovered-in-dual");
     subject.wait_until_equal();
     subject.finalize();

@@ -14,6 +14,7 @@ pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule
 pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 pub const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+pub const ACL_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
 /// Every password in these tests contains this word, so that one search finds any leaked password.
 pub const PLANTED: &str = "planted";
 pub const STORE_PASSWORD: &str = "planted-store";
@@ -250,7 +251,7 @@ impl Credentials {
         with_all(config, &self.stores_of("node"))
             .with("listeners", listeners)
             .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL")
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("authorizer.class.name", ACL_AUTHORIZER)
             .with("super.users", "User:node;User:ANONYMOUS")
             .with("inter.broker.listener.name", "SECURE")
             .with("sasl.mechanism.inter.broker.protocol", "PLAIN")

@@ -17,6 +17,11 @@ pub fn run_tool(site: &TestSite, bootstrap: &str, line: &str) -> String {
     try_tool(site, bootstrap, line).success().unwrap()
 }
 
+/// Runs a subcommand of `kedge balance`, and waits for it to exit. `line` is the subcommand and its arguments.
+pub fn try_balance(site: &TestSite, bootstrap: &str, line: &str) -> ToolOutput {
+    KedgeProcess::run(site, format!("balance {line} --bootstrap-server {bootstrap}").split(' '), SOON).unwrap()
+}
+
 /// Runs `kedge produce` with these arguments, and writes a record for each line of `input`.
 pub fn produce_lines(site: &TestSite, bootstrap: &str, args: &str, input: &str) {
     let kedge = KedgeProcess::binary().unwrap();

@@ -5,21 +5,19 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, with_all},
     load::Load,
-    tools::{run_tool, try_tool},
+    tools::{run_tool, try_balance, try_tool},
     topics::{create_topic, wait_for_full_isr},
     wait_for,
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput};
+use kedge_real_parts::{JavaTool, KafkaConfig, Properties, TestSite, ToolOutput};
 use serde_json::Value;
 
-fn balance(cluster: &Cluster, args: &[&str]) -> ToolOutput {
-    let bootstrap = cluster.bootstrap();
-    let args = [&["balance"], args, &["--bootstrap-server", &bootstrap]].concat();
-    KedgeProcess::run(&cluster.site, args, SOON).unwrap()
+fn balance(cluster: &Cluster, line: &str) -> ToolOutput {
+    try_balance(&cluster.site, &cluster.bootstrap(), line)
 }
 
 fn status(cluster: &Cluster) -> Option<Value> {
-    serde_json::from_str(&balance(cluster, &["status", "--json"]).success().ok()?).ok()
+    serde_json::from_str(&balance(cluster, "status --json").success().ok()?).ok()
 }
 
 fn node(cluster: &mut Cluster, node_id: i32) -> &mut Kedge {
@@ -61,12 +59,12 @@ fn comes_and_goes(mode: Mode, shape: Shape) {
         None => KafkaConfig::kraft_broker(&site, 4, cluster.controllers[0].config.voters()).unwrap(),
     };
     cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(3).merged(&extra))));
-    balance(&cluster, &["start"]).success().unwrap();
+    balance(&cluster, "start").success().unwrap();
     let (replicas, leaders) =
         wait_for("the share of the fourth broker", || fourth_at_rest(&cluster).filter(|(replicas, _)| *replicas >= 16));
     assert!((16..=21).contains(&replicas) && (5..=8).contains(&leaders), "{replicas} replicas, {leaders} leaders");
 
-    balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
+    balance(&cluster, "start --drain 4").success().unwrap();
     let active = status(&cluster).unwrap()["controllerId"].as_i64().unwrap() as i32;
     node(&mut cluster, active).kill();
     // In ZooKeeper mode the controller is a broker, and no reassignment starts while its replicas are out of sync.
@@ -128,7 +126,7 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
         with_copies_that_crawl("balance_orders", &Properties::new().with("kedge.balance.lost.after.ms", 3_000));
     let before = replicas_of_fourth(&status(&cluster).unwrap());
     assert!(before > 0);
-    balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
+    balance(&cluster, "start --drain 4").success().unwrap();
     wait_until_moving(&cluster);
     // The next controller must know which reassignments the balancer started.
     let described = || try_tool(&cluster.site, &cluster.bootstrap(), "configs --describe --entity-type brokers").stdout;
@@ -136,7 +134,7 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
     cluster.controllers[0].kill();
     cluster.controllers[0].restart();
     wait_until_moving(&cluster);
-    balance(&cluster, &["stop", "--cancel"]).success().unwrap();
+    balance(&cluster, "stop --cancel").success().unwrap();
     let stopped = wait_for("nothing moves", || {
         status(&cluster).filter(|status| status["moving"].as_array().is_some_and(Vec::is_empty))
     });
@@ -144,8 +142,8 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
 
     let rates = "leader.replication.throttled.rate,follower.replication.throttled.rate";
     alter(&cluster, "--entity-type brokers --entity-default", "--delete-config", rates);
-    balance(&cluster, &["stop", "--drain", "4"]).success().unwrap();
-    balance(&cluster, &["start"]).success().unwrap();
+    balance(&cluster, "stop --drain 4").success().unwrap();
+    balance(&cluster, "start").success().unwrap();
     cluster.brokers[3].lose_disks();
     wait_for("the replicas of the dead broker are elsewhere", || {
         status(&cluster).filter(|status| replicas_of_fourth(status) == 0)
@@ -161,7 +159,7 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
 fn a_copy_that_gets_stuck_is_cancelled() {
     let properties = Properties::new().with("kedge.balance.stuck.after.ms", 60_000);
     let mut cluster = with_copies_that_crawl("balance_stuck", &properties);
-    balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
+    balance(&cluster, "start --drain 4").success().unwrap();
     wait_until_moving(&cluster);
     let given_up = kedge_real_parts::eventually(4 * SOON, "a copy is given up", || {
         status(&cluster)?["givenUp"].as_array()?.first().map(|line| line.as_str().unwrap_or_default().to_owned())
@@ -170,14 +168,41 @@ fn a_copy_that_gets_stuck_is_cancelled() {
     cluster.stop();
 }
 
-/// Brokers report their disks only once a minute.
 #[cfg(feature = "long")]
 mod long {
     use std::{path::PathBuf, process::Command};
 
+    use kedge_harness::{
+        builder::{ClusterBuilder, Route},
+        secured::{ACL_AUTHORIZER, STANDARD_AUTHORIZER, Security},
+        topics::create_in_sync,
+    };
     use kedge_real_parts::{eventually, skipped};
 
     use super::*;
+
+    #[test]
+    fn a_broker_of_a_secured_cluster_is_drained_until_it_is_safe_to_remove() {
+        for (route, shape, authorizer) in [
+            (Route::KRaft, Shape { n_zookeeper_servers: 0, n_controllers: 1, n_brokers: 3 }, STANDARD_AUTHORIZER),
+            (Route::None, Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 3 }, ACL_AUTHORIZER),
+        ] {
+            let site = TestSite::new("balance_secured").unwrap();
+            let properties = Properties::new()
+                .with("authorizer.class.name", authorizer)
+                .with("super.users", "User:node;User:ANONYMOUS")
+                .with("kedge.balance.disk.max.percent", 100);
+            let builder = ClusterBuilder::new(&site, route, shape).security(Security::SaslPlaintext);
+            let mut cluster = builder.properties(&properties).start();
+            create_in_sync(&cluster.bootstrap(), "orders", (6, 2), &[]);
+            balance(&cluster, "start --drain 3").success().unwrap();
+            wait_for("the end of the drain", || {
+                let status = balance(&cluster, "status").success().unwrap();
+                if status.contains("empty: safe to remove") { Ok(()) } else { Err(status) }
+            });
+            cluster.stop();
+        }
+    }
 
     /// A disk of its own, in memory.
     struct Disk(PathBuf);
@@ -218,11 +243,11 @@ mod long {
         run_tool(&site, &bootstrap, &format!("topics --create --topic large --replica-assignment {on_first}"));
         fill(&site, &bootstrap, "large", 135_000);
 
-        let plan = balance(&cluster, &["plan", "--json"]).success().unwrap();
+        let plan = balance(&cluster, "plan --json").success().unwrap();
         let plan: Value = serde_json::from_str(&plan).unwrap();
         let first = &plan["moves"][0];
         assert_eq!((first["goal"].as_str(), first["from"].as_i64()), (Some("room"), Some(1)), "{plan:#}");
-        balance(&cluster, &["start"]).success().unwrap();
+        balance(&cluster, "start").success().unwrap();
         // Brokers report their disk usage once a minute.
         eventually(2 * SOON, "the disk has room again", || {
             let status = status(&cluster)?;

@@ -7,6 +7,7 @@ use kedge_harness::{
     cluster::{Cluster, Mode, Shape},
     recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
     requests,
+    tools::try_balance,
     topics::{create_on_brokers, wait_for_full_isr, wait_for_partitions},
     wait_for, wire,
 };
@@ -187,10 +188,7 @@ fn a_drained_broker_is_not_safe_to_remove_while_it_keeps_a_log() {
         create_and_fill(&cluster, "shrinking", &[1, 2], 100);
         cluster.brokers[..2].iter().for_each(|it| flip(&segment(&it.config, "shrinking", 0).unwrap(), 4, 66));
         shrink_to_broker_2(&cluster);
-        let balance = |command: &str| {
-            let line = format!("balance {command} --bootstrap-server {}", cluster.bootstrap());
-            KedgeProcess::run(&site, line.split(' '), SOON).unwrap().success().unwrap()
-        };
+        let balance = |line: &str| try_balance(&site, &cluster.bootstrap(), line).success().unwrap();
         balance("start --drain 1");
         wait_for("the kept log", || {
             let status = balance("status");

@@ -9,7 +9,7 @@ mod sequence_gaps;
 use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::{ErrorCode, batch::BatchHeader};
 
-use self::rejected_batches::ProducerPartition;
+use self::rejected_batches::{ProducerPartition, is_later};
 pub(crate) use self::{rejected_batches::RejectedBatches, sequence_gaps::SequenceGaps};
 use crate::{Partition, ReplicaManager};
 
@@ -45,15 +45,14 @@ impl ReplicaManager {
     /// The producer's first batches may have gone to a former leader. One rejection is enough to find out, because a client retries a
     /// batch only after all earlier ones. If it has none left, the log has just forgotten the producer.
     fn check_former_leaders(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
-        if header.base_sequence == 0
-            || !partition.sequence_gaps.lock().has_new_leader(self.context.now_ms())
-            || knows_producer(partition, header)?
-        {
+        let now = self.context.now_ms();
+        let may_overtake = header.base_sequence != 0 && partition.sequence_gaps.lock().has_new_leader(now);
+        if !may_overtake || knows_producer(partition, header)? {
             return Ok(());
         }
         let key = ProducerPartition::new(partition.id().topic_id, partition.id().partition_id, header);
         // A rejection that the table could not hold would be repeated at every retry.
-        if self.rejected_batches.read().would_add(key, header.base_sequence) { Err(RETRY) } else { Ok(()) }
+        if self.rejected_batches.write().insert_if_new(key, header.base_sequence, now) { Err(RETRY) } else { Ok(()) }
     }
 
     fn check_own_rejections(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
@@ -65,7 +64,7 @@ impl ReplicaManager {
         let by_name = ProducerPartition::new(partition.topic_name(), partition_id, header);
         for key in [by_id, by_name] {
             let earliest = self.rejected_batches.read().earliest(key, self.context.now_ms());
-            if earliest.is_none_or(|earliest| header.base_sequence <= earliest) {
+            if earliest.is_none_or(|earliest| !is_later(header.base_sequence, earliest)) {
                 continue;
             }
             if !knows_producer(partition, header)? {

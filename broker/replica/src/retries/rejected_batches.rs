@@ -39,6 +39,12 @@ impl ProducerPartition {
     }
 }
 
+/// Sequences continue at 0 after `i32::MAX`.
+pub(super) fn is_later(sequence: i32, other: i32) -> bool {
+    let distance = sequence.wrapping_sub(other) & i32::MAX;
+    (1..=i32::MAX / 2).contains(&distance)
+}
+
 #[derive(Debug)]
 struct Rejected {
     base_sequence: i32,
@@ -63,9 +69,13 @@ impl RejectedBatches {
         (now - rejected.at < RETENTION_MS).then_some(rejected.base_sequence)
     }
 
-    /// Whether [`Self::insert`] would add this batch as the producer's first rejection in the partition.
-    pub(crate) fn would_add(&self, key: ProducerPartition, base_sequence: i32) -> bool {
-        self.has_room(base_sequence) && !self.batches.contains_key(&key)
+    /// Adds the batch and returns true, unless the table is full or already has a batch with this key.
+    pub(crate) fn insert_if_new(&mut self, key: ProducerPartition, base_sequence: i32, now: MonotonicTime) -> bool {
+        let is_new = self.has_room(base_sequence) && !self.batches.contains_key(&key);
+        if is_new {
+            self.batches.insert(key, Rejected { base_sequence, at: now });
+        }
+        is_new
     }
 
     fn has_room(&self, base_sequence: i32) -> bool {
@@ -76,7 +86,7 @@ impl RejectedBatches {
     /// Later batches do not extend the wait for an earlier one, because another broker may have appended it.
     pub(crate) fn insert(&mut self, key: ProducerPartition, base_sequence: i32, now: MonotonicTime) {
         let has_room = self.has_room(base_sequence) || self.batches.contains_key(&key);
-        if has_room && self.earliest(key, now).is_none_or(|earliest| base_sequence <= earliest) {
+        if has_room && self.earliest(key, now).is_none_or(|earliest| !is_later(base_sequence, earliest)) {
             self.batches.insert(key, Rejected { base_sequence, at: now });
         }
     }
@@ -104,7 +114,7 @@ mod tests {
         (limit..=limit + limit / 2).for_each(|producer_id| table.insert(key(producer_id), 0, now));
         assert_eq!(table.batches.len(), BATCHES_MAX);
         assert!(table.has_producer(limit) && !table.has_producer(limit / 2));
-        assert!(!table.would_add(key(limit / 2), 5));
+        assert!(!table.insert_if_new(key(limit / 2), 5, now));
         table.insert(key(0), 2, now);
         assert_eq!(table.earliest(key(0), now), Some(2));
         table.expire(now + RETENTION_MS);

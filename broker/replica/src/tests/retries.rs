@@ -100,6 +100,15 @@ async fn a_producer_that_the_log_has_forgotten_retries_once_and_only_after_a_lea
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_batch_is_not_overtaken_where_the_sequences_wrap_around() {
+    let broker = TestBroker::start(1).with_cluster([0; 3]);
+    broker.learn([led_in(1)]);
+    for (sequence, expected) in [(i32::MAX, RETRY), (0, RETRY), (1, RETRY), (i32::MAX, Ok(0)), (0, Ok(1)), (1, Ok(2))] {
+        assert_eq!(send(&broker, sequence).await, expected, "{sequence}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_batch_that_was_rejected_before_its_log_existed_is_awaited_for_a_minute() {
     for (waited_ms, expected) in [(29_999, RETRY), (30_000, Ok(0))] {
         let broker = TestBroker::start(1).with_cluster([0; 3]);

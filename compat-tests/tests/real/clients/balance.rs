@@ -174,6 +174,7 @@ mod long {
 
     use kedge_harness::{
         builder::{ClusterBuilder, Route},
+        migration::MigrationCluster,
         secured::{ACL_AUTHORIZER, STANDARD_AUTHORIZER, Security},
         topics::create_in_sync,
     };
@@ -193,11 +194,15 @@ mod long {
                 .with("super.users", "User:node;User:ANONYMOUS")
                 .with("kedge.balance.disk.max.percent", 100);
             let builder = ClusterBuilder::new(&site, route, shape).security(Security::SaslPlaintext);
-            let mut cluster = builder.properties(&properties).start();
+            let nodes = builder.properties(&properties).start_nodes();
+            let login = nodes.login.clone().unwrap();
+            let mut cluster = MigrationCluster::from(nodes).cluster;
+            let secured = cluster.brokers[0].address_of("NODES");
+            let balance = |line| try_balance(&site, &secured, &format!("{line} --command-config {login}")).success();
             create_in_sync(&cluster.bootstrap(), "orders", (6, 2), &[]);
-            balance(&cluster, "start --drain 3").success().unwrap();
+            balance("start --drain 3").unwrap();
             wait_for("the end of the drain", || {
-                let status = balance(&cluster, "status").success().unwrap();
+                let status = balance("status").unwrap();
                 if status.contains("empty: safe to remove") { Ok(()) } else { Err(status) }
             });
             cluster.stop();

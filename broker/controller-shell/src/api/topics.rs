@@ -16,9 +16,22 @@ use kedge_protocol::{
         delete_topics_response::DeletableTopicResult,
     },
 };
+use tracing::info;
 
 use super::outcome;
 use crate::{api::admin::Refusable, mutation_quotas::Mutator, runtime::ControllerHandle};
+
+/// Applications get the first three in normal use, and the authorizer logs its own denials.
+const UNLOGGED_RESULTS: [ErrorCode; 4] = [
+    ErrorCode::NONE,
+    ErrorCode::TOPIC_ALREADY_EXISTS,
+    ErrorCode::THROTTLING_QUOTA_EXCEEDED,
+    ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+];
+/// How many topics of one CreateTopics request get their own line in the log.
+const LOGGED_FAILURES_MAX: usize = 10;
+/// More than the longest valid topic name has.
+const LOGGED_CHARS_MAX: usize = 300;
 
 pub(crate) async fn create_topics(
     controller: ControllerHandle,
@@ -61,14 +74,36 @@ pub(crate) async fn create_topics(
         let throttle_ms = mutator.limit(context, &mut soft.mutations, &mut decision, topic_of, refuse);
         decision.map(|results| (results, throttle_ms))
     });
-    let throttle_time_ms = match decided.await {
-        Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
-        Ok((results, throttle_ms)) => {
+    let response = match decided.await {
+        Err(error) => request.refused(error.error_code(), &error.to_string()),
+        Ok((results, throttle_time_ms)) => {
             answers.extend(results.into_iter().map(|result| created(&context, result)));
-            throttle_ms
+            CreateTopicsResponse { topics: answers, throttle_time_ms }
         }
     };
-    CreateTopicsResponse { topics: answers, throttle_time_ms }.into()
+    if !request.validate_only {
+        log_failures(&response);
+    }
+    response.into()
+}
+
+/// Many applications ignore the result of CreateTopics, so the log may be the only place that says why a topic is missing.
+fn log_failures(response: &CreateTopicsResponse) {
+    let mut failures = response.topics.iter().filter(|topic| !UNLOGGED_RESULTS.contains(&ErrorCode(topic.error_code)));
+    for failure in failures.by_ref().take(LOGGED_FAILURES_MAX) {
+        let error = ErrorCode(failure.error_code);
+        let reason = failure.error_message.as_deref().unwrap_or_default();
+        info!(topic = ?shortened(&failure.name), %error, reason = ?shortened(reason), "CreateTopics returned an error for a topic");
+    }
+    let count = failures.count();
+    if count > 0 {
+        info!(count, "CreateTopics returned an error for more topics of the same request");
+    }
+}
+
+/// A client can send a name of any length, and an error message can repeat it.
+fn shortened(text: &str) -> &str {
+    text.char_indices().nth(LOGGED_CHARS_MAX).map_or(text, |(end, _)| &text[..end])
 }
 
 fn created(context: &RequestContext, result: topics::CreateTopicResult) -> CreatableTopicResult {

@@ -39,7 +39,7 @@ pub(crate) async fn handle<R: Refusable + Sync>(
             let code = match &error {
                 LinkError::NotController => ErrorCode::NOT_CONTROLLER,
                 LinkError::Refused(code) => *code,
-                // The outcome is open, or nothing was sent: a time-out is what clients retry safely.
+                // The outcome is open, or nothing was sent: Apache Kafka also reports both as a timeout.
                 LinkError::Unavailable(_)
                 | LinkError::Unknown(_)
                 | LinkError::DuplicateBroker(_)

@@ -1,5 +1,6 @@
 //! Requests that the controller decides, as a client of a broker sees them.
 
+use kedge_net::lines_for_test::LinesForTest;
 use kedge_protocol::messages::{elect_leaders_request::TopicPartitions, *};
 
 use super::*;
@@ -98,6 +99,24 @@ async fn a_response_with_many_short_results_is_forwarded() {
     let request = CreateTopicsRequest { topics: topics.collect(), validate_only: true, ..Default::default() };
     let response = node.ask(4, &request).await.expect("served");
     assert_eq!(response.topics.iter().filter(|topic| topic.error_code == 0).count(), 1_500);
+}
+
+#[tokio::test]
+async fn the_topics_that_were_not_created_are_logged_within_limits() {
+    for node in [TestNode::start(Dialect::ZOOKEEPER).await, TestNode::kraft().await] {
+        let lines = LinesForTest::default();
+        let _captured = lines.capture();
+        let mut topics = Vec::from(["valid", "orders", &"é\n".repeat(5_000)].map(|name| requests::topic(name, 1)));
+        topics.extend((0..12).map(|number| requests::topic(&format!("empty-{number}"), 0)));
+        node.ask(4, &CreateTopicsRequest { topics, ..Default::default() }).await.expect("served");
+
+        let text = lines.text();
+        let logged: Vec<&str> = text.lines().filter(|line| line.contains("CreateTopics returned an error")).collect();
+        assert_eq!(logged.len(), 11, "{text}");
+        assert!(logged[0].contains("INVALID_TOPIC_EXCEPTION") && logged[0].len() < 2_000, "{text}");
+        assert!(logged[1].contains("empty-0") && logged[1].contains("INVALID_PARTITIONS"), "{text}");
+        assert!(logged[10].contains("count=3"), "{text}");
+    }
 }
 
 #[tokio::test]

@@ -7,7 +7,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use kedge_protocol::ErrorCode;
-use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, NO_SEQUENCE, RecordIter};
+use kedge_protocol::batch::{
+    BatchHeader, BatchIter, ControlKey, ControlType, NO_SEQUENCE, RecordIter, is_later_sequence,
+};
 
 /// Batches remembered per producer: the most a client keeps in flight.
 const BATCHES_PER_PRODUCER_MAX: usize = 5;
@@ -168,10 +170,7 @@ impl ProducerEntry {
         }
         // Sequences are used again when they wrap around, or when an old client starts over. A batch that is not within half of
         // their range behind this one could soon be mistaken for a new one.
-        self.before_leader_changes.retain(|earlier| {
-            let behind_by = header.base_sequence.wrapping_sub(earlier.last_sequence) & i32::MAX;
-            (1..=i32::MAX / 2).contains(&behind_by)
-        });
+        self.before_leader_changes.retain(|earlier| is_later_sequence(header.base_sequence, earlier.last_sequence));
         if self.batches.len() == BATCHES_PER_PRODUCER_MAX {
             self.batches.pop_front();
         }

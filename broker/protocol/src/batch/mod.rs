@@ -70,5 +70,11 @@ pub fn decrement_sequence(sequence: i32, delta: i32) -> i32 {
     if difference < 0 { (difference + (1 << 31)) as i32 } else { difference as i32 }
 }
 
+/// Whether `sequence` comes after `other`, by at most half of the range in which sequence numbers wrap around.
+pub fn is_later_sequence(sequence: i32, other: i32) -> bool {
+    let distance = sequence.wrapping_sub(other) & i32::MAX;
+    (1..=i32::MAX / 2).contains(&distance)
+}
+
 #[cfg(test)]
 mod tests;

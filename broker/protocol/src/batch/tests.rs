@@ -102,6 +102,8 @@ fn sequences_wrap_to_zero() {
     assert_eq!(increment_sequence(i32::MAX, 1), 0);
     assert_eq!(increment_sequence(i32::MAX - 1, 3), 1);
     assert_eq!(increment_sequence(5, 0), 5);
+    assert!(is_later_sequence(0, i32::MAX) && is_later_sequence(i32::MAX / 2, 0));
+    assert!(!is_later_sequence(i32::MAX, 0) && !is_later_sequence(7, 7));
     assert_eq!(decrement_sequence(0, 1), i32::MAX);
     assert_eq!(decrement_sequence(increment_sequence(i32::MAX - 4, 9), 9), i32::MAX - 4);
 }

@@ -7,9 +7,12 @@ mod rejected_batches;
 mod sequence_gaps;
 
 use kedge_metadata_state::TopicIdPartition;
-use kedge_protocol::{ErrorCode, batch::BatchHeader};
+use kedge_protocol::{
+    ErrorCode,
+    batch::{BatchHeader, is_later_sequence},
+};
 
-use self::rejected_batches::{ProducerPartition, is_later};
+use self::rejected_batches::ProducerPartition;
 pub(crate) use self::{rejected_batches::RejectedBatches, sequence_gaps::SequenceGaps};
 use crate::{Partition, ReplicaManager};
 
@@ -21,8 +24,7 @@ impl ReplicaManager {
     pub fn note_rejected(&self, id: TopicIdPartition, records: &[u8], code: ErrorCode) {
         let Some(header) = sequenced_header(records).filter(|_| code.is_retriable()) else { return };
         let now = self.context.now_ms();
-        let key = ProducerPartition::new(id.topic_id, id.partition_id, &header);
-        self.rejected_batches.write().insert(key, header.base_sequence, now);
+        self.rejected_batches.write().insert(key_by_id(id, &header), header.base_sequence, now);
         if let Ok(partition) = self.find(id) {
             partition.sequence_gaps.lock().interrupt_producer(header.producer_id, now);
         }
@@ -45,26 +47,26 @@ impl ReplicaManager {
     /// The producer's first batches may have gone to a former leader. One rejection is enough to find out, because a client retries a
     /// batch only after all earlier ones. If it has none left, the log has just forgotten the producer.
     fn check_former_leaders(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
-        let now = self.context.now_ms();
-        let may_overtake = header.base_sequence != 0 && partition.sequence_gaps.lock().has_new_leader(now);
+        let may_overtake =
+            header.base_sequence != 0 && partition.sequence_gaps.lock().has_new_leader(self.context.now_ms());
         if !may_overtake || knows_producer(partition, header)? {
             return Ok(());
         }
-        let key = ProducerPartition::new(partition.id().topic_id, partition.id().partition_id, header);
-        // A rejection that the table could not hold would be repeated at every retry.
-        if self.rejected_batches.write().insert_if_new(key, header.base_sequence, now) { Err(RETRY) } else { Ok(()) }
+        let key = key_by_id(partition.id(), header);
+        // The batch is rejected only if the table holds it, which `note_rejected` cannot promise. Otherwise the rejection would be
+        // repeated at every retry, and the next batch could overtake this one.
+        let is_new = self.rejected_batches.write().insert_if_new(key, header.base_sequence, self.context.now_ms());
+        if is_new { Err(RETRY) } else { Ok(()) }
     }
 
     fn check_own_rejections(&self, partition: &Partition, header: &BatchHeader) -> Result<(), ErrorCode> {
         if !self.rejected_batches.read().has_producer(header.producer_id) {
             return Ok(());
         }
-        let TopicIdPartition { topic_id, partition_id } = partition.id();
-        let by_id = ProducerPartition::new(topic_id, partition_id, header);
-        let by_name = ProducerPartition::new(partition.topic_name(), partition_id, header);
-        for key in [by_id, by_name] {
+        let key_by_name = ProducerPartition::new(partition.topic_name(), partition.id().partition_id, header);
+        for key in [key_by_id(partition.id(), header), key_by_name] {
             let earliest = self.rejected_batches.read().earliest(key, self.context.now_ms());
-            if earliest.is_none_or(|earliest| !is_later(header.base_sequence, earliest)) {
+            if earliest.is_none_or(|earliest| !is_later_sequence(header.base_sequence, earliest)) {
                 continue;
             }
             if !knows_producer(partition, header)? {
@@ -83,6 +85,10 @@ impl ReplicaManager {
             code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER && sequenced_header(records).is_some_and(allows_retry);
         if is_early { RETRY } else { code }
     }
+}
+
+fn key_by_id(id: TopicIdPartition, header: &BatchHeader) -> ProducerPartition {
+    ProducerPartition::new(id.topic_id, id.partition_id, header)
 }
 
 fn knows_producer(partition: &Partition, header: &BatchHeader) -> Result<bool, ErrorCode> {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use kedge_metadata_state::MonotonicTime;
-use kedge_protocol::batch::BatchHeader;
+use kedge_protocol::batch::{BatchHeader, is_later_sequence};
 
 /// Twice the default time for which a request stays in flight, and half the default time for which a Java producer retries.
 const RETENTION_MS: i64 = 60_000;
@@ -37,12 +37,6 @@ impl ProducerPartition {
             partition_id,
         }
     }
-}
-
-/// Sequences continue at 0 after `i32::MAX`.
-pub(super) fn is_later(sequence: i32, other: i32) -> bool {
-    let distance = sequence.wrapping_sub(other) & i32::MAX;
-    (1..=i32::MAX / 2).contains(&distance)
 }
 
 #[derive(Debug)]
@@ -86,7 +80,7 @@ impl RejectedBatches {
     /// Later batches do not extend the wait for an earlier one, because another broker may have appended it.
     pub(crate) fn insert(&mut self, key: ProducerPartition, base_sequence: i32, now: MonotonicTime) {
         let has_room = self.has_room(base_sequence) || self.batches.contains_key(&key);
-        if has_room && self.earliest(key, now).is_none_or(|earliest| !is_later(base_sequence, earliest)) {
+        if has_room && self.earliest(key, now).is_none_or(|earliest| !is_later_sequence(base_sequence, earliest)) {
             self.batches.insert(key, Rejected { base_sequence, at: now });
         }
     }

@@ -56,7 +56,7 @@ pub fn threads_that_may_hang() -> usize {
 }
 
 /// [`may_block`] for each step of `work`.
-pub(crate) async fn may_block_in_each_step<T>(work: impl Future<Output = T>) -> T {
+pub async fn may_block_in_each_step<T>(work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     poll_fn(|context| may_block(|| work.as_mut().poll(context))).await
 }

@@ -332,6 +332,11 @@ impl LogManager {
         }
     }
 
+    /// Whether the `meta.properties` of any log directory was from ZooKeeper mode when the directory was opened.
+    pub fn has_dir_from_zookeeper_mode(&self) -> bool {
+        self.dirs.iter().filter_map(|dir| dir.meta_properties.as_ref()).any(MetaProperties::is_from_zookeeper_mode)
+    }
+
     /// The log directories, those that never opened last.
     pub fn dirs(&self) -> Vec<LogDirInfo> {
         let counts = self.counts();

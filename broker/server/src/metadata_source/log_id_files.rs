@@ -48,7 +48,7 @@ impl LogIdFiles {
     /// For a KRaft broker. Without the files, for example after an upgrade, it recognizes its log by its topics.
     /// `new_metadata_log::check_broker` does that for partitions from ZooKeeper mode, which may have no topic IDs.
     pub(crate) fn with_topics_of(self, logs: &LogManager) -> LogIdFiles {
-        if logs.dirs().into_iter().filter_map(|dir| dir.meta_properties).any(|it| it.is_from_zookeeper_mode()) {
+        if logs.has_dir_from_zookeeper_mode() {
             return self;
         }
         let partitions = logs.partitions();

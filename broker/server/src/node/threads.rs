@@ -7,7 +7,7 @@
 use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_net::{blocking::may_block, runtime};
+use kedge_net::{blocking::may_block_in_each_step, runtime};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
 
@@ -127,14 +127,12 @@ impl ControllerThreads {
     /// Polls `start` in the context of this runtime, so that the tasks, sockets and timers that it creates belong to this runtime.
     pub(crate) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
         let mut start = pin!(start);
-        poll_fn(|context| {
-            // If `start` blocked first, tokio would move the caller's worker to a thread of the entered runtime, which could then never stop.
-            may_block(|| {
-                let _entered = self.0.enter();
-                start.as_mut().poll(context)
-            })
-        })
-        .await
+        let entered = poll_fn(|context| {
+            let _entered = self.0.enter();
+            start.as_mut().poll(context)
+        });
+        // If `start` blocked first, tokio would move the caller's worker to a thread of the entered runtime, which could then never stop.
+        may_block_in_each_step(entered).await
     }
 }
 
@@ -142,7 +140,7 @@ impl ControllerThreads {
 mod tests {
     use std::sync::{Arc, mpsc};
 
-    use kedge_net::lines_for_test::LinesForTest;
+    use kedge_net::{blocking::may_block, lines_for_test::LinesForTest};
 
     use super::*;
 

@@ -109,8 +109,7 @@ pub(crate) enum QuorumMatch {
 /// Refuses to register a broker whose partitions were written under ZooKeeper with a quorum that never had their metadata.
 pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<QuorumMatch, StartupError> {
     let logs = lifecycle.replicas.logs();
-    let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
-    if !identities.any(|properties| properties.is_from_zookeeper_mode()) {
+    if !logs.has_dir_from_zookeeper_mode() {
         return Ok(QuorumMatch::Confirmed);
     }
     let read_log = || async {

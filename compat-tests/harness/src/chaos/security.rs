@@ -8,7 +8,7 @@ use kedge_compat_tests::chaos::scenario::Security;
 use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 use serde_json::{Value, json};
 
-use crate::secured::{Credentials, DIGEST, Login, PLAIN, SCRAM};
+use crate::secured::{ACL_AUTHORIZER, Credentials, DIGEST, Login, PLAIN, SCRAM};
 
 pub(super) const MECHANISM: &str = "SCRAM-SHA-512";
 /// The nodes and the operator are super users. The workload's user `app` depends on its ACLs.
@@ -57,7 +57,7 @@ impl Secrets {
         let properties = (self.credentials.stores_of("node"))
             .with("listener.security.protocol.map", format!("PLAINTEXT:PLAINTEXT,{LISTENER}:{}", self.protocol()))
             .with("inter.broker.listener.name", LISTENER)
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("authorizer.class.name", ACL_AUTHORIZER)
             .with("super.users", SUPER_USERS);
         if !self.uses_scram {
             return properties.with("ssl.client.auth", "required");

@@ -9,7 +9,7 @@ use kedge_harness::{
     cluster::{CHROOT, with_two_log_dirs},
     load::client_source,
     offline::{OfflineCluster, TOPICS},
-    secured::{DIGEST, PLAIN, SCRAM},
+    secured::{ACL_AUTHORIZER, DIGEST, PLAIN, SCRAM},
     tools::run_tool,
     topics::{all_in_sync, create_in_sync, describe, wait_for_full_isr},
     wait_for,
@@ -293,7 +293,7 @@ fn from_a_secured_zookeeper_to_a_single_node_that_logs_in_with_scram() {
         .with("sasl.mechanism.inter.broker.protocol", MECHANISM)
         .with("sasl.enabled.mechanisms", MECHANISM)
         .with("listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config", login)
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("authorizer.class.name", ACL_AUTHORIZER)
         .with("allow.everyone.if.no.acl.found", true);
     site.set_variable("KAFKA_OPTS", "");
     assert_eq!(cluster.run("plan", 1, &[]).exit_code(), Some(4), "the users cannot be read without a login");

@@ -9,6 +9,7 @@ use kedge_harness::{
     load::Load,
     migration::{MigrationCluster, in_kraft_mode, unarmed},
     recovery::{TOPIC, assert_recovered, start_load, write_records},
+    secured::ACL_AUTHORIZER,
     tools::run_tool,
     topics::{all_in_sync, create_on_brokers, delete_on_the_wire},
     wait_for,
@@ -71,9 +72,8 @@ fn roll_to_apache(
 #[test]
 fn changes_since_the_finalization_reach_apache_brokers_on_a_new_zookeeper() {
     let site = TestSite::new("undo_to_apache").unwrap();
-    let authorizer = Properties::new()
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
-        .with("super.users", "User:ANONYMOUS");
+    let authorizer =
+        Properties::new().with("authorizer.class.name", ACL_AUTHORIZER).with("super.users", "User:ANONYMOUS");
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &short_sessions().merged(&authorizer));
     let mut load = start_load(&subject.cluster);
     let bootstrap = subject.cluster.bootstrap();

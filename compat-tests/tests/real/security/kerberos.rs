@@ -7,7 +7,7 @@ use kedge_harness::{
     SOON,
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, with_all},
-    secured::Credentials,
+    secured::{ACL_AUTHORIZER, Credentials},
     wait_for,
 };
 use kedge_real_parts::{
@@ -54,7 +54,7 @@ fn secured() -> Properties {
         .with("sasl.kerberos.service.name", "kafka")
         .with("sasl.kerberos.principal.to.local.rules", "RULE:[1:$1@$0](.*-app@ACME)s/-app@.*///L,DEFAULT")
         .with("zookeeper.set.acl", true)
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("authorizer.class.name", ACL_AUTHORIZER)
         .with("super.users", "User:kafka")
 }
 

@@ -12,7 +12,7 @@ use kedge_harness::{
     guard::{Guard, Login, wait_for_right},
     load::{Library, Load},
     migration::MigrationCluster,
-    secured::{self, Credentials, DIGEST, PLAIN, SCRAM, STORE_PASSWORD},
+    secured::{self, ACL_AUTHORIZER, Credentials, DIGEST, PLAIN, SCRAM, STORE_PASSWORD},
     wait_for,
 };
 use kedge_real_parts::{JavaTool, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -125,7 +125,7 @@ impl Operator {
             .with("listener.name.controller.ssl.client.auth", "required")
             .with("password.encoder.secret", ENCODER_SECRET)
             .with("delegation.token.secret.key", "signs-tokens")
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("authorizer.class.name", ACL_AUTHORIZER)
             .with("super.users", format!("{SUPER_USERS};User:CN=broker"));
         let mut subject = ClusterBuilder::new(&self.site, Route::Separate, SHAPE)
             .zookeeper(zookeeper)

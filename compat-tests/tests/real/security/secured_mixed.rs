@@ -8,7 +8,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, controller_properties, started, wait_for_controller, with_all},
     load::Load,
-    secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+    secured::{ACL_AUTHORIZER, Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
 };
 use kedge_real_parts::{
@@ -89,7 +89,7 @@ fn on_zookeeper_with_either_as_the_controller() {
     zookeeper.shell(&["create", CHROOT]).unwrap().success().unwrap();
     let user = format!("--zookeeper {connect} --alter --user node --add-config SCRAM-SHA-512=[password=planted-node]");
     JavaTool::new(&site, "kafka.admin.ConfigCommand").args(user.split(' ')).run().unwrap().success().unwrap();
-    let secured = secured(&credentials).with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer");
+    let secured = secured(&credentials).with("authorizer.class.name", ACL_AUTHORIZER);
     let [(apache, at_apache), (kedge, at_kedge)] =
         [APACHE, KEDGE].map(|id| broker(&site, KafkaConfig::zookeeper_broker(&site, id, &connect).unwrap(), &secured));
     let mut apache = apache.start().unwrap();

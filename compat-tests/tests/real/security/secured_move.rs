@@ -6,7 +6,7 @@ use kedge_harness::{
     cluster::{CHROOT, Shape},
     guard::{Guard, Login, wait_for_right},
     migration::MigrationCluster,
-    secured::PLAIN,
+    secured::{ACL_AUTHORIZER, PLAIN},
     tools::run_tool,
     wait_for,
 };
@@ -89,7 +89,7 @@ fn with_acls_at(site: &TestSite, url: &str) -> MigrationCluster {
         .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
         .with("sasl.enabled.mechanisms", "PLAIN")
         .with("listener.name.clients.plain.sasl.jaas.config", format!("{PLAIN} user_ann=a user_mallory=m;"))
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("authorizer.class.name", ACL_AUTHORIZER)
         .with("allow.everyone.if.no.acl.found", true)
         .with("super.users", "User:ANONYMOUS")
         .with(ACL_PLACE, url);

@@ -8,7 +8,7 @@ use kedge_harness::{
     migration::unarmed,
     node::Program,
     recovery::{segment, write_records},
-    secured::{Credentials, Login, PLAIN, SCRAM},
+    secured::{ACL_AUTHORIZER, Credentials, Login, PLAIN, SCRAM},
     tools::run_tool,
     topics::{create_on_brokers, describe, wait_for_partitions},
 };
@@ -313,9 +313,8 @@ fn brokers_in_migration_mode_outlive_a_quorum_that_is_formatted_again() {
 #[test]
 fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
     let site = TestSite::new("apache_mixed").unwrap();
-    let authorizer = Properties::new()
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
-        .with("super.users", "User:ANONYMOUS");
+    let authorizer =
+        Properties::new().with("authorizer.class.name", ACL_AUTHORIZER).with("super.users", "User:ANONYMOUS");
     let builder = ApacheMove::builder(&site, 1, 2).properties(&authorizer).program([1], Program::Kedge);
     let builder = builder.each_broker(|config| config.with("inter.broker.protocol.version", "3.4"));
     let mut journey = Journey::of(ApacheMove::start(builder, Start::MigrationMode));
@@ -407,7 +406,7 @@ fn a_secured_cluster_keeps_its_users_and_acls() {
         .stores_of("node")
         .with("ssl.keystore.type", "PKCS12")
         .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL")
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("authorizer.class.name", ACL_AUTHORIZER)
         .with("super.users", "User:node;User:ANONYMOUS")
         .with("inter.broker.listener.name", "SECURE")
         .with("sasl.mechanism.inter.broker.protocol", "PLAIN")

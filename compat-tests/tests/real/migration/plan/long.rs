@@ -1,7 +1,7 @@
 //! The other routes, a secured cluster, and `safe-to-restart` on Apache Kafka brokers.
 
 use kedge_harness::{
-    secured::{Credentials, Login},
+    secured::{ACL_AUTHORIZER, Credentials, Login},
     wait_for,
 };
 
@@ -118,7 +118,7 @@ fn a_restart_is_not_safe_beside_a_dead_broker_that_is_still_in_the_isr_or_with_h
         config
             .with("min.insync.replicas", 2)
             .with("zookeeper.session.timeout.ms", 40_000)
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("authorizer.class.name", ACL_AUTHORIZER)
             .with("allow.everyone.if.no.acl.found", true)
     });
     let bootstrap = stage.configs[&1].bootstrap();

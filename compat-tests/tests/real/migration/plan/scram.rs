@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use kedge_harness::{
     load::Library,
-    secured::{Credentials, DIGEST, Login, PLANTED, SCRAM},
+    secured::{ACL_AUTHORIZER, Credentials, DIGEST, Login, PLANTED, SCRAM},
     wait_for,
 };
 use kedge_real_parts::Properties;
@@ -42,7 +42,7 @@ fn start(site: &TestSite, credentials: &Credentials, n_brokers: i32) -> Stage {
             .with("sasl.enabled.mechanisms", MECHANISM)
             .with("sasl.mechanism.inter.broker.protocol", MECHANISM)
             .with("password.encoder.secret", "planted-encoder")
-            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("authorizer.class.name", ACL_AUTHORIZER)
             .with("super.users", "User:broker;User:admin")
             .with("zookeeper.set.acl", true)
     });

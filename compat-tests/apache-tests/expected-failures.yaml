@@ -448,3 +448,13 @@
   reason: The test must send a record within a transaction timeout of 100 ms, which a busy machine misses.
   tests:
     - TransactionsTest#testFencingOnTransactionExpiration
+
+- kind: not-run
+  reason: The Java consumer's first onPartitionsAssigned call is empty if the assignment arrives before the metadata. The test assumes it never is.
+  tests:
+    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignOnPartitionsRevoked[4]
+    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignmentOnPartitionsAssigned[4]
+    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignmentOnPartitionsRevoked[4]
+    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerBeginningOffsetsOnPartitionsRevoked[4]
+    - PlaintextConsumerCallbackTest#testGetPositionOfNewlyAssignedPartitionOnPartitionsAssignedCallback[4]
+    - PlaintextConsumerCallbackTest#testSeekPositionAndPauseNewlyAssignedPartitionOnPartitionsAssignedCallback[4]

@@ -31,6 +31,7 @@ public final class Patcher {
     public static void main(String[] arguments) throws CannotCompileException, IOException, NotFoundException {
         Patcher patcher = new Patcher(arguments[0]);
         patcher.isolateTests();
+        patcher.sendCallsBeforeClose();
         if (arguments[1].equals("kedge")) {
             patcher.replaceServers();
         }
@@ -78,6 +79,16 @@ public final class Patcher {
             }
         });
         exit.writeFile(output);
+    }
+
+    /**
+     * An admin client that is being closed does not look at the calls that were made since its thread last took them over. It can drop the
+     * CreateTopics of a test that closes the client without waiting for the result.
+     */
+    private void sendCallsBeforeClose() throws CannotCompileException, IOException, NotFoundException {
+        CtClass thread = pool.get("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable");
+        thread.getDeclaredMethod("threadShouldExit").insertBefore("drainNewCalls();");
+        thread.writeFile(output);
     }
 
     private void replaceBody(String className, String method, String body)

@@ -71,7 +71,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
             format!("{words} partitions migrated from Apache Kafka on ZooKeeper to KRaft, with all restarts, s"),
             seconds,
         )
-        .headline(format!("Whole migration of {words} partitions to KRaft, with all restarts, seconds")),
+        .headline(format!("Whole migration of {words} partitions, with all restarts, seconds")),
         Figure::less("maximum produce latency with acks=all meanwhile, ms", slowest_ms as f64)
             .headline("Maximum produce latency during that migration, ms"),
     ]

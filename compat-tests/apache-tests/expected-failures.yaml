@@ -458,3 +458,9 @@
     - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerBeginningOffsetsOnPartitionsRevoked[4]
     - PlaintextConsumerCallbackTest#testGetPositionOfNewlyAssignedPartitionOnPartitionsAssignedCallback[4]
     - PlaintextConsumerCallbackTest#testSeekPositionAndPauseNewlyAssignedPartitionOnPartitionsAssignedCallback[4]
+
+- kind: not-run
+  reason: The Java producer's thread can still send a batch while close(Duration.ZERO) runs. The test then finds its records, also on Apache Kafka.
+  tests:
+    - PlaintextProducerSendTest#testCloseWithZeroTimeoutFromCallerThread
+    - SslProducerSendTest#testCloseWithZeroTimeoutFromCallerThread

@@ -16,7 +16,7 @@ use kedge_security::tls::ServerTls;
 use parking_lot::Mutex;
 use tokio::{
     net::{TcpListener, TcpSocket},
-    sync::watch,
+    sync::{oneshot, watch},
     task::{AbortHandle, JoinHandle, JoinSet},
     time::sleep,
 };
@@ -255,15 +255,15 @@ impl Drop for Seat {
 pub struct RunningListener {
     /// Where it is bound; the port is known even if 0 was asked for.
     pub local_address: SocketAddr,
-    stop: watch::Sender<bool>,
+    stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
 impl RunningListener {
-    /// Stops accepting, lets requests in work finish for up to `grace`, then closes what is left.
+    /// Closes the listening socket, lets requests in progress finish for up to `grace`, then closes the remaining connections.
     pub async fn stop(self, grace: Duration) {
         // Nobody listening means every connection is gone already.
-        let _ = self.stop.send(true);
+        let _ = self.stop.send(());
         let mut task = self.task;
         if tokio::time::timeout(grace, &mut task).await.is_err() {
             task.abort();
@@ -322,13 +322,32 @@ pub fn start(incoming: impl Into<Incoming>, shared: ListenerShared) -> io::Resul
     for name in RequestName::ALWAYS_REPORTED.into_iter().filter(|name| shared.apis.serves_any_version(name.api_key())) {
         shared.requests.api(name);
     }
-    let (stop, stopping) = watch::channel(false);
-    let task = tokio::spawn(accept_loop(incoming, Arc::new(shared), stopping));
+    let (stop, stopping) = oneshot::channel();
+    let task = tokio::spawn(serve_until_stopped(incoming, Arc::new(shared), stopping));
     Ok(RunningListener { local_address, stop, task })
 }
 
-async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut stopping: watch::Receiver<bool>) {
+async fn serve_until_stopped(incoming: Incoming, shared: Arc<ListenerShared>, stopping: oneshot::Receiver<()>) {
     let mut connections = JoinSet::new();
+    let (announce_shutdown, shutdown) = watch::channel(false);
+    tokio::select! {
+        biased;
+        _ = stopping => {}
+        () = accept_loop(incoming, shared, &mut connections, shutdown) => {}
+    }
+    // The listening socket was dropped with the loop, so a client that reconnects at once is refused. If it could connect, its
+    // ApiVersions request would go unanswered, and librdkafka before 1.0 would then use Kafka 0.9's protocol for 20 minutes.
+    announce_shutdown.send_replace(true);
+    while connections.join_next().await.is_some() {}
+}
+
+/// Accepts connections until the future is dropped.
+async fn accept_loop(
+    mut incoming: Incoming,
+    shared: Arc<ListenerShared>,
+    connections: &mut JoinSet<()>,
+    shutdown: watch::Receiver<bool>,
+) {
     let metrics = shared.requests.listener(&shared.listener_name);
     let stop_accepting_for = |pause: Duration| {
         metrics.blocked_ns.add(pause.as_nanos() as u64);
@@ -337,7 +356,6 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
     loop {
         let accepted = tokio::select! {
             biased;
-            _ = stopping.wait_for(|stop| *stop) => break,
             Some(_) = connections.join_next() => continue,
             accepted = incoming.accept() => accepted,
         };
@@ -378,7 +396,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
         let listener_name = shared.listener_name.clone();
         let counted = metrics.connected();
         let connection = {
-            let (shared, shutdown, last_request_ms) = (shared.clone(), stopping.clone(), last_request_ms.clone());
+            let (shared, shutdown, last_request_ms) = (shared.clone(), shutdown.clone(), last_request_ms.clone());
             async move {
                 let (stream, principal) =
                     Connection::enter(stream, &shared, &counted.listener, shutdown.clone()).await?;
@@ -405,7 +423,6 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             shared.census.add_client(Client { last_request_ms, task });
         }
     }
-    while connections.join_next().await.is_some() {}
 }
 
 #[cfg(test)]

@@ -267,6 +267,39 @@ async fn clients_wait_until_the_node_knows_the_cluster() {
     listener.stop(Duration::from_secs(5)).await;
 }
 
+#[tokio::test]
+async fn a_stopping_listener_refuses_a_client_that_reconnects_and_still_answers_a_request_in_progress() {
+    const SLOW: ApiKey = ApiKey(30_001);
+    let rendezvous = Arc::new(tokio::sync::Barrier::new(2));
+    let handler_rendezvous = rendezvous.clone();
+    let mut apis = ApiTable::new();
+    apis.serve_private(SLOW, Operation::ClusterAction, move |_, _| {
+        let rendezvous = handler_rendezvous.clone();
+        async move {
+            rendezvous.wait().await;
+            rendezvous.wait().await;
+            Ok(Bytes::from_static(b"!"))
+        }
+    });
+    let listener = serve(apis, Arc::default()).await;
+    let address = listener.local_address;
+    let mut idle = TcpStream::connect(address).await.unwrap();
+    let mut busy = TcpStream::connect(address).await.unwrap();
+    busy.write_all(&request(SLOW.0, 0)).await.unwrap();
+    rendezvous.wait().await;
+
+    let stopping = tokio::spawn(listener.stop(Duration::from_secs(60)));
+    assert_eq!(idle.read(&mut [0]).await.unwrap(), 0);
+    let reconnected = TcpStream::connect(address).await;
+    assert_eq!(reconnected.unwrap_err().kind(), std::io::ErrorKind::ConnectionRefused);
+
+    rendezvous.wait().await;
+    let mut answer = Vec::new();
+    busy.read_to_end(&mut answer).await.unwrap();
+    assert_eq!(answer[8..], *b"!");
+    stopping.await.unwrap();
+}
+
 /// The buffers that a listener's connections have, doubled as Linux does, and its backlog.
 #[tokio::test]
 async fn sockets_have_the_buffers_that_the_keys_ask_for() {

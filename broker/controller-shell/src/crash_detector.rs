@@ -151,9 +151,10 @@ impl Watched {
         let (broker_id, until) = (self.node_id, Instant::now() + time_limit);
         let presumed_dead_ms = i64::try_from(time_limit.as_millis() * 2).unwrap_or(i64::MAX);
         while Instant::now() < until {
-            // The epoch first: a broker listens before it registers, so the refusal is not that of a later process.
+            // The epoch first: a broker listens before it is unfenced, so the refusal is not that of a later process.
             let known = controller.decide_membership(move |context, _| {
-                Decision::unchanged(context.image.cluster.brokers.get(&broker_id).map(|broker| broker.broker_epoch))
+                let unfenced = context.image.cluster.brokers.get(&broker_id).filter(|broker| !broker.fenced);
+                Decision::unchanged(unfenced.map(|broker| broker.broker_epoch))
             });
             let known = known.await;
             if !self.connect().await.is_err_and(|error| is_refusal(&error)) {

@@ -63,8 +63,27 @@ pub struct SocketOptions {
     pub backlog: u32,
 }
 
+/// A socket that has its address, and refuses connections until it listens.
+#[derive(Debug)]
+pub struct BoundSocket {
+    socket: TcpSocket,
+    backlog: u32,
+}
+
+impl BoundSocket {
+    /// Where it is bound; the port is known even if 0 was asked for.
+    pub fn local_address(&self) -> io::Result<SocketAddr> {
+        self.socket.local_addr()
+    }
+
+    /// From now on, clients can connect.
+    pub fn listen(self) -> io::Result<TcpListener> {
+        self.socket.listen(self.backlog)
+    }
+}
+
 /// Binds the first of the addresses that `host:port` stands for and can be bound. Accepted connections have the socket's buffers.
-pub async fn bind(address: &str, options: SocketOptions) -> io::Result<TcpListener> {
+pub async fn bind(address: &str, options: SocketOptions) -> io::Result<BoundSocket> {
     let mut last = io::Error::new(io::ErrorKind::AddrNotAvailable, "the host name resolves to no address");
     for address in tokio::net::lookup_host(address).await? {
         match bind_one(address, options) {
@@ -75,7 +94,7 @@ pub async fn bind(address: &str, options: SocketOptions) -> io::Result<TcpListen
     Err(last)
 }
 
-fn bind_one(address: SocketAddr, options: SocketOptions) -> io::Result<TcpListener> {
+fn bind_one(address: SocketAddr, options: SocketOptions) -> io::Result<BoundSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_reuseaddr(true)?;
     // Before listen: the window of a connection is agreed on as it is opened.
@@ -88,7 +107,7 @@ fn bind_one(address: SocketAddr, options: SocketOptions) -> io::Result<TcpListen
         tell_clamp("socket.receive.buffer.bytes", "rmem_max", asked, socket.recv_buffer_size()?);
     }
     socket.bind(address)?;
-    socket.listen(options.backlog)
+    Ok(BoundSocket { socket, backlog: options.backlog })
 }
 
 /// Linux doubles what is asked for, and cuts it at a bound of the machine without a word.

@@ -2,6 +2,7 @@
 
 use std::{fs::File, future::Future, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
 use kedge_net::connection::FrameBudget;
@@ -294,9 +295,8 @@ impl Node {
             // One more fetch could put this broker back into an ISR, where it would hold up writes with acks=all. Old Apache Kafka
             // controllers accept that even after the broker is gone.
             broker.services.replicas.stop_fetching();
-            for listener in broker.listeners {
-                listener.stop(LISTENER_GRACE).await;
-            }
+            // All at once, so that no listener still takes records that the followers can no longer fetch on another one.
+            join_all(broker.listeners.into_iter().map(|listener| listener.stop(LISTENER_GRACE))).await;
             broker.publisher.abort();
             broker.copy_writer.stop().await;
             broker.services.transactions.shutdown();

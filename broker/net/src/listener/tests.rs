@@ -305,7 +305,7 @@ async fn a_stopping_listener_refuses_a_client_that_reconnects_and_still_answers_
 async fn sockets_have_the_buffers_that_the_keys_ask_for() {
     // Below every machine's bound, so that nothing is cut.
     let options = SocketOptions { send_buffer_bytes: Some(40_000), receive_buffer_bytes: Some(30_000), backlog: 7 };
-    let socket = bind("127.0.0.1:0", options).await.unwrap();
+    let socket = bind("127.0.0.1:0", options).await.unwrap().listen().unwrap();
     let client = TcpStream::connect(socket.local_addr().unwrap());
     let (client, accepted) = tokio::join!(client, socket.accept());
     let (_client, (accepted, _)) = (client.unwrap(), accepted.unwrap());

@@ -1,11 +1,15 @@
 //! Binds a node's listeners, and serves requests on them. A role binds early, so that a port in use fails the startup at once.
+//!
+//! A broker listens only when it can serve, as Apache Kafka does. Until then, clients are refused and try another broker, and a readiness
+//! probe of the port fails.
 
-use std::time::Duration;
+use std::{io, net::SocketAddr, time::Duration};
 
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_net::{
+    connector::memory::MemoryNetwork,
     dispatch::ApiTable,
-    listener::{self, Incoming, ListenerShared, RunningListener},
+    listener::{self, BoundSocket, Incoming, ListenerShared, RunningListener},
 };
 
 use super::Common;
@@ -14,20 +18,50 @@ use crate::{descriptors::Descriptors, settings, startup_error::StartupError};
 /// How long requests in progress may take when a listener stops.
 pub(crate) const LISTENER_GRACE: Duration = Duration::from_secs(2);
 
+/// A listener's address before it takes connections.
+pub(crate) enum Bound {
+    Socket(BoundSocket),
+    Memory(MemoryNetwork, SocketAddr),
+}
+
+impl Bound {
+    pub(crate) fn local_address(&self) -> io::Result<SocketAddr> {
+        match self {
+            Bound::Socket(socket) => socket.local_address(),
+            Bound::Memory(_, address) => Ok(*address),
+        }
+    }
+
+    pub(crate) fn listen(self, listener: &ListenerConfig) -> Result<Incoming, StartupError> {
+        let incoming = match self {
+            Bound::Socket(socket) => socket.listen().map(Incoming::from),
+            Bound::Memory(network, address) => network.listen(address).map(Incoming::from),
+        };
+        incoming.map_err(|source| bind_error(listener, source))
+    }
+}
+
+fn bind_address(listener: &ListenerConfig) -> String {
+    match listener.host.is_empty() {
+        true => format!("0.0.0.0:{}", listener.port),
+        false => listener.address(),
+    }
+}
+
+fn bind_error(listener: &ListenerConfig, source: io::Error) -> StartupError {
+    StartupError::Bind { listener: listener.name.clone(), address: bind_address(listener), source }
+}
+
 pub(crate) async fn bind(
     listener: &ListenerConfig,
     config: &KafkaConfig,
     common: &Common,
-) -> Result<Incoming, StartupError> {
-    let address = match listener.host.is_empty() {
-        true => format!("0.0.0.0:{}", listener.port),
-        false => listener.address(),
-    };
-    let bound = match &common.environment.network {
-        Some((network, own)) => network.listen((*own, listener.port).into()).map(Incoming::from),
-        None => listener::bind(&address, settings::socket_options(config)).await.map(Incoming::from),
-    };
-    bound.map_err(|source| StartupError::Bind { listener: listener.name.clone(), address, source })
+) -> Result<Bound, StartupError> {
+    if let Some((network, own)) = &common.environment.network {
+        return Ok(Bound::Memory(network.clone(), (*own, listener.port).into()));
+    }
+    let socket = listener::bind(&bind_address(listener), settings::socket_options(config)).await;
+    socket.map(Bound::Socket).map_err(|source| bind_error(listener, source))
 }
 
 pub(crate) fn serve(
@@ -58,9 +92,5 @@ pub(crate) fn serve(
         // Client quotas do not apply to controllers. A request there is either internal, or was throttled by the forwarding broker.
         quotas: if is_controller { settings::quotas(config) } else { common.quotas.clone() },
     };
-    listener::start(socket, shared).map_err(|source| StartupError::Bind {
-        listener: listener.name.clone(),
-        address: format!("{}:{}", listener.host, listener.port),
-        source,
-    })
+    listener::start(socket, shared).map_err(|source| bind_error(listener, source))
 }

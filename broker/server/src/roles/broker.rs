@@ -21,7 +21,7 @@ use kedge_net::{
     blocking::elsewhere,
     connector::SharedConnector,
     dispatch::ApiTable,
-    listener::{Census, Incoming, RunningListener},
+    listener::{Census, RunningListener},
     node_api::NODE_API,
 };
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
@@ -46,7 +46,7 @@ use crate::{
     node::list_old_clients,
     node::{
         Common, Environment, description,
-        listeners::{bind, serve},
+        listeners::{Bound, bind, serve},
         log_dirs::{add_registered_directory_ids, directory_id},
     },
     quorum::new_metadata_log::{self, QuorumMatch},
@@ -150,7 +150,7 @@ pub(crate) async fn start(
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
         recovery::api::serve_on_broker(&mut apis, services.clone(), common.caught_up_at.clone());
         apis.hold_until(is_listed.clone(), [NODE_API]);
-        listeners.push(serve(socket, listener, apis, config, common)?);
+        listeners.push(serve(socket.listen(listener)?, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;
     let (stop, heartbeats) = stay_alive(&lifecycle);
@@ -316,7 +316,7 @@ pub(crate) async fn open_logs(config: &KafkaConfig, common: &Common) -> Result<L
 pub(crate) fn registration(
     config: &KafkaConfig,
     common: &Common,
-    sockets: &[(&ListenerConfig, Incoming)],
+    sockets: &[(&ListenerConfig, Bound)],
     logs: &LogManager,
 ) -> Registration {
     let listeners = config.advertised_listeners.iter().map(|advertised| {

@@ -114,7 +114,8 @@ pub(crate) async fn start(
         ConfigError::new("controller.listener.names", "the first name in this list is not defined in listeners")
     })?;
     voters::check_format(config)?;
-    let socket = bind(listener, config, common).await?;
+    // A controller listens at once, because another controller that is refused here assumes that this one is not running.
+    let socket = bind(listener, config, common).await?.listen(listener)?;
     let transport = Arc::new(RaftConnections::new(
         counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
         config.node_id,

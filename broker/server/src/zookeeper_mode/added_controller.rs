@@ -105,7 +105,7 @@ impl AddedController {
         let listener = listener_of(&config);
         self.directory.check_is_free()?;
         self.common.security.of_added_controller(&self.config, listener).await?;
-        bind(listener, &config, &self.common).await?;
+        bind(listener, &config, &self.common).await?.listen(listener)?;
         Ok(listener.clone())
     }
 

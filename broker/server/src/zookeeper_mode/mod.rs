@@ -580,7 +580,7 @@ pub(crate) async fn start(
         node.serve(&mut table, &listener.name);
         recovery::api::serve_on_broker(&mut table, services.clone(), common.caught_up_at.clone());
         table.hold_until(is_listed.clone(), SERVED_FIRST);
-        listeners.push(serve(socket, listener, table, config, common)?);
+        listeners.push(serve(socket.listen(listener)?, listener, table, config, common)?);
     }
     let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);

@@ -4,6 +4,7 @@ mod cluster;
 mod console_tools;
 mod directory_ids;
 mod formatted_again;
+mod listeners;
 mod recovery;
 
 use std::{

@@ -186,6 +186,18 @@ async fn a_new_follower_copies_no_damage_and_makes_the_leader_find_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_finds_a_damaged_offset_while_the_follower_that_waits_for_it_is_still_in_sync() {
+    let pair = pair().await;
+    let image = led_by(1, 1, &[1, 2], 1);
+    pair.learn(0, &image);
+    assert_eq!(pair.append(0, "value", 1).await, Ok(0));
+    flip(&log(&pair, 0), 0, IN_OFFSET);
+    pair.learn(1, &image);
+    until(|| !pair.brokers[0].link.transfers.lock().is_empty()).await;
+    assert_eq!(pair.brokers[0].link.transfers.lock()[0], Transfer { at: id(0), leader_epoch: 1, successors: vec![2] });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_coordinator_that_meets_damage_can_load_after_the_repair() {
     let pair = filled(pair().await).await;
     let intact = content(&log(&pair, 0));

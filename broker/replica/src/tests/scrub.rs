@@ -368,9 +368,11 @@ async fn a_bad_sector_that_a_reader_meets_is_repaired_and_its_directory_stays_on
     assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
 
     faults.set(&segments(&log(&pair, 0))[0], 0..u64::MAX);
-    let error = log(&pair, 0).offset_for_timestamp(0).unwrap_err();
-    assert_eq!(pair.brokers[0].manager.find(id(0)).unwrap().failed(&error), ErrorCode::KAFKA_STORAGE_ERROR);
-    until(|| log(&pair, 0).offset_for_timestamp(0).is_ok()).await;
+    let partition = pair.brokers[0].manager.find(id(0)).unwrap();
+    let list_offsets = || partition.log().offset_for_timestamp(0).map_err(|error| partition.failed(&error));
+    assert_eq!(list_offsets().unwrap_err(), ErrorCode::KAFKA_STORAGE_ERROR);
+    // The segment has just been scrubbed, so only a later request starts the next scrub.
+    until(|| list_offsets().is_ok()).await;
     assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS + 1));
 }
 

@@ -115,11 +115,13 @@ case "$library" in
     *) echo "no driver for $library" >&2; exit 2 ;;
 esac
 sum=$({ echo "$root"; declare -f "${build[0]}"; cat /dev/null "${inputs[@]}"; } | sha256sum)
-mkdir -p "$built"
+mkdir -p "$KEDGE_CACHE/clients"
 exec 3>&1 8>"$built.lock"
 flock 8
 if [ "$(cat "$built/sum" 2>/dev/null)" != "$sum" ]; then
-    rm -rf "$built" && mkdir "$built" && cd "$built"
+    rm -rf "$built"
+    mkdir "$built"
+    cd "$built"
     "${build[@]}" >&2
     echo "$sum" >sum
 fi

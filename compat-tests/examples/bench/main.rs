@@ -60,13 +60,13 @@ struct Arguments {
     /// A round counts if others have used no more than this share of the machine, in percent
     #[arg(long, value_name = "PERCENT", default_value_t = 5.0)]
     foreign: f64,
-    /// How much work is done, in percent: to try a case, or to see how its cost grows
+    /// How much work is done, from 1 to 1000 percent: to try a case, or to see how its cost grows
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
     size: u16,
     /// Saves every value to this file after each case
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Continues the run that --json has saved, with the cases that it lacks; the binaries and the machine must be the same
+    /// Continues the run that --json has saved, with the cases that it lacks; refuses if a binary, the machine, --scrub, --size or --foreign has changed
     #[arg(long, requires = "json")]
     resume: bool,
     /// Replaces the results in this page, and writes their chart beside it; this needs whole suites, and a committed source tree
@@ -142,12 +142,12 @@ fn initial_outcome(arguments: &Arguments) -> Result<Outcome, String> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(empty),
         Err(error) => return Err(format!("{}: {error}", file.display())),
     };
-    // The same binary may belong to a later commit, which has only changed the docs or repaired a case.
-    let now = Conditions { commit: saved.conditions.commit.clone(), ..empty.conditions };
-    if saved.conditions != now {
-        return Err(format!("cannot resume: the run began with {:?}, and now has {now:?}", saved.conditions));
+    match saved.conditions.first_difference(&empty.conditions) {
+        Some(difference) => {
+            Err(format!("cannot resume {}: {difference} has changed since the run began", file.display()))
+        }
+        None => Ok(saved),
     }
-    Ok(saved)
 }
 
 fn with_results(page: &Path, suite: Suite, markdown: &str) -> Result<String, String> {

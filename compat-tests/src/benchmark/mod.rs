@@ -186,6 +186,30 @@ pub struct Conditions {
     pub foreign_percent: f64,
 }
 
+impl Conditions {
+    /// Names a condition that differs. The commit may differ, because a later one can have the same binary.
+    pub fn first_difference(&self, other: &Conditions) -> Option<&'static str> {
+        let Conditions {
+            machine,
+            commit: _,
+            binary_sha256,
+            baseline_sha256,
+            scrub_mib_per_second,
+            size_percent,
+            foreign_percent,
+        } = self;
+        let comparisons = [
+            ("the machine", *machine == other.machine),
+            ("the Kedge binary", *binary_sha256 == other.binary_sha256),
+            ("the binary of --baseline", *baseline_sha256 == other.baseline_sha256),
+            ("--scrub", *scrub_mib_per_second == other.scrub_mib_per_second),
+            ("--size", *size_percent == other.size_percent),
+            ("--foreign", *foreign_percent == other.foreign_percent),
+        ];
+        comparisons.into_iter().find(|(_, is_same)| !is_same).map(|(name, _)| name)
+    }
+}
+
 /// A whole run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
@@ -241,6 +265,13 @@ mod tests {
         assert_eq!(lines[0].ratio(System::Apache3), Some(Spread { median: 5.0, lowest: 4.0, highest: 6.0 }));
         assert_eq!(lines[1].ratio(System::Apache3), Some(Spread { median: 8.0, lowest: 4.0, highest: 8.0 }));
         assert_eq!(lines[1].ratio(System::Apache4), None);
+    }
+
+    #[test]
+    fn a_run_may_be_resumed_on_another_commit_but_not_with_another_size() {
+        let saved = outcome().conditions;
+        assert_eq!(saved.first_difference(&Conditions { commit: None, ..saved.clone() }), None);
+        assert_eq!(saved.first_difference(&Conditions { size_percent: 6, ..saved.clone() }), Some("--size"));
     }
 
     #[test]

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
-/// The set-up of the tests without nextest, which none of these programs uses.
-const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests";
+/// The set-up of the tests without nextest, which none of these programs uses. Standard output is left to the program's results.
+const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; exec >&2; kedge_setup_tests";
 const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
 const BUILD_LOOP: &[&str] = &["build", "--release", "--package", "kedge-reference-loop"];
 const RUN_EXAMPLE: &[&str] =

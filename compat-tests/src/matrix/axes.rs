@@ -105,11 +105,11 @@ pub const CLIENTS: [Client; 24] = [
     client("kafkajs-2.2.4", &["lz4", "zstd"]),
 ];
 
-/// A fault of a client that shows when an old Apache Kafka shares a cluster with a newer broker.
+/// A fault of a client that shows while Apache Kafka brokers are replaced, and also in a cluster without Kedge.
 struct ClientFault {
-    client: &'static str,
-    /// The first release of Apache Kafka that does not trigger it.
-    peer_before: &'static str,
+    clients: &'static [&'static str],
+    /// The first release of Apache Kafka that does not trigger it, if there is one.
+    peer_before: Option<&'static str>,
     /// The phases, the start of the step's name, and the start of the failure message.
     symptoms: &'static [(&'static [Phase], &'static str, &'static str)],
     explanation: &'static str,
@@ -117,25 +117,55 @@ struct ClientFault {
 
 /// The phases in which the Apache Kafka broker runs.
 const MIXED: &[Phase] = &[Phase::Zookeeper, Phase::Back];
+/// The phases before which one broker is replaced while the admin clients are connected.
+const AFTER_A_RESTART: &[Phase] = &[Phase::Joining, Phase::Back, Phase::Final];
 const CONSUMER_STALLS: &str = "no read of every record in ";
+const PYTHON_DISCONNECTED: &str = "KafkaConnectionError('socket disconnected')";
 
-const CLIENT_FAULTS: [ClientFault; 2] = [
+const CLIENT_FAULTS: [ClientFault; 4] = [
     ClientFault {
-        client: "franz-go-1.0.0",
-        peer_before: "2.1",
+        clients: &["franz-go-1.0.0"],
+        peer_before: Some("2.1"),
         symptoms: &[
             // A client that has stalled does not recover when the old broker leaves.
             (&[Phase::Zookeeper, Phase::Joining, Phase::Dual, Phase::Back], STAYING_CONNECTED, CONSUMER_STALLS),
             (&[Phase::Back, Phase::Final], STAYING_CONNECTED, "no acknowledgement in "),
+            // In both steps, a member resumes from a committed offset that has a leader epoch.
             (MIXED, "resume", CONSUMER_STALLS),
+            (MIXED, GROUP_OF_TWO, "no partition for each member in "),
         ],
         explanation: "franz-go 1.0 stalls if only some brokers report leader epochs, also in a mixed cluster of Apache Kafka 1.1 and 3.9. Upgrade franz-go first",
     },
     ClientFault {
-        client: "kafka-python-2.0.2",
-        peer_before: "2.1",
-        symptoms: &[(MIXED, "acks=", "no answer in "), (MIXED, "consume", CONSUMER_STALLS)],
+        clients: &["kafka-python-2.0.2"],
+        peer_before: Some("2.1"),
+        symptoms: &[
+            (MIXED, "acks=", "no answer in "),
+            // The producer has used up its retries.
+            (MIXED, "acks=", PYTHON_DISCONNECTED),
+            (MIXED, "consume", CONSUMER_STALLS),
+        ],
         explanation: "kafka-python assumes that all brokers support the same API versions, so the old broker closes the connection. Set `api_version` to the old Kafka version first",
+    },
+    ClientFault {
+        clients: &["kafka-python-1.4.7", "kafka-python-2.0.2"],
+        peer_before: None,
+        symptoms: &[
+            (AFTER_A_RESTART, "admin groups", PYTHON_DISCONNECTED),
+            // This is the first call if the consumers have failed.
+            (&[Phase::Back], "admin create", PYTHON_DISCONNECTED),
+        ],
+        explanation: "This admin client fails its first call to a broker that was restarted, also with Apache Kafka. Repeat the call",
+    },
+    ClientFault {
+        clients: &["java-0.11.0.3", "java-1.1.1", "aiokafka-0.14.0"],
+        peer_before: None,
+        // The tour checks that Kedge is the controller in this phase, so the error comes from the Apache Kafka broker.
+        symptoms: &[
+            (&[Phase::Back], "admin create", "org.apache.kafka.common.errors.NotControllerException"),
+            (&[Phase::Back], "admin create", "NotControllerError"),
+        ],
+        explanation: "This admin client keeps asking the former controller, also with Apache Kafka. Create a new admin client",
     },
 ];
 
@@ -147,7 +177,8 @@ pub fn known_fault(client: &str, peer: Option<&str>, phase: Phase, difference: &
         let has_symptom = fault.symptoms.iter().any(|(phases, step_prefix, message_prefix)| {
             phases.contains(&phase) && step.starts_with(step_prefix) && message.starts_with(message_prefix)
         });
-        fault.client == client && !is_at_least(peer, fault.peer_before) && has_symptom
+        let is_triggered = fault.peer_before.is_none_or(|release| !is_at_least(peer, release));
+        fault.clients.contains(&client) && is_triggered && has_symptom
     };
     CLIENT_FAULTS.iter().find(explains).map(|fault| fault.explanation)
 }
@@ -255,7 +286,7 @@ impl Tour {
                 return self.cell(client, Some(phase), Outcome::Fails(difference.clone()));
             };
             if outcome == Outcome::Pass {
-                outcome = Outcome::Fails(format!("{difference}. {explanation}"));
+                outcome = Outcome::Fails(format!("{}. {explanation}", difference.trim_end_matches(['.', ':'])));
             }
         }
         self.cell(client, Some(phase), outcome)

@@ -114,7 +114,7 @@ fn commits(matrix: &Matrix) -> String {
     }
     let line = |(commit, tours): &(Option<&String>, String)| match commit {
         Some(commit) => format!("\n- Commit `{commit}`: {tours}"),
-        None => format!("\n- Earlier commits, with a new client for each admin call: {tours}"),
+        None => format!("\n- Unknown commit: {tours}"),
     };
     format!("The tours ran on different commits of Kedge:\n{}", groups.iter().map(line).collect::<String>())
 }

@@ -78,6 +78,19 @@ fn a_known_client_fault_explains_only_its_own_phase_step_and_symptom() {
 }
 
 #[test]
+fn not_controller_is_a_known_client_fault_only_where_an_apache_kafka_broker_can_have_sent_it() {
+    let is_unexplained = |client, peer, phase| {
+        let tour = Tour { peer, ..Tour::of_clients(|_| true) };
+        let difference = "admin create: org.apache.kafka.common.errors.NotControllerException:".to_owned();
+        tour.judge(client, phase, &[difference]).fails_unexplained()
+    };
+    assert!(!is_unexplained("java-1.1.1", Some("3.9.2"), Phase::Back));
+    assert!(is_unexplained("java-1.1.1", None, Phase::Back));
+    assert!(is_unexplained("java-1.1.1", Some("3.9.2"), Phase::Joining));
+    assert!(is_unexplained("java-2.0.0", Some("3.9.2"), Phase::Back));
+}
+
+#[test]
 fn a_tour_that_is_recorded_again_changes_only_its_own_results_and_commit() {
     let tours = tours(1);
     let mut whole = Matrix::new(1);

@@ -1,5 +1,6 @@
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.admin.AdminClient;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.Config;
@@ -13,7 +14,11 @@ final class Calls {
     private static AdminClient shared;
 
     static Object call(String[] order) throws Exception {
-        return call(client(), order);
+        try {
+            return call(client(), order);
+        } catch (ExecutionException failure) {
+            throw failure.getCause() instanceof Exception cause ? cause : failure;
+        }
     }
 
     private static synchronized AdminClient client() {

@@ -8,6 +8,7 @@ from typing import Any
 import aiokafka
 from aiokafka import admin
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
+from aiokafka.errors import for_code
 from kin import member_settings, producer_settings, topic_verbs
 from orders import BOOTSTRAP, RETENTION, Order, serve
 
@@ -46,7 +47,12 @@ def admin_client() -> Any:
 
 
 def call(name: str, *args: object) -> Any:
-    return asyncio.run_coroutine_threadsafe(getattr(admin_client(), name)(*args), ADMIN_LOOP).result()
+    response = asyncio.run_coroutine_threadsafe(getattr(admin_client(), name)(*args), ADMIN_LOOP).result()
+    # aiokafka returns a topic's error in the response, where the other libraries raise it.
+    for _topic, error_code, *_message in getattr(response, "topic_errors", []):
+        if error_code:
+            raise for_code(error_code)()
+    return response
 
 
 def alter(_: Order, topic: str) -> None:

@@ -227,6 +227,7 @@ impl Walk<'_> {
             subject.cluster.brokers[0].stop();
             apache.restart();
             all_in_sync(&witness);
+            wait_for_controller(subject.cluster.zookeeper.as_ref().unwrap(), 2);
         }
         self.visit(guests, Phase::Back);
         if let Some(apache) = &mut returning {

@@ -12,8 +12,10 @@ impl PartitionLog {
         let disruptions = source.disruptions();
         let epochs = source.epochs.read().cache.clone();
         self.cut_to(source, &epochs)?;
-        let mut slice = source.read(self.log_end_offset(), max_bytes, i64::MAX, true)?;
-        let records = slice.check(SliceCheck::Everything).and_then(|()| slice.read_bytes());
+        let records = source.read(self.log_end_offset(), max_bytes, i64::MAX, true).and_then(|mut slice| {
+            slice.check(SliceCheck::Everything)?;
+            slice.read_bytes()
+        });
         if source.disruptions() != disruptions {
             // Other records may lie there now.
             return Ok(0);

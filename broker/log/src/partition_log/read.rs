@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::BatchIter;
+use kedge_protocol::batch::{BatchError, BatchIter};
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
@@ -42,8 +42,6 @@ pub struct FetchSlice {
     readable_end: u64,
     /// The next segment's base offset, or the log end offset.
     offset_limit: i64,
-    /// The batch at the fetch offset claims to end at or after that limit.
-    is_misplaced: bool,
 }
 
 impl FetchSlice {
@@ -61,6 +59,12 @@ impl FetchSlice {
         // A truncation may have taken the end of the range since.
         buffer.truncate(read);
         Ok(Bytes::from(buffer))
+    }
+
+    /// The error for a batch that cannot have this offset where it is stored.
+    fn misplaced_batch(&self, position: u64, base_offset: i64) -> LogError {
+        let source = BatchError::InvalidField { field: "baseOffset", value: base_offset };
+        LogError::Corrupt { path: self.path.clone(), position, source }
     }
 }
 
@@ -98,7 +102,7 @@ impl PartitionLog {
     ///
     /// With `min_one_batch` the first batch is whole even if it is larger than `max_bytes`. A slice never crosses segments.
     /// [`LogError::OffsetOutOfRange`] below the log start or above the log end. A slice ends before known damage, and a read at
-    /// the damage gives [`LogError::KnownDamage`].
+    /// the damage gives [`LogError::KnownDamage`]. A first batch whose offsets lie outside its segment gives [`LogError::Corrupt`].
     pub fn read(
         &self,
         start_offset: i64,
@@ -136,7 +140,6 @@ impl PartitionLog {
             path: PathBuf::new(),
             readable_end: 0,
             offset_limit: log_end_offset,
-            is_misplaced: false,
         };
         let bound_offset = upper_bound_offset.min(log_end_offset);
         if start_offset >= bound_offset {
@@ -164,7 +167,10 @@ impl PartitionLog {
             slice.position = first.position;
             slice.path = segment.log.path();
             slice.offset_limit = next_base_offset.min(log_end_offset);
-            slice.is_misplaced = first.header.last_offset() >= slice.offset_limit;
+            // Such a batch lies beyond every reader's bound, so each would wait for it forever.
+            if first.header.last_offset() >= slice.offset_limit {
+                return Err(slice.misplaced_batch(first.position, first.header.base_offset));
+            }
             if first.header.last_offset() >= bound_offset {
                 break;
             }

@@ -185,8 +185,7 @@ impl Partition {
             LogError::KnownDamage { .. } if reader == Reader::Debugger => ErrorCode::CORRUPT_MESSAGE,
             error => self.read_failed(&error, code),
         })?;
-        let makes_no_progress = slice.is_empty() && fetch.fetch_offset < slice.log_end_offset;
-        if let Some(check) = check_for(reader, leader, makes_no_progress) {
+        if let Some(check) = check_for(reader, leader) {
             run_checks(slice.size_bytes, || self.check_slice(&mut slice, reader, check, code))?;
         }
         read.available_bytes = slice.size_bytes;
@@ -316,7 +315,7 @@ pub(crate) fn run_checks<R>(size_bytes: usize, checks: impl FnOnce() -> R) -> R 
 
 /// What has to be checked before a broker gets the records. An in-sync follower reads what has just been written. A consumer's records are
 /// checked when its fetch completes.
-fn check_for(reader: Reader, leader: Option<&LeaderState>, makes_no_progress: bool) -> Option<SliceCheck> {
+fn check_for(reader: Reader, leader: Option<&LeaderState>) -> Option<SliceCheck> {
     match (reader, leader) {
         (Reader::Debugger, _) => Some(SliceCheck::Everything),
         // It may have rejected a CRC, which it cannot tell the leader.
@@ -327,8 +326,6 @@ fn check_for(reader: Reader, leader: Option<&LeaderState>, makes_no_progress: bo
         (Reader::Follower { broker_id, .. }, Some(leader)) if !leader.isr().contains(&broker_id) => {
             Some(SliceCheck::Headers)
         }
-        // A damaged offset can hide the next batch. The check of an empty slice reports that, and reads nothing.
-        (Reader::Follower { .. }, _) if makes_no_progress => Some(SliceCheck::Headers),
         _ => None,
     }
 }

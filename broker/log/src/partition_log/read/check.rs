@@ -52,11 +52,6 @@ impl FetchSlice {
         has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
         intact_end: &mut u64,
     ) -> Result<()> {
-        let corrupt = |position, source| LogError::Corrupt { path: self.path.clone(), position, source };
-        let misplaced = |position, value| corrupt(position, BatchError::InvalidField { field: "baseOffset", value });
-        if self.is_misplaced {
-            return Err(misplaced(self.position, self.offset_limit));
-        }
         let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
         if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
@@ -70,7 +65,7 @@ impl FetchSlice {
         while let Some((position, header)) = scanner.next()? {
             if header.base_offset < previous.map_or(self.segment_base_offset, |it| it.header.next_offset()) {
                 *intact_end = previous.map_or(position, |it| it.position);
-                return Err(misplaced(position, header.base_offset));
+                return Err(self.misplaced_batch(position, header.base_offset));
             }
             // After a damaged length, random bytes can pass for the header of an old message.
             if let Some(previous) = previous.filter(|it| it.header.magic != header.magic) {
@@ -82,11 +77,12 @@ impl FetchSlice {
                 break;
             }
             if header.last_offset() >= self.offset_limit {
-                return Err(misplaced(position, header.base_offset));
+                return Err(self.misplaced_batch(position, header.base_offset));
             }
             if has_wrong_epoch(&header) {
                 let value = i64::from(header.partition_leader_epoch);
-                return Err(corrupt(position, BatchError::InvalidField { field: "partitionLeaderEpoch", value }));
+                let source = BatchError::InvalidField { field: "partitionLeaderEpoch", value };
+                return Err(LogError::Corrupt { path: self.path.clone(), position, source });
             }
             if check == SliceCheck::Everything {
                 scanner.check_crc(position, header)?;

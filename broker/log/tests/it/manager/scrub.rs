@@ -481,6 +481,16 @@ fn a_checked_read_stops_before_a_damaged_offset() {
 }
 
 #[test]
+fn a_read_fails_at_a_batch_whose_damaged_offset_is_beyond_the_log_end() {
+    let bench = written();
+    let replica = start(&bench);
+    let base_offset = replica.log.segment_base_offsets()[1];
+    change(&files(&bench, "log")[1], |bytes| bytes[2] ^= 1);
+    let error = replica.log.read(base_offset, 1 << 20, i64::MAX, true).err().unwrap();
+    assert_eq!(error.corrupt_segment(), Some(base_offset));
+}
+
+#[test]
 fn a_checked_read_neither_returns_nor_skips_a_batch_with_a_flipped_bit_outside_its_crc() {
     let (bench, other) = (written(), written());
     let (replica, source) = (start(&bench), start(&other));

@@ -84,6 +84,7 @@ enum Role {
         leader_epoch: i32,
         /// By a reassignment that is under way.
         is_added: bool,
+        is_in_isr: bool,
         catch_up: CatchUp,
     },
 }

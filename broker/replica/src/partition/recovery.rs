@@ -67,9 +67,7 @@ impl Partition {
                 self.become_leader(&mut state, &image);
             }
             Role::Candidate(_) => self.report_own_end(&mut state, log.log_end_offset()),
-            &Role::Follower { leader, leader_epoch, is_added, .. } if leader >= 0 => {
-                self.begin_to_fetch(fetchers, leader, leader_epoch, is_added);
-            }
+            Role::Follower { leader, .. } if *leader >= 0 => self.begin_to_fetch(&state.role, fetchers),
             _ => {}
         }
         self.finish_role_change(state);

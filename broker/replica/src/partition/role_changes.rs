@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use kedge_metadata_state::{BrokerId, image::PartitionImage};
+use kedge_metadata_state::image::PartitionImage;
 use parking_lot::RwLockWriteGuard;
 use tracing::{error, info, warn};
 
@@ -48,10 +48,11 @@ impl Partition {
                 candidate.update(image);
                 return RoleChange::Unchanged;
             }
-            Role::Follower { leader, leader_epoch, is_added, .. }
+            Role::Follower { leader, leader_epoch, is_added, is_in_isr, .. }
                 if image.leader_epoch == *leader_epoch && image.acting_leader() == *leader =>
             {
                 *is_added = image.adding_replicas.contains(&self.context.broker_id);
+                *is_in_isr = image.isr.contains(&self.context.broker_id);
                 return RoleChange::Unchanged;
             }
             _ if leads => self.take_election(&mut state, image, fetchers),
@@ -109,12 +110,15 @@ impl Partition {
         fetchers: &dyn FetcherMoves,
     ) -> RoleChange {
         let own_id = self.context.broker_id;
-        let is_added = image.adding_replicas.contains(&own_id);
         let leader = image.acting_leader();
-        self.end_term(
-            state,
-            Role::Follower { leader, leader_epoch: image.leader_epoch, is_added, catch_up: CatchUp::default() },
-        );
+        let role = Role::Follower {
+            leader,
+            leader_epoch: image.leader_epoch,
+            is_added: image.adding_replicas.contains(&own_id),
+            is_in_isr: image.isr.contains(&own_id),
+            catch_up: CatchUp::default(),
+        };
+        self.end_term(state, role);
         if !image.can_change() {
             fetchers.unfollow(self.id);
             error!(
@@ -129,7 +133,7 @@ impl Partition {
             let problem = "cannot become follower since the new leader -1 is unavailable";
             info!(partition = self.name(), leader_epoch = image.leader_epoch, "{problem}: the partition has no leader");
         } else {
-            self.begin_to_fetch(fetchers, image.leader, image.leader_epoch, is_added && !image.isr.contains(&own_id));
+            self.begin_to_fetch(&state.role, fetchers);
             info!(
                 partition = self.name(),
                 leader = image.leader,
@@ -142,16 +146,12 @@ impl Partition {
     }
 
     /// A log that is being recovered gets here again when that has ended.
-    pub(super) fn begin_to_fetch(
-        self: &Arc<Self>,
-        fetchers: &dyn FetcherMoves,
-        leader: BrokerId,
-        leader_epoch: i32,
-        is_added: bool,
-    ) {
+    pub(super) fn begin_to_fetch(self: &Arc<Self>, role: &Role, fetchers: &dyn FetcherMoves) {
+        let &Role::Follower { leader, leader_epoch, is_added, is_in_isr, .. } = role else { return };
         if !self.log().is_recovering() {
             self.forget_uncommitted_without_epochs();
-            fetchers.follow(self, leader, leader_epoch, is_added);
+            // The fetcher for added replicas pauses, which would delay `acks=all` for a member of the ISR.
+            fetchers.follow(self, leader, leader_epoch, is_added && !is_in_isr);
         }
     }
 

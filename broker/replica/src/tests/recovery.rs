@@ -99,3 +99,15 @@ async fn a_follower_does_not_give_up_while_the_partition_has_no_leader() {
     broker.learn([led_by(2, 3, &[2], 3)]);
     until(|| broker.log_end_offset() == 7).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovered_replica_uses_the_fetcher_for_added_replicas_only_outside_the_isr() {
+    for (isr, added_count) in [(&[2][..], 1), (&[2, 1], 0)] {
+        let broker = restarted(1, &[7], 1).with_cluster([0; 3]);
+        broker.manager.start_background();
+        let adding = PartitionRecord { adding_replicas: vec![1], ..state(id(0), 2, 3, isr, 3) };
+        broker.learn([registered(2, 12, 0, true), with_replicas(&[1, 2], adding)]);
+        until(|| broker.manager.fetchers.followed_count().0 == 1).await;
+        assert_eq!(broker.manager.fetchers.followed_count(), (1, added_count), "{isr:?}");
+    }
+}

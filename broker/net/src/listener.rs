@@ -281,7 +281,7 @@ pub struct RunningListener {
 impl RunningListener {
     /// Closes the listening socket, lets requests in progress finish for up to `grace`, then closes the remaining connections.
     pub async fn stop(self, grace: Duration) {
-        // Nobody listening means every connection is gone already.
+        // The send fails only if the task has ended, and then its connections are closed too.
         let _ = self.stop.send(());
         let mut task = self.task;
         if tokio::time::timeout(grace, &mut task).await.is_err() {
@@ -312,8 +312,7 @@ impl From<MemoryListener> for Incoming {
 }
 
 impl Incoming {
-    /// Where it listens.
-    pub fn local_address(&self) -> io::Result<SocketAddr> {
+    fn local_address(&self) -> io::Result<SocketAddr> {
         match self {
             Incoming::Plain(socket) => socket.local_addr(),
             Incoming::Memory(listener) => Ok(listener.local_address()),

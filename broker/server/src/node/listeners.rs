@@ -64,6 +64,18 @@ pub(crate) async fn bind(
     socket.map(Bound::Socket).map_err(|source| bind_error(listener, source))
 }
 
+/// Binds all listeners of the broker role.
+pub(crate) async fn bind_broker_listeners<'a>(
+    config: &'a KafkaConfig,
+    common: &Common,
+) -> Result<Vec<(&'a ListenerConfig, Bound)>, StartupError> {
+    let mut sockets = Vec::new();
+    for listener in settings::broker_listeners(config) {
+        sockets.push((listener, bind(listener, config, common).await?));
+    }
+    Ok(sockets)
+}
+
 pub(crate) fn serve(
     socket: Incoming,
     listener: &ListenerConfig,

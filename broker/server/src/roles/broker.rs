@@ -46,7 +46,7 @@ use crate::{
     node::list_old_clients,
     node::{
         Common, Environment, description,
-        listeners::{Bound, bind, serve},
+        listeners::{Bound, bind_broker_listeners, serve},
         log_dirs::{add_registered_directory_ids, directory_id},
     },
     quorum::new_metadata_log::{self, QuorumMatch},
@@ -121,10 +121,7 @@ pub(crate) async fn start(
         image: Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST))),
         stamp: SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: -1 },
     }));
-    let mut sockets = Vec::new();
-    for listener in settings::broker_listeners(config) {
-        sockets.push((listener, bind(listener, config, common).await?));
-    }
+    let sockets = bind_broker_listeners(config, common).await?;
     let services = services(config, cluster_id, common, Arc::new(logs), image, link);
     let (is_loaded, mut loaded) = watch::channel(false);
     let membership = SharedMembership::new(Membership::in_kraft_mode(config.node_id, common.incarnation_id));

@@ -95,7 +95,7 @@ use crate::{
     },
     node::{
         Common,
-        listeners::{bind, serve},
+        listeners::{bind_broker_listeners, serve},
     },
     peers::{Peers, Predecessor},
     quorum::voters::KnownControllers,
@@ -515,10 +515,7 @@ pub(crate) async fn start(
 ) -> Result<(RunningBroker, ZooKeeperParts, CurrentController), StartupError> {
     let mut found = Found::gather(config, common).await?;
     let embedded = common.controller_threads.adopt(async { found.rule(config, common) }).await;
-    let mut sockets = Vec::new();
-    for listener in settings::broker_listeners(config) {
-        sockets.push((listener, bind(listener, config, common).await?));
-    }
+    let sockets = bind_broker_listeners(config, common).await?;
     let declared = registration(config, common, &sockets, &found.logs);
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);

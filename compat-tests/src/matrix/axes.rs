@@ -121,8 +121,10 @@ const MIXED: &[Phase] = &[Phase::Zookeeper, Phase::Back];
 const AFTER_A_RESTART: &[Phase] = &[Phase::Joining, Phase::Back, Phase::Final];
 const CONSUMER_STALLS: &str = "no read of every record in ";
 const PYTHON_DISCONNECTED: &str = "KafkaConnectionError('socket disconnected')";
+const PYTHON_FIRST_CALL_FAILS: &str =
+    "This admin client fails its first call to a broker that was restarted, also with Apache Kafka. Repeat the call";
 
-const CLIENT_FAULTS: [ClientFault; 4] = [
+const CLIENT_FAULTS: [ClientFault; 5] = [
     ClientFault {
         clients: &["franz-go-1.0.0"],
         peer_before: Some("2.1"),
@@ -148,14 +150,17 @@ const CLIENT_FAULTS: [ClientFault; 4] = [
         explanation: "kafka-python assumes that all brokers support the same API versions, so the old broker closes the connection. Set `api_version` to the old Kafka version first",
     },
     ClientFault {
-        clients: &["kafka-python-1.4.7", "kafka-python-2.0.2"],
+        clients: &["kafka-python-1.4.7"],
         peer_before: None,
-        symptoms: &[
-            (AFTER_A_RESTART, "admin groups", PYTHON_DISCONNECTED),
-            // This is the first call if the consumers have failed.
-            (&[Phase::Back], "admin create", PYTHON_DISCONNECTED),
-        ],
-        explanation: "This admin client fails its first call to a broker that was restarted, also with Apache Kafka. Repeat the call",
+        symptoms: &[(AFTER_A_RESTART, "admin groups", PYTHON_DISCONNECTED)],
+        explanation: PYTHON_FIRST_CALL_FAILS,
+    },
+    ClientFault {
+        clients: &["kafka-python-2.0.2"],
+        peer_before: None,
+        // This is the first call if the consumers have failed.
+        symptoms: &[(&[Phase::Back], "admin create", PYTHON_DISCONNECTED)],
+        explanation: PYTHON_FIRST_CALL_FAILS,
     },
     ClientFault {
         clients: &["java-0.11.0.3", "java-1.1.1", "aiokafka-0.14.0"],

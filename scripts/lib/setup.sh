@@ -146,7 +146,7 @@ setup_guest() {
     if [ -d "$guest" ]; then return 0; fi
 
     setup_say "fetching a kernel that has TLS: $package"
-    rm -rf "$guest.new" && mkdir "$guest.new"
+    rm -rf "$guest.new" && mkdir "$guest.new" || return
     setup_logged "$KEDGE_CACHE/guest.log" env -C "$guest.new" apt-get download "$package" \
         || { setup_fail "$package cannot be fetched (log: $KEDGE_CACHE/guest.log)"; return; }
     dpkg-deb --extract "$guest.new"/*.deb "$guest.new" && rm "$guest.new"/*.deb && mv "$guest.new" "$guest"
@@ -158,7 +158,7 @@ setup_prometheus() {
     if [ -z "${KEDGE_LONG:-}" ] || [ -d "$target" ]; then return 0; fi
 
     setup_say "fetching Prometheus"
-    rm -rf "$target.new" && mkdir "$target.new"
+    rm -rf "$target.new" && mkdir "$target.new" || return
     setup_logged "$KEDGE_CACHE/prometheus.log" env -C "$target.new" apt-get download prometheus \
         || { setup_fail "Prometheus cannot be fetched (log: $KEDGE_CACHE/prometheus.log)"; return; }
     dpkg-deb --extract "$target.new"/*.deb "$target.new" && rm "$target.new"/*.deb && mv "$target.new" "$target"
@@ -211,7 +211,8 @@ setup_last_release() (
     if grep -qsx "$KEDGE_LAST_RELEASE" "$target/commit"; then exit 0; fi
 
     setup_say "building Kedge $KEDGE_LAST_RELEASE, which takes a few minutes"
-    rm -rf "$target" && mkdir -p "$target/source"
+    rm -rf "$target"
+    mkdir -p "$target/source"
     git -C "$KEDGE_PARTS_DIR/../.." archive "$KEDGE_LAST_RELEASE" | tar -x -C "$target/source" \
         || { setup_fail "commit $KEDGE_LAST_RELEASE is not in this clone: run git fetch --unshallow"; exit; }
     # Without optimization, which the small load of a chaos run does not need.

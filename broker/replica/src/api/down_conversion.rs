@@ -1,7 +1,7 @@
 //! Records for consumers of before Kafka 0.11 (Fetch v0–3): read into memory, and written anew in the format that they know.
 
 use bytes::Bytes;
-use kedge_log::FetchSlice;
+use kedge_log::{FetchSlice, SliceCheck};
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchError, BatchIter, down_convert},
@@ -9,7 +9,7 @@ use kedge_protocol::{
 };
 use tracing::error;
 
-use crate::{Partition, PartitionFetch};
+use crate::{Partition, PartitionFetch, Reader};
 
 /// What is read for one response, beyond its first batch.
 pub(super) const RESPONSE_BYTES_MAX: usize = 8 << 20;
@@ -41,7 +41,7 @@ pub(super) fn convert(
     fetch: &PartitionFetch,
     magic: i8,
 ) -> Result<Bytes, ErrorCode> {
-    let failed = |error| partition.failed(&error);
+    let failed = |error| partition.read_failed(&error, ErrorCode::KAFKA_STORAGE_ERROR);
     let (mut bytes, mut out) = (slice.read_bytes().map_err(failed)?, Vec::with_capacity(slice.size_bytes));
     let max_bytes = fetch.max_bytes.min(2 * slice.size_bytes);
     loop {
@@ -72,7 +72,9 @@ pub(super) fn convert(
             }
         }
         let Some(next_offset) = next_offset.filter(|_| out.is_empty()) else { return Ok(out.into()) };
-        let more = partition.log().read(next_offset, slice.size_bytes, end_offset, true);
-        bytes = more.and_then(|slice| slice.read_bytes()).map_err(failed)?;
+        let mut more = partition.log().read(next_offset, slice.size_bytes, end_offset, true).map_err(failed)?;
+        let reader = Reader::Consumer { read_committed: false };
+        partition.check_slice(&mut more, reader, SliceCheck::Everything, ErrorCode::KAFKA_STORAGE_ERROR)?;
+        bytes = more.read_bytes().map_err(failed)?;
     }
 }

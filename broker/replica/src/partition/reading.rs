@@ -252,7 +252,7 @@ impl Partition {
     }
 
     /// As [`Partition::failed`], but damage that no scrub has marked gives `code`.
-    fn read_failed(&self, error: &LogError, code: ErrorCode) -> ErrorCode {
+    pub(crate) fn read_failed(&self, error: &LogError, code: ErrorCode) -> ErrorCode {
         if error.corrupt_segment().is_none() {
             return self.failed(error);
         }

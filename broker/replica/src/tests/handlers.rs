@@ -7,7 +7,7 @@ use kedge_net::{
 };
 use kedge_protocol::{
     ApiKey,
-    batch::{Compression, ControlType},
+    batch::{BatchIter, Compression, ControlType},
     messages::{
         FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest,
         fetch_request::{FetchPartition, FetchTopic},
@@ -18,7 +18,10 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use super::*;
+use super::{
+    scrub::{IN_OFFSET, flip},
+    *,
+};
 use crate::{
     AppendOrigin, ImageCell, Published, SourceStamp,
     api::{fetch, list_offsets, offset_for_leader_epoch},
@@ -546,6 +549,38 @@ async fn an_old_consumer_is_refused_a_log_in_zstd_wherever_that_was_set() {
         topics(&fixture.fetch(version, named(TOPIC_NAME, &[0]), |_| ()).await)[0].partitions[0].error_code
     };
     assert_eq!([code(9).await, code(10).await], [ErrorCode::UNSUPPORTED_COMPRESSION_TYPE.0, 0]);
+}
+
+#[tokio::test]
+async fn an_old_consumer_gets_no_damaged_offset_from_behind_transaction_markers() {
+    // The records at offsets 5 and 6 follow two markers, which fill the first read.
+    for (damaged_offset, code, offsets) in [(5, ErrorCode::NOT_LEADER_OR_FOLLOWER, &[][..]), (6, ErrorCode::NONE, &[5])]
+    {
+        let fixture = fixture().await;
+        let manager = &fixture.broker.manager;
+        let mut markers_bytes = 0;
+        for producer_id in [7, 8] {
+            let mut marker = BatchBuilder::new(0).producer(producer_id, 0, -1).transactional().control();
+            marker.append_transaction_marker(1, ControlType::Commit, 0);
+            let marker = marker.build();
+            markers_bytes += marker.len() as i32;
+            manager.append(id(0), marker, -1, AppendOrigin::Coordinator, Duration::ZERO).await.unwrap();
+        }
+        for value in ["d", "e"] {
+            manager.append(id(0), batch(&[value]), -1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
+        }
+        flip(&manager.find(id(0)).unwrap().log(), damaged_offset, IN_OFFSET);
+
+        let at_the_markers = |request: &mut FetchRequest| {
+            let partition = &mut request.topics[0].partitions[0];
+            (partition.fetch_offset, partition.partition_max_bytes) = (3, markers_bytes);
+        };
+        let response = fixture.fetch(3, named(TOPIC_NAME, &[0]), at_the_markers).await;
+        assert_eq!(codes(&response), [code.0]);
+        let Some(Records::Bytes(records)) = &topics(&response)[0].partitions[0].records else { panic!("no records") };
+        let served = BatchIter::of_any_format(records).map(|batch| batch.unwrap().header.base_offset);
+        assert_eq!(Vec::from_iter(served), offsets);
+    }
 }
 
 #[tokio::test]

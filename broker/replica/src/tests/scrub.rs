@@ -63,7 +63,7 @@ pub(super) fn flip(log: &PartitionLog, offset: i64, byte: usize) {
 
 pub(super) const IN_VALUE: usize = 68;
 /// Adds 256 to the offset.
-const IN_OFFSET: usize = 6;
+pub(super) const IN_OFFSET: usize = 6;
 const IN_LEADER_EPOCH: usize = 14;
 
 fn ask(pair: &Pair, index: usize, action: Action) -> ReplicaStatus {

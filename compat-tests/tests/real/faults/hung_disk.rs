@@ -101,10 +101,15 @@ fn a_hung_disk_stops_only_its_own_partitions_and_then_goes_offline() {
 fn a_shutdown_that_hangs_ends() {
     let site = TestSite::new("hung_shutdown").unwrap();
     let config = KafkaConfig::kraft_combined(&site, 1).unwrap().with("kedge.log.dir.io.timeout.ms", 2_000);
-    let (config, second) = with_two_log_dirs(config.with("replica.high.watermark.checkpoint.interval.ms", 600_000));
+    let (config, second) = with_two_log_dirs(config);
+    let config = config.with("replica.high.watermark.checkpoint.interval.ms", 600_000);
     let Some(disk) = disk_at_or_skip(&site, &config, &second) else { return };
     let mut node = Kedge::start(&site, config);
     create_in_sync(&node.bootstrap(), TOPIC, (4, 1), &[]);
+    // The metadata lists a partition before its log has been created.
+    for partition in 0..4 {
+        node.process.wait_for_log_line(&["this broker leads", &format!("{TOPIC}-{partition} ")], SOON).unwrap();
+    }
     let freeze = disk.freeze().unwrap();
     node.process.interrupt();
     node.process.wait_for_log_line(&["the shutdown is stuck in a log directory"], SOON).unwrap();

@@ -41,8 +41,8 @@ pub(super) fn convert(
     fetch: &PartitionFetch,
     magic: i8,
 ) -> Result<Bytes, ErrorCode> {
-    let failed = |error| partition.read_failed(&error, ErrorCode::KAFKA_STORAGE_ERROR);
-    let (mut bytes, mut out) = (slice.read_bytes().map_err(failed)?, Vec::with_capacity(slice.size_bytes));
+    let mut bytes = read_checked(partition, slice.clone())?;
+    let mut out = Vec::with_capacity(slice.size_bytes);
     let max_bytes = fetch.max_bytes.min(2 * slice.size_bytes);
     loop {
         let mut next_offset = None;
@@ -72,9 +72,16 @@ pub(super) fn convert(
             }
         }
         let Some(next_offset) = next_offset.filter(|_| out.is_empty()) else { return Ok(out.into()) };
-        let mut more = partition.log().read(next_offset, slice.size_bytes, end_offset, true).map_err(failed)?;
-        let reader = Reader::Consumer { read_committed: false };
-        partition.check_slice(&mut more, reader, SliceCheck::Everything, ErrorCode::KAFKA_STORAGE_ERROR)?;
-        bytes = more.read_bytes().map_err(failed)?;
+        let more = partition.log().read(next_offset, slice.size_bytes, end_offset, true);
+        let more = more.map_err(|error| partition.read_failed(&error, ErrorCode::KAFKA_STORAGE_ERROR))?;
+        bytes = read_checked(partition, more)?;
     }
+}
+
+/// The batches of `slice` before the first damaged one. The consumer cannot find damage itself, because conversion writes new CRCs and
+/// omits every batch that looks like a marker.
+fn read_checked(partition: &Partition, mut slice: FetchSlice) -> Result<Bytes, ErrorCode> {
+    let reader = Reader::Consumer { read_committed: false };
+    partition.check_slice(&mut slice, reader, SliceCheck::Everything, ErrorCode::KAFKA_STORAGE_ERROR)?;
+    slice.read_bytes().map_err(|error| partition.read_failed(&error, ErrorCode::KAFKA_STORAGE_ERROR))
 }

@@ -19,7 +19,7 @@ use kedge_protocol::{
 };
 
 use super::{
-    scrub::{IN_OFFSET, flip},
+    scrub::{IN_OFFSET, flip, flip_bits},
     *,
 };
 use crate::{
@@ -580,6 +580,25 @@ async fn an_old_consumer_gets_no_damaged_offset_from_behind_transaction_markers(
         let Some(Records::Bytes(records)) = &topics(&response)[0].partitions[0].records else { panic!("no records") };
         let served = BatchIter::of_any_format(records).map(|batch| batch.unwrap().header.base_offset);
         assert_eq!(Vec::from_iter(served), offsets);
+    }
+}
+
+#[tokio::test]
+async fn an_old_consumer_does_not_skip_records_that_damage_made_look_like_a_marker() {
+    const IN_ATTRIBUTES: usize = 22;
+    const CONTROL_BIT: u8 = 0x20;
+
+    for (damaged_offset, code, offsets) in [(0, ErrorCode::NOT_LEADER_OR_FOLLOWER, &[][..]), (1, ErrorCode::NONE, &[0])]
+    {
+        let fixture = fixture().await;
+        let partition = fixture.broker.manager.find(id(0)).unwrap();
+        flip_bits(&partition.log(), damaged_offset, IN_ATTRIBUTES, CONTROL_BIT);
+
+        let response = fixture.fetch(3, named(TOPIC_NAME, &[0]), |_| {}).await;
+        let Some(Records::Bytes(records)) = &topics(&response)[0].partitions[0].records else { panic!("no records") };
+        let served = BatchIter::of_any_format(records).map(|batch| batch.unwrap().header.base_offset);
+        assert_eq!(Vec::from_iter(served), offsets);
+        assert_eq!(codes(&response), [code.0]);
     }
 }
 

@@ -47,6 +47,10 @@ pub(super) fn content(log: &PartitionLog) -> Vec<u8> {
 
 /// Flips a bit in one byte of the batch with this offset.
 pub(super) fn flip(log: &PartitionLog, offset: i64, byte: usize) {
+    flip_bits(log, offset, byte, 1);
+}
+
+pub(super) fn flip_bits(log: &PartitionLog, offset: i64, byte: usize, bits: u8) {
     let (path, position) = segments(log)
         .into_iter()
         .find_map(|path| {
@@ -57,7 +61,7 @@ pub(super) fn flip(log: &PartitionLog, offset: i64, byte: usize) {
         })
         .unwrap();
     let mut bytes = fs::read(&path).unwrap();
-    bytes[position + byte] ^= 1;
+    bytes[position + byte] ^= bits;
     fs::write(path, bytes).unwrap();
 }
 

@@ -13,10 +13,18 @@ use kedge_migration::{
 use kedge_report::{exit_code::Exit, format::thousands, view::counted};
 use serde::{Deserialize, Serialize};
 
-use super::{cluster::Cluster, controller_listener, monitoring::Monitoring, steps::Target};
+use super::{
+    cluster::Cluster,
+    controller_listener,
+    layout::Layout,
+    monitoring::{self, Monitoring},
+    steps::{self, StepName, Target},
+};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
+const NO_DOWNTIME: &str = "none";
+const ONLY_VOTER_DOWNTIME: &str = "no active controller while Apache Kafka 4 replaces the only voter";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
@@ -71,10 +79,16 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Sets the number of controllers that are not brokers.
-    pub fn set_separate_controllers(&mut self, count: usize) {
+    fn set_layout(&mut self, layout: &Layout<'_>) {
+        let count = layout.separate_controllers().len();
         self.new_machines = count;
         self.handover_controller_restarts = if self.route.has_separate_controllers() { count } else { 0 };
+        if steps::steps(layout).iter().any(|step| step.name == StepName::OnlyVoter) {
+            self.downtime = match self.downtime.as_str() {
+                NO_DOWNTIME => ONLY_VOTER_DOWNTIME.to_owned(),
+                other => format!("{other}; {ONLY_VOTER_DOWNTIME}"),
+            };
+        }
     }
 
     /// The restarts of the handover in words. None if the route ends on Apache Kafka 4 without one.
@@ -154,6 +168,15 @@ impl Plan {
             written: Vec::new(),
             to_do: Vec::new(),
         }
+    }
+
+    /// Adds what depends on the choice of voters.
+    pub fn set_layout(&mut self, layout: &Layout<'_>) {
+        for comparison in self.routes.iter_mut().filter(|it| it.route == layout.route) {
+            comparison.set_layout(layout);
+        }
+        self.voters = Some(layout.voters.len());
+        self.monitoring.scrape_targets = monitoring::scrape_targets(layout);
     }
 
     pub fn is_blocked(&self) -> bool {
@@ -264,7 +287,7 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
     };
     let downtime = match (route, cluster.partitions_without_spare_replica) {
         (Route::Offline, _) => "the whole cluster, from the stop of the brokers to their start".to_owned(),
-        (_, count) if count == 0 || restarts == 0 => "none".to_owned(),
+        (_, count) if count == 0 || restarts == 0 => NO_DOWNTIME.to_owned(),
         (_, count) => format!(
             "{} partitions with no more replicas than min.insync.replicas, while one of their brokers restarts",
             thousands(count)

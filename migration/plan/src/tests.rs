@@ -356,3 +356,21 @@ fn a_quorum_that_survives_no_failure_is_pointed_out() {
     let is_shown = |voters| screen::screen(&Plan { voters, ..plan.clone() }).contains("fewer than three voters");
     assert_eq!([None, Some(1), Some(2), Some(3)].map(is_shown), [false, true, true, false]);
 }
+
+#[test]
+fn the_replacement_of_the_only_voter_counts_as_downtime() {
+    let downtime = |cluster: &Cluster, target| {
+        let mut layout = layout(cluster, Route::Combined, "").unwrap();
+        layout.target = target;
+        let mut plan = Plan::for_target(cluster, Some(Route::Combined), target);
+        plan.set_layout(&layout);
+        plan.comparison().downtime.clone()
+    };
+    let only_voter = "no active controller while Apache Kafka 4 replaces the only voter";
+    assert_eq!(downtime(&cluster(2, 2, 0), Target::Apache4), only_voter);
+    assert_eq!(downtime(&cluster(2, 2, 0), Target::Kedge), "none");
+    assert_eq!(downtime(&cluster(3, 2, 0), Target::Apache4), "none");
+
+    let both = downtime(&Cluster { partitions_without_spare_replica: 7, ..cluster(2, 2, 0) }, Target::Apache4);
+    assert!(both.starts_with("7 partitions") && both.ends_with(only_voter), "{both}");
+}

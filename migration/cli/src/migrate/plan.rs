@@ -21,7 +21,6 @@ use kedge_plan::{
     files::{Inputs, Login},
     layout,
     layout::{Layout, Paths},
-    monitoring,
     procedure::{self, Procedure},
     refusals,
     routes::{Plan, Route},
@@ -116,11 +115,7 @@ fn write_files(
         login_options: login_options(&jvm_options())?,
     };
     let layout = Layout::new(cluster, plan.route, args.to, args.voters.clone(), paths).map_err(ToolError::new)?;
-    for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
-        comparison.set_separate_controllers(layout.separate_controllers().len());
-    }
-    plan.voters = Some(layout.voters.len());
-    plan.monitoring.scrape_targets = monitoring::scrape_targets(&layout);
+    plan.set_layout(&layout);
     let client_file = command_config.as_deref().map(read_properties).transpose()?;
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
     let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;

@@ -150,7 +150,7 @@ const CLIENT_FAULTS: [ClientFault; 5] = [
         explanation: "kafka-python assumes that all brokers support the same API versions, so the old broker closes the connection. Set `api_version` to the old Kafka version first",
     },
     ClientFault {
-        clients: &["kafka-python-1.4.7"],
+        clients: &["kafka-python-1.4.7", "kafka-python-2.0.2"],
         peer_before: None,
         symptoms: &[(AFTER_A_RESTART, "admin groups", PYTHON_DISCONNECTED)],
         explanation: PYTHON_FIRST_CALL_FAILS,

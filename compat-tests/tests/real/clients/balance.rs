@@ -157,7 +157,10 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
 #[cfg(feature = "long")]
 #[test]
 fn a_copy_that_gets_stuck_is_cancelled() {
-    let properties = Properties::new().with("kedge.balance.stuck.after.ms", 60_000);
+    // A throttle lets another fetch through whenever its 11 windows have expired. These outlast the test, so the copies stop.
+    let properties = Properties::new()
+        .with("kedge.balance.stuck.after.ms", 60_000)
+        .with("replication.quota.window.size.seconds", 60);
     let mut cluster = with_copies_that_crawl("balance_stuck", &properties);
     balance(&cluster, "start --drain 4").success().unwrap();
     wait_until_moving(&cluster);

@@ -1,6 +1,19 @@
 //! Which leader epoch wrote which offsets (`leader-epoch-checkpoint`, KIP-101). Pure.
 
+use std::ops::RangeInclusive;
+
 use kedge_protocol::batch::BatchHeader;
+
+/// If more batches in a row disagree with the recorded epochs, the record is taken to be the wrong one.
+pub(crate) const DAMAGED_EPOCHS_MAX: usize = 16;
+
+/// Whether batches in a row that all disagree with the recorded epochs are damaged. `found` has their epochs.
+///
+/// Epochs never decrease, so only those within `possible`, from the batch before them to the batch after them, can be right. It takes two
+/// such batches to outvote the record.
+pub(crate) fn are_epochs_damaged(found: impl ExactSizeIterator<Item = i32>, possible: &RangeInclusive<i32>) -> bool {
+    found.len() <= DAMAGED_EPOCHS_MAX && found.filter(|epoch| possible.contains(epoch)).count() < 2
+}
 
 /// The leader epochs of a log with the offset each starts at; both strictly increase.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,19 +1,24 @@
 //! Finds batches whose leader epoch is damaged. The CRC does not cover that field, but the leader epoch checkpoint has it too. Pure.
 //!
-//! The checkpoint can be the wrong one. A batch therefore counts as damaged only if it has neighbours in its segment, and they agree
-//! with the checkpoint.
+//! The checkpoint can be the wrong one. Batches therefore count as damaged only if they have neighbours in their segment that agree
+//! with the checkpoint, and if [`are_epochs_damaged`] says so.
 
 use super::IntactBatch;
-use crate::leader_epochs::LeaderEpochCache;
+use crate::leader_epochs::{DAMAGED_EPOCHS_MAX, LeaderEpochCache, are_epochs_damaged};
 
 pub(crate) struct EpochCheck {
     epochs: LeaderEpochCache,
-    has_agreed: bool,
-    /// The number of batches since the last one that agreed.
-    disagreeing: usize,
-    /// The position of the last of them, and its epoch in the checkpoint.
-    suspect: Option<(u64, i32)>,
+    /// The epoch of the last batch that agreed.
+    agreed: Option<i32>,
+    /// The batches since then, up to one more than can count as damaged.
+    suspects: Vec<Suspect>,
     found: WrongEpochs,
+}
+
+struct Suspect {
+    position: u64,
+    found: i32,
+    expected: i32,
 }
 
 /// The batches that disagree with the checkpoint.
@@ -27,29 +32,40 @@ pub(crate) struct WrongEpochs {
 
 impl EpochCheck {
     pub(crate) fn new(epochs: LeaderEpochCache) -> EpochCheck {
-        EpochCheck { epochs, has_agreed: false, disagreeing: 0, suspect: None, found: WrongEpochs::default() }
+        EpochCheck { epochs, agreed: None, suspects: Vec::new(), found: WrongEpochs::default() }
     }
 
     pub(crate) fn note(&mut self, batch: &IntactBatch) {
-        if let Some(expected) = self.epochs.other_epoch_for(&batch.header) {
-            self.disagreeing += 1;
-            self.suspect = Some((batch.position, expected));
-        } else {
-            self.has_agreed = true;
-            self.judge_disagreeing();
+        let found = batch.header.partition_leader_epoch;
+        let Some(expected) = self.epochs.other_epoch_for(&batch.header) else {
+            self.judge_suspects(Some(found));
+            self.agreed = Some(found);
+            return;
+        };
+        if self.suspects.len() <= DAMAGED_EPOCHS_MAX {
+            self.suspects.push(Suspect { position: batch.position, found, expected });
         }
     }
 
     pub(crate) fn finish(&mut self) -> WrongEpochs {
-        self.judge_disagreeing();
+        self.judge_suspects(None);
         std::mem::take(&mut self.found)
     }
 
-    fn judge_disagreeing(&mut self) {
-        match std::mem::take(&mut self.disagreeing) {
-            0 => {}
-            1 if self.has_agreed => self.found.damaged.extend(self.suspect),
-            _ => self.found.has_others = true,
+    /// `next` is the epoch of the batch after them.
+    fn judge_suspects(&mut self, next: Option<i32>) {
+        if self.suspects.is_empty() {
+            return;
+        }
+        let suspects = std::mem::take(&mut self.suspects);
+        let has_neighbour = self.agreed.is_some() || next.is_some();
+        // Old message formats have the epoch -1, which says nothing about the batches before them.
+        let highest = next.filter(|epoch| *epoch >= 0).or(self.epochs.latest()).unwrap_or(i32::MAX);
+        let possible = self.agreed.unwrap_or(0)..=highest;
+        if has_neighbour && are_epochs_damaged(suspects.iter().map(|it| it.found), &possible) {
+            self.found.damaged.extend(suspects.iter().map(|it| (it.position, it.expected)));
+        } else {
+            self.found.has_others = true;
         }
     }
 }

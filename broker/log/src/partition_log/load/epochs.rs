@@ -1,11 +1,11 @@
 //! Rebuilds the leader epochs from the batches that recovery reads, and finds the batches whose epoch is damaged. Pure.
 //!
-//! The checkpoint and the epoch markers *record* the epochs. They outvote a batch only if its neighbours agree with them.
-//! Otherwise, an epoch only has to lie between those of its neighbours.
+//! The checkpoint and the epoch markers *record* the epochs. They outvote a batch only if its neighbours agree with them, and
+//! several in a row only if [`are_epochs_damaged`] says so. Otherwise, an epoch only has to lie between those of its neighbours.
 
 use std::ops::Range;
 
-use crate::leader_epochs::LeaderEpochCache;
+use crate::leader_epochs::{DAMAGED_EPOCHS_MAX, LeaderEpochCache, are_epochs_damaged};
 
 /// A batch, its place and its leader epoch.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +22,13 @@ pub(super) struct EpochRecovery {
     unrecorded: Range<i64>,
     /// Its epoch and its start offset.
     first_marker: Option<(i32, i64)>,
+    /// No batch has a higher epoch, because a marker is created before its batch.
+    highest_epoch: i32,
     epochs: LeaderEpochCache,
+    /// The number of batches in a row, up to the last one noted, that disagree with the record.
+    disagreeing: usize,
+    /// Those batches with their recorded epochs, unless they are too many to count as damaged. They come after `current`.
+    suspects: Vec<(BatchEpoch, i32)>,
     previous: Option<BatchEpoch>,
     /// It is judged when the next batch is known.
     current: Option<BatchEpoch>,
@@ -49,8 +55,11 @@ impl EpochRecovery {
         EpochRecovery {
             unrecorded: checkpoint_end..markers_start,
             first_marker: markers.first().copied(),
+            highest_epoch: markers.last().map_or(i32::MAX, |(leader_epoch, _)| *leader_epoch),
             epochs: recorded.clone(),
             recorded,
+            disagreeing: 0,
+            suspects: Vec::new(),
             previous: None,
             current: None,
             corrected: Vec::new(),
@@ -58,13 +67,47 @@ impl EpochRecovery {
     }
 
     pub(super) fn note(&mut self, batch: BatchEpoch) {
-        self.advance(Some(batch));
+        let found = batch.leader_epoch;
+        // Old message formats have the epoch -1.
+        let recorded = self.recorded_epoch(batch).filter(|_| found != -1);
+        let Some(expected) = recorded.filter(|epoch| *epoch != found) else {
+            self.judge_suspects(recorded.unwrap_or(self.highest_epoch));
+            self.advance(Some(batch));
+            return;
+        };
+        self.disagreeing += 1;
+        self.suspects.push((batch, expected));
+        if self.disagreeing > DAMAGED_EPOCHS_MAX {
+            self.release_suspects();
+        }
     }
 
     /// The log's epochs, and the damaged batches with their right epochs.
     pub(super) fn finish(mut self) -> (LeaderEpochCache, Vec<BatchEpoch>) {
+        self.judge_suspects(self.highest_epoch);
         self.advance(None);
         (self.epochs, self.corrected)
+    }
+
+    /// Ends a row of batches that disagree with the record. None of them can have an epoch above `highest`.
+    fn judge_suspects(&mut self, highest: i32) {
+        let possible = self.current.map_or(0, |before| before.leader_epoch.max(0))..=highest;
+        let found = self.suspects.iter().map(|(batch, _)| batch.leader_epoch);
+        // A single batch is left to `correction`.
+        if found.len() > 1 && are_epochs_damaged(found, &possible) {
+            for (batch, expected) in &mut self.suspects {
+                batch.leader_epoch = *expected;
+                self.corrected.push(*batch);
+            }
+        }
+        self.disagreeing = 0;
+        self.release_suspects();
+    }
+
+    fn release_suspects(&mut self) {
+        for (batch, _) in std::mem::take(&mut self.suspects) {
+            self.advance(Some(batch));
+        }
     }
 
     fn advance(&mut self, next: Option<BatchEpoch>) {

@@ -96,6 +96,30 @@ fn a_flipped_bit_in_any_leader_epoch_is_corrected() {
 }
 
 #[test]
+fn flipped_bits_in_the_leader_epochs_of_batches_in_a_row_are_corrected() {
+    let other = crashed_after(29);
+    let source = start(&other);
+    // Rising, equal and falling epochs, a negative one, and one that is off by one.
+    let damages: [&[(usize, u8)]; 5] = [
+        &[(13, 1), (12, 1)],
+        &[(14, 1), (14, 1)],
+        &[(12, 1), (13, 1), (14, 1)],
+        &[(12, 0x80), (14, 1)],
+        &[(15, 1), (13, 1)],
+    ];
+    for flips in damages {
+        for row in batches(&other).windows(flips.len()) {
+            let bench = crashed_after(29);
+            for (&(segment, position, _), &(byte, mask)) in row.iter().zip(flips) {
+                change(&files(&bench, "log")[segment], |bytes| bytes[position + byte] ^= mask);
+            }
+            assert_eq!(start(&bench).log.leader_epochs(), source.log.leader_epochs(), "{row:?} {flips:?}");
+            assert!(content(&bench) == content(&other), "{row:?} {flips:?}");
+        }
+    }
+}
+
+#[test]
 fn the_last_batch_after_a_truncation_is_still_checked() {
     for pair in batches(&crashed()).windows(2) {
         let (segment, position, offset) = pair[0];

@@ -436,6 +436,24 @@ fn a_compacted_log_takes_the_segments_of_one_that_is_not_compacted_yet() {
 }
 
 #[test]
+fn wrong_leader_epochs_in_two_batches_in_a_row_are_corrected() {
+    let bench = written();
+    let replica = start(&bench);
+    let path = &files(&bench, "log")[1];
+    let intact = fs::read(path).unwrap();
+    let positions: Vec<usize> = BatchIter::new(&intact).map(|batch| batch.unwrap().position).collect();
+    assert!(positions.len() > 3);
+    for pair in positions.windows(2) {
+        change(path, |bytes| {
+            bytes[pair[0] + 13] ^= 1;
+            bytes[pair[1] + 12] ^= 1;
+        });
+        assert_eq!(scrub(&replica.log).corrections, 2, "{pair:?}");
+        assert!(fs::read(path).unwrap() == intact, "{pair:?}");
+    }
+}
+
+#[test]
 fn batches_of_another_history_are_not_taken() {
     let bench = written();
     let replica = start(&bench);

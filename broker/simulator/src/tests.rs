@@ -14,7 +14,7 @@ use crate::world::{Failure, How, run};
 const SEEDS: u64 = 200;
 const SHORT_SEEDS: u64 = 12;
 /// Seeds of the transaction simulation that have found a bug. They always run.
-const TRANSACTION_REGRESSION_SEEDS: [u64; 1] = [75];
+const TRANSACTION_REGRESSION_SEEDS: [u64; 2] = [64, 75];
 
 /// What the seeds have to come by; without it, that all of them end well would say little.
 const WAYPOINTS: &[&str] = &[

@@ -42,6 +42,8 @@ pub enum Reply {
 /// What is to become of a call.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Decision {
+    /// Never [`Reply::Done`]. A call that changes nothing is written too, because a coordinator that has been replaced could take a call
+    /// of a later transaction for a retry.
     Answer(Reply),
     /// It is done once this is in the log.
     Write(Transaction),
@@ -141,10 +143,7 @@ impl Transaction {
         for (topic, more) in partitions {
             next.partitions.entry(topic.clone()).or_default().extend(more);
         }
-        match self.state == next.state && self.partitions == next.partitions {
-            true => Decision::Answer(Reply::Done(self.producer)),
-            false => Decision::Write(next),
-        }
+        Decision::Write(next)
     }
 
     fn end(&self, is_commit: bool, wall_ms: i64) -> Result<Decision, ErrorCode> {
@@ -153,7 +152,7 @@ impl Transaction {
             (Ongoing, true) => Ok(Decision::Write(self.in_state(PrepareCommit, wall_ms))),
             (Ongoing, false) => Ok(Decision::Write(self.in_state(PrepareAbort, wall_ms))),
             (PrepareCommit, true) | (PrepareAbort, false) => Ok(Decision::Wait),
-            (CompleteCommit, true) | (CompleteAbort, false) => Ok(Decision::Answer(Reply::Done(self.producer))),
+            (CompleteCommit, true) | (CompleteAbort, false) => Ok(Decision::Write(self.clone())),
             _ => Err(ErrorCode::INVALID_TXN_STATE),
         }
     }

@@ -119,11 +119,12 @@ fn one_transaction_follows_the_other_without_a_refusal() {
     let mut scene = Scene::new();
     scene.add((7, 0), 0).call(Call::Init { timeout_ms: 900_001, expected: None, fresh_id: None });
     scene.init(None, None).init(None, Some(7)).stored().call(Call::End((7, 0), true));
-    scene.wait(5).add((7, 0), 0).stored().add((7, 0), 0).wait(5).add((7, 0), 1).stored().add((8, 0), 1).add((7, 1), 1);
+    scene.wait(5).add((7, 0), 0).stored().add((7, 0), 0).stored();
+    scene.wait(5).add((7, 0), 1).stored().add((8, 0), 1).add((7, 1), 1);
     scene.call(Call::End((7, 0), true)).stored().call(Call::End((7, 0), false));
     scene.add((7, 0), 2).marked().stored().stored();
     scene.call(Call::End((7, 0), false)).stored().call(Call::End((7, 0), false)).wait(250);
-    scene.marked().stored().call(Call::End((7, 0), false));
+    scene.marked().stored().call(Call::End((7, 0), false)).stored();
     insta::assert_snapshot!(scene.text);
 }
 
@@ -152,8 +153,24 @@ fn a_transaction_is_aborted_for_its_age_however_often_the_write_fails() {
 fn the_next_coordinator_goes_on_where_the_log_ends() {
     let mut scene = Scene::open();
     scene.wait(59_000).take_over().wait(9_999).call(Call::End((7, 0), true)).stored();
-    scene.take_over().call(Call::End((7, 0), true)).marked().stored().take_over().call(Call::End((7, 0), true));
+    scene.take_over().call(Call::End((7, 0), true)).marked().stored().stored();
+    scene.take_over().call(Call::End((7, 0), true)).stored();
     insta::assert_snapshot!(scene.text);
+}
+
+/// Such a coordinator cannot write. The producer may have gone on to another transaction with its successor.
+#[test]
+fn a_replaced_coordinator_acknowledges_no_call_that_looks_like_a_retry() {
+    let timed_out = Err(ErrorCode::REQUEST_TIMED_OUT);
+    let mut scene = Scene::open();
+    scene.add((7, 0), 0);
+    assert!(!scene.text.contains("Done"), "{}", scene.text);
+    assert!(scene.end_write(timed_out).text.contains("COORDINATOR_NOT_AVAILABLE"));
+
+    scene.call(Call::End((7, 0), true)).stored().marked().stored().text.clear();
+    scene.call(Call::End((7, 0), true));
+    assert!(!scene.text.contains("Done"), "{}", scene.text);
+    assert!(scene.end_write(timed_out).text.contains("COORDINATOR_NOT_AVAILABLE"));
 }
 
 /// KAFKA-18660.

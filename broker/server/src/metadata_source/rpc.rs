@@ -196,6 +196,11 @@ impl RpcInlet {
             name: topic.topic_name.clone(),
             topic_id: topic.topic_id,
             is_hosted: true,
+            // A KRaft controller sets `isNew` in every change.
+            created_partitions: match request.is_kraft_controller {
+                true => Vec::new(),
+                false => convert::created_partitions(topic),
+            },
         });
         let look_up = shared.look_up(named.collect()).await?;
         topics.retain_mut(|topic| look_up.complete(&topic.topic_name, &mut topic.topic_id));
@@ -221,6 +226,7 @@ impl RpcInlet {
             name: topic.topic_name.clone(),
             topic_id: topic.topic_id,
             is_hosted: topic.partition_states.iter().any(|state| state.replicas.contains(&shared.broker_id)),
+            created_partitions: Vec::new(),
         });
         let look_up = shared.look_up(may_take_long(count, || named.collect())).await?;
         topics.retain_mut(|topic| look_up.complete(&topic.topic_name, &mut topic.topic_id));

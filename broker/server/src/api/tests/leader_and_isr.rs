@@ -72,14 +72,11 @@ async fn lead_under_new_id(is_new: bool, leader_epoch: i32, tree: Tree) -> (Opti
 }
 
 async fn lead(apis: &ApiTable, topic_id: Uuid, is_new: bool, leader_epoch: i32) -> Option<ErrorCode> {
-    let state = LeaderAndIsrPartitionState {
-        leader: 1,
-        leader_epoch,
-        isr: vec![1],
-        replicas: vec![1],
-        is_new,
-        ..Default::default()
-    };
+    lead_with(apis, topic_id, LeaderAndIsrPartitionState { is_new, leader_epoch, ..Default::default() }).await
+}
+
+async fn lead_with(apis: &ApiTable, topic_id: Uuid, state: LeaderAndIsrPartitionState) -> Option<ErrorCode> {
+    let state = LeaderAndIsrPartitionState { leader: 1, isr: vec![1], replicas: vec![1], ..state };
     let topic = LeaderAndIsrTopicState { topic_name: "x".to_owned(), topic_id, partition_states: vec![state].into() };
     let request = LeaderAndIsrRequest { broker_epoch: 1, topic_states: vec![topic].into(), ..Default::default() };
     let context = RequestContext::for_test(LeaderAndIsrRequest::KEY, 7);
@@ -122,6 +119,27 @@ async fn a_broker_that_missed_the_deletion_of_a_topic_it_leads_serves_the_next_o
         let old = log();
         assert_eq!(lead(&apis, NEW_ID, false, 1).await, Some(expected));
         assert_eq!(log().topic_id(), original_id.or(Some(OLD_ID)));
+        assert!(old.directory().exists() && old.directory().to_string_lossy().ends_with(old_directory));
+    }
+}
+
+#[tokio::test]
+async fn the_creation_of_a_partition_that_the_old_topic_had_proves_its_deletion() {
+    let created = LeaderAndIsrPartitionState { is_new: true, ..Default::default() };
+    let added_partition = LeaderAndIsrPartitionState { partition_index: 1, ..created.clone() };
+    let added_replica = LeaderAndIsrPartitionState { leader_epoch: 1, ..created.clone() };
+    let cases = [
+        (created, ErrorCode::NONE, "-stray"),
+        (added_partition, ErrorCode::INCONSISTENT_TOPIC_ID, "x-0"),
+        (added_replica, ErrorCode::INCONSISTENT_TOPIC_ID, "x-0"),
+    ];
+    for (state, expected, old_directory) in cases {
+        let node = TestNode::start(Dialect::ZOOKEEPER).await;
+        // The topic's znode has changed since its creation, so ZooKeeper proves nothing.
+        let apis = applying_apis(&node, Some(Arc::new(Tree(Ok(None)))));
+        assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
+        let old = node.services.replicas.logs().get(&TopicPartition::new("x", 0)).unwrap();
+        assert_eq!(lead_with(&apis, NEW_ID, state).await, Some(expected));
         assert!(old.directory().exists() && old.directory().to_string_lossy().ends_with(old_directory));
     }
 }

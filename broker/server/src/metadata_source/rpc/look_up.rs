@@ -97,13 +97,21 @@ impl Shared {
             (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
         };
         let conflicts: Vec<_> = topics.iter().filter_map(|topic| Some((topic, replaced_id(topic)?))).collect();
-        if conflicts.is_empty() {
-            return Ok(Vec::new());
+        // Only a partition that the old topic already had is proof. Any other may have been added to the same topic.
+        let has_partition_again = |(topic, old_id): &(&NamedTopic, TopicId)| {
+            let existed = |partition_id| image.topics.partition(old_id, partition_id).is_some_and(|it| !it.is_new());
+            topic.created_partitions.iter().copied().any(existed)
+        };
+        let (proven, doubtful): (Vec<_>, Vec<_>) = conflicts.into_iter().partition(has_partition_again);
+        let mut deleted: Vec<TopicId> = proven.into_iter().map(|(_, old_id)| old_id).collect();
+        if doubtful.is_empty() {
+            return Ok(deleted);
         }
-        let names = conflicts.iter().map(|(topic, _)| topic.name.clone()).collect();
+        let names = doubtful.iter().map(|(topic, _)| topic.name.clone()).collect();
         let original_ids = tree.original_ids(names).await.map_err(ask_again)?;
         let is_recreated = |topic: &NamedTopic| original_ids.get(&topic.name) == Some(&topic.topic_id);
-        Ok(conflicts.into_iter().filter_map(|(topic, old_id)| is_recreated(topic).then_some(old_id)).collect())
+        deleted.extend(doubtful.into_iter().filter_map(|(topic, old_id)| is_recreated(topic).then_some(old_id)));
+        Ok(deleted)
     }
 
     /// Reads the ids and configs that a request needs and the image lacks.

@@ -22,7 +22,7 @@ use crate::{
 const OLD_ID: Uuid = Uuid::from_bytes([8; 16]);
 const NEW_ID: Uuid = Uuid::from_bytes([9; 16]);
 
-/// A ZooKeeper without configs, and what it answers when asked for the id that the topic was created with.
+/// A ZooKeeper without configs in which the topic has `NEW_ID`, and what it answers when asked for the id that the topic was created with.
 struct Tree(Result<Option<Uuid>, MemberError>);
 
 #[async_trait::async_trait]
@@ -32,8 +32,8 @@ impl TopicsInTree for Tree {
         Ok(resources.into_iter().map(without_overrides).collect())
     }
 
-    async fn ids(&self, _: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
-        unreachable!("the request has ids")
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        Ok(topic_names.into_iter().zip([NEW_ID]).collect())
     }
 
     async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
@@ -124,23 +124,27 @@ async fn a_broker_that_missed_the_deletion_of_a_topic_it_leads_serves_the_next_o
 }
 
 #[tokio::test]
-async fn the_creation_of_a_partition_that_the_old_topic_had_proves_its_deletion() {
+async fn a_partition_whose_epochs_start_again_proves_the_deletion_of_the_old_topic() {
     let created = LeaderAndIsrPartitionState { is_new: true, ..Default::default() };
     let added_partition = LeaderAndIsrPartitionState { partition_index: 1, ..created.clone() };
-    let added_replica = LeaderAndIsrPartitionState { leader_epoch: 1, ..created.clone() };
+    let added_replica = LeaderAndIsrPartitionState { leader_epoch: 2, ..created.clone() };
     let cases = [
-        (created, ErrorCode::NONE, "-stray"),
-        (added_partition, ErrorCode::INCONSISTENT_TOPIC_ID, "x-0"),
-        (added_replica, ErrorCode::INCONSISTENT_TOPIC_ID, "x-0"),
+        ("created again", 1, NEW_ID, created.clone(), true),
+        ("the topic ID is edited", 0, NEW_ID, created.clone(), false),
+        ("a delayed request for an earlier topic", 1, Uuid::from_bytes([7; 16]), created, false),
+        ("a partition is added", 1, NEW_ID, added_partition, false),
+        ("a replica is added", 1, NEW_ID, added_replica, false),
     ];
-    for (state, expected, old_directory) in cases {
+    for (case, old_leader_epoch, topic_id, state, is_replaced) in cases {
         let node = TestNode::start(Dialect::ZOOKEEPER).await;
-        // The topic's znode has changed since its creation, so ZooKeeper proves nothing.
+        // The topic's znode has changed since its creation, so its original id is unknown.
         let apis = applying_apis(&node, Some(Arc::new(Tree(Ok(None)))));
-        assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
+        assert_eq!(lead(&apis, OLD_ID, true, old_leader_epoch).await, Some(ErrorCode::NONE));
         let old = node.services.replicas.logs().get(&TopicPartition::new("x", 0)).unwrap();
-        assert_eq!(lead_with(&apis, NEW_ID, state).await, Some(expected));
-        assert!(old.directory().exists() && old.directory().to_string_lossy().ends_with(old_directory));
+        let (expected, old_directory) =
+            if is_replaced { (ErrorCode::NONE, "-stray") } else { (ErrorCode::INCONSISTENT_TOPIC_ID, "x-0") };
+        assert_eq!(lead_with(&apis, topic_id, state).await, Some(expected), "{case}");
+        assert!(old.directory().exists() && old.directory().to_string_lossy().ends_with(old_directory), "{case}");
     }
 }
 

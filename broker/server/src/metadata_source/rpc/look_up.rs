@@ -97,21 +97,24 @@ impl Shared {
             (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
         };
         let conflicts: Vec<_> = topics.iter().filter_map(|topic| Some((topic, replaced_id(topic)?))).collect();
-        // Only a partition that the old topic already had is proof. Any other may have been added to the same topic.
-        let has_partition_again = |(topic, old_id): &(&NamedTopic, TopicId)| {
-            let existed = |partition_id| image.topics.partition(old_id, partition_id).is_some_and(|it| !it.is_new());
-            topic.created_partitions.iter().copied().any(existed)
-        };
-        let (proven, doubtful): (Vec<_>, Vec<_>) = conflicts.into_iter().partition(has_partition_again);
-        let mut deleted: Vec<TopicId> = proven.into_iter().map(|(_, old_id)| old_id).collect();
-        if doubtful.is_empty() {
-            return Ok(deleted);
+        if conflicts.is_empty() {
+            return Ok(Vec::new());
         }
-        let names = doubtful.iter().map(|(topic, _)| topic.name.clone()).collect();
-        let original_ids = tree.original_ids(names).await.map_err(ask_again)?;
-        let is_recreated = |topic: &NamedTopic| original_ids.get(&topic.name) == Some(&topic.topic_id);
-        deleted.extend(doubtful.into_iter().filter_map(|(topic, old_id)| is_recreated(topic).then_some(old_id)));
-        Ok(deleted)
+        // Epochs never fall within one topic. `isNew` alone is also set for an added partition, and after an edit of the topic ID.
+        let starts_again = |topic: &NamedTopic, old_id: &TopicId| {
+            let mut old_partitions =
+                topic.created_partitions.iter().filter_map(|id| image.topics.partition(old_id, *id));
+            old_partitions.any(|old| old.leader_epoch > 0 || old.partition_epoch > 0)
+        };
+        let names: Vec<String> = conflicts.iter().map(|(topic, _)| topic.name.clone()).collect();
+        let original_ids = tree.original_ids(names.clone()).await.map_err(ask_again)?;
+        // A delayed request can announce the creation of a topic that has been deleted since.
+        let present_ids = tree.ids(names).await.map_err(ask_again)?;
+        let is_recreated = |(topic, old_id): &(&NamedTopic, TopicId)| {
+            let ids = if starts_again(topic, old_id) { &present_ids } else { &original_ids };
+            ids.get(&topic.name) == Some(&topic.topic_id)
+        };
+        Ok(conflicts.into_iter().filter(is_recreated).map(|(_, old_id)| old_id).collect())
     }
 
     /// Reads the ids and configs that a request needs and the image lacks.

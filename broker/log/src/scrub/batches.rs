@@ -51,6 +51,8 @@ pub(crate) struct BatchCheck {
     next_offset: i64,
     /// The last batch with a correct CRC. The CRC does not cover its offset, which only the next batch confirms.
     unconfirmed: Option<IntactBatch>,
+    /// A batch between a gap and damage, with the problem of that damage. Nothing confirms its offset, so the damaged part begins with it.
+    doubtful: Option<(IntactBatch, String)>,
     /// The start and the problem of a damaged part whose end is not known yet.
     open_damage: Option<(u64, String)>,
     /// `position` is inside damaged bytes, and not at the start of a batch.
@@ -71,6 +73,7 @@ impl BatchCheck {
             size_bytes,
             position: 0,
             unconfirmed: None,
+            doubtful: None,
             open_damage: None,
             is_searching: false,
             damage: Vec::new(),
@@ -129,6 +132,7 @@ impl BatchCheck {
         }
         if self.is_done() {
             self.confirm_last(visit);
+            self.keep_batch_before_torn_write(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
         }
@@ -170,7 +174,16 @@ impl BatchCheck {
         problem: &BatchError,
         visit: &mut dyn FnMut(&IntactBatch),
     ) -> Result<()> {
-        self.confirm_last(visit);
+        self.reject_raised_last();
+        // Gaps are normal in a compacted segment, and an old message has only the offset of its last record.
+        let is_doubtful =
+            |batch: &IntactBatch| self.is_after_gap(batch) && self.gaps.is_some() && !batch.header.is_legacy();
+        if let Some(batch) = self.unconfirmed.filter(is_doubtful) {
+            self.unconfirmed = None;
+            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+            self.doubtful = Some((batch, problem.to_string()));
+        }
+        self.confirm(visit);
         self.begin_damage(self.position, problem);
         // The stated length is usually right, and a search could take a batch inside a record's value for a real one.
         if let Ok(header) = self.header_at(scanner, self.position)? {
@@ -206,17 +219,30 @@ impl BatchCheck {
         batch.header.base_offset > self.next_offset && self.open_damage.is_none()
     }
 
-    /// Judges a batch that no intact one follows. Its offset is raised if it would end at a former log end without the gap before it.
     fn confirm_last(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
+        self.reject_raised_last();
+        self.confirm(visit);
+    }
+
+    /// Judges a batch that no intact one follows. Its offset is raised if it would end at a former log end without the gap before it.
+    fn reject_raised_last(&mut self) {
         let Some(batch) = self.unconfirmed else { return };
         let end_without_gap = self.next_offset + i64::from(batch.header.last_offset_delta) + 1;
         // An old message has only the offset of its last record.
         if self.is_after_gap(&batch) && !batch.header.is_legacy() && self.known.former_log_end == Some(end_without_gap)
         {
             self.unconfirmed = None;
-            return self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
         }
+    }
+
+    /// Damage at the end of the log is cut and not repaired, and a torn write is no reason to doubt the batch before it.
+    fn keep_batch_before_torn_write(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
+        let Some((batch, problem)) = self.doubtful.take().filter(|_| self.offsets.end == i64::MAX) else { return };
+        self.open_damage = None;
+        self.unconfirmed = Some(batch);
         self.confirm(visit);
+        self.open_damage = Some((batch.end_position(), problem));
     }
 
     fn confirm(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
@@ -249,6 +275,7 @@ impl BatchCheck {
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {
+        self.doubtful = None;
         let Some((position, problem)) = self.open_damage.take() else { return };
         self.damage.push(Damage {
             segment_base_offset: self.offsets.start,

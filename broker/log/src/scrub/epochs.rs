@@ -59,8 +59,11 @@ impl EpochCheck {
         }
         let suspects = std::mem::take(&mut self.suspects);
         let has_neighbour = self.agreed.is_some() || next.is_some();
+        // Neighbours that share an epoch show that the checkpoint's last entry may be wrong or missing.
+        let share_an_epoch = suspects.windows(2).any(|pair| pair[0].found == pair[1].found);
+        let latest = self.epochs.latest().filter(|_| !share_an_epoch);
         // Old message formats have the epoch -1, which says nothing about the batches before them.
-        let highest = next.filter(|epoch| *epoch >= 0).or(self.epochs.latest()).unwrap_or(i32::MAX);
+        let highest = next.filter(|epoch| *epoch >= 0).or(latest).unwrap_or(i32::MAX);
         let possible = self.agreed.unwrap_or(0)..=highest;
         if has_neighbour && are_epochs_damaged(suspects.iter().map(|it| it.found), &possible) {
             self.found.damaged.extend(suspects.iter().map(|it| (it.position, it.expected)));

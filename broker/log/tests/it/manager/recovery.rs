@@ -195,6 +195,20 @@ fn a_gap_that_a_follower_has_copied_is_no_damage() {
 }
 
 #[test]
+fn a_torn_write_does_not_cost_the_committed_batch_after_a_gap() {
+    let bench = crashed();
+    let replica = start(&bench);
+    let mut records = batch(START_MS, 1, 1, None).to_vec();
+    patch(&mut records, 500, 4);
+    replica.log.append_as_follower(&records.into()).unwrap();
+    drop(replica);
+    fs::write(bench.path("d1/replication-offset-checkpoint"), "0\n1\norders 0 501\n").unwrap();
+    change(files(&bench, "log").last().unwrap(), |bytes| bytes.extend([0; 100]));
+    let log = start(&bench).log;
+    assert_eq!((log.log_end_offset(), log.damage()), (501, Vec::new()));
+}
+
+#[test]
 fn a_recovery_point_inside_a_gap_is_no_damage() {
     for (offsets, has_markers) in [(500..501, true), (500..502, false)] {
         let bench = written();

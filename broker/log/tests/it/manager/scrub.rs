@@ -12,7 +12,8 @@ use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType};
 
 use super::{Bench, START_MS, TOPIC_ID, orders};
 use crate::support::{
-    CreateWithDefaults, Random, assert_scrub_finds_nothing, configure_all, files_with_extension, old_messages, scrub,
+    CreateWithDefaults, Random, assert_scrub_finds_nothing, batch, configure_all, files_with_extension, of_client,
+    old_messages, scrub,
 };
 
 fn marker(builder: BatchBuilder, control_type: ControlType, time_ms: i64) -> Bytes {
@@ -450,6 +451,49 @@ fn wrong_leader_epochs_in_two_batches_in_a_row_are_corrected() {
         });
         assert_eq!(scrub(&replica.log).corrections, 2, "{pair:?}");
         assert!(fs::read(path).unwrap() == intact, "{pair:?}");
+    }
+}
+
+#[test]
+fn a_checkpoint_that_lacks_the_last_epoch_changes_no_batch() {
+    let bench = written();
+    let replica = start(&bench);
+    replica.log.set_config(LogConfig::default());
+    let checkpoint = bench.path("d1/orders-0/leader-epoch-checkpoint");
+    let outdated = fs::read(&checkpoint).unwrap();
+    for _ in 0..3 {
+        replica.log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(9)).unwrap();
+    }
+    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    drop(replica);
+    fs::write(&checkpoint, outdated).unwrap();
+    let intact = content(&bench);
+    assert_eq!(scrub(&start(&bench).log).corrections, 0);
+    assert!(content(&bench) == intact);
+}
+
+#[test]
+fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
+    let other = written();
+    let source = start(&other);
+    let intact = fs::read(&files(&other, "log")[1]).unwrap();
+    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    for pair in batches.windows(2) {
+        for raise in [1, 2, 4] {
+            let bench = written();
+            let replica = start(&bench);
+            let raised = pair[0].header.base_offset + raise;
+            change(&files(&bench, "log")[1], |bytes| {
+                bytes[pair[0].position..][..8].copy_from_slice(&raised.to_be_bytes());
+                bytes[pair[1].position + 8..][..40].fill(0);
+            });
+            scrub(&replica.log);
+            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
+            let expected = pair[0].header.base_offset..pair[1].header.next_offset();
+            assert_eq!(damaged, [expected], "raised to {raised}");
+            repair(&replica, &source.log).unwrap();
+            assert!(content(&bench) == content(&other), "raised to {raised}");
+        }
     }
 }
 

@@ -89,7 +89,7 @@ fn damage_in_different_places_on_every_broker_is_repaired() {
 
 #[test]
 fn a_repair_that_gives_up_is_found() {
-    is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "damage is not repaired", 177);
+    is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "records are removed", 0);
 }
 
 #[test]

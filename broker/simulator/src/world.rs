@@ -305,6 +305,9 @@ impl World {
         if self.now.as_millis().is_multiple_of(cleanup::CHECK_INTERVAL.as_millis()) {
             self.check_retained(false)?;
         }
+        if self.how.has_damage && self.now.as_millis().is_multiple_of(damage::CHECK_INTERVAL.as_millis()) {
+            self.check_no_record_is_removed()?;
+        }
         self.witness.verdict()
     }
 

@@ -2,7 +2,7 @@
 //!
 //! No batch is damaged on two brokers, and only batches that two brokers have are chosen. So nothing may be lost.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, time::Duration};
 
 use kedge_log::{
     OsFileSystem, TopicPartition,
@@ -26,6 +26,9 @@ use crate::{
 
 pub(super) const PROPERTIES: &str = "log.segment.bytes=2000\nlog.index.interval.bytes=300\n\
     log.flush.offset.checkpoint.interval.ms=500\nreplica.high.watermark.checkpoint.interval.ms=200\nkedge.scrub.interval.ms=1500\n";
+
+/// Shorter than the scrub's interval, after which a replica gets missing records back from the others.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 fn places_with_two_copies() -> impl Iterator<Item = Place> {
     places(false).filter(|place| TOPICS.iter().any(|topic| topic.name == place.topic && topic.min_insync_replicas > 1))
@@ -80,6 +83,28 @@ impl World {
         })
     }
 
+    /// No operator accepts a loss here, so a replica whose CRCs are all correct has a record for each of its offsets.
+    pub(super) fn check_no_record_is_removed(&self) -> Checked {
+        for (broker_id, place) in places_with_two_copies().flat_map(|place| BROKERS.map(|id| (id, place))) {
+            let Some(log) = self.log(broker_id, place).filter(|log| !log.is_recovering()) else { continue };
+            let bytes = self.content(broker_id, place);
+            let intact = BatchIter::new(&bytes).map(|batch| batch.ok().filter(|it| it.validate_crc().is_ok()));
+            let records: Option<i64> = intact.map(|batch| Some(i64::from(batch?.header.records_count))).sum();
+            let end_offset = log.log_end_offset();
+            if let Some(records) = records.filter(|records| *records < end_offset) {
+                return Err(format!(
+                    "records are removed: broker {broker_id} has {records} of {end_offset} in {place}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn content(&self, broker_id: BrokerId, place: Place) -> Vec<u8> {
+        let segments = self.segments(broker_id, place).into_iter();
+        segments.map(|(_, path)| fs::read(path).expect("a segment")).collect::<Vec<_>>().concat()
+    }
+
     /// With their base offsets.
     fn segments(&self, broker_id: BrokerId, place: Place) -> Vec<(i64, PathBuf)> {
         let directory = self.site.config(broker_id).log_dirs[0].join(place.to_string());
@@ -95,9 +120,8 @@ impl World {
         let is_intact = |broker_id, place| {
             let log = self.log(broker_id, place);
             let epoch_of = |offset| log.as_ref()?.leader_epoch_of(offset);
-            let files = self.segments(broker_id, place).into_iter().map(|(_, path)| fs::read(path).expect("a segment"));
             let mut next_offset = 0;
-            BatchIter::new(&files.flatten().collect::<Vec<u8>>()).all(|batch| {
+            BatchIter::new(&self.content(broker_id, place)).all(|batch| {
                 batch.is_ok_and(|it| {
                     it.validate_crc().is_ok()
                         && epoch_of(it.header.base_offset) == Some(it.header.partition_leader_epoch)

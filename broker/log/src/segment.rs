@@ -74,6 +74,12 @@ pub(crate) struct BatchPosition {
     pub(crate) header: BatchHeader,
 }
 
+impl BatchPosition {
+    fn end_position(&self) -> u64 {
+        self.position + self.header.size_bytes() as u64
+    }
+}
+
 impl Segment {
     /// A segment whose files exist.
     pub(crate) fn open(cache: &Arc<FileCache>, directory: &Arc<DirPath>, base_offset: i64) -> Result<Segment> {
@@ -510,6 +516,30 @@ impl Segment {
         Ok(())
     }
 
+    /// Fails if a damaged offset would make [`Segment::truncate_to`] cut at the wrong batch. No checksum covers a batch's offset, so
+    /// its neighbours have to confirm it. The segment's records end at or below `offset_limit`.
+    pub(crate) fn check_cut(&self, record_offset: i64, offset_limit: i64) -> Result<()> {
+        // The truncation does not use these positions, so they must not hide damage from this check.
+        self.state().ends.clear();
+        let kept_end = match record_offset > self.base_offset {
+            true => self.find(record_offset - 1)?.map(|last| (last.header.next_offset(), last.end_position())),
+            false => Some((self.base_offset, 0)),
+        };
+        let cut_position = self.start_of(record_offset)?.map_or(self.size_bytes(), |(position, _)| position);
+        if kept_end == Some((record_offset, cut_position)) {
+            return Ok(());
+        }
+        self.check_batches_up_to(record_offset)?;
+        let Some(first) = self.find(record_offset)?.filter(|first| first.position == cut_position) else {
+            return Ok(());
+        };
+        let next = self.scan(first.end_position(), |_| true)?;
+        if first.header.next_offset() > next.map_or(offset_limit, |next| next.header.base_offset) {
+            return Err(self.misplaced(first.header.base_offset, first.position));
+        }
+        Ok(())
+    }
+
     /// The position and the first offset of what [`Segment::truncate_to`] removes: a batch, or a damaged part.
     pub(crate) fn start_of(&self, record_offset: i64) -> Result<Option<(u64, i64)>> {
         let batch = self.find(record_offset)?.map(|batch| (batch.position, batch.header.base_offset));
@@ -545,7 +575,7 @@ impl Segment {
             if batch.header.max_timestamp > timestamp_ms {
                 (timestamp_ms, record_offset) = (batch.header.max_timestamp, batch.header.last_offset());
             }
-            position = batch.position + batch.header.size_bytes() as u64;
+            position = batch.end_position();
         }
         self.state().max_timestamp = Some((timestamp_ms, record_offset));
         Ok(())

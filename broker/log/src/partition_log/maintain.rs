@@ -274,8 +274,8 @@ impl PartitionLog {
             return Ok(None);
         }
         let end_offset = self.before_damage(end_offset);
-        // This reads the headers from the log start on. Damage there is thus found while the log is still whole and usable.
-        let producers = match self.producers_before(&appender, end_offset) {
+        // These read the headers that the truncation relies on. Damage there is thus found while the log is still whole and usable.
+        let producers = match self.check_cut(end_offset).and_then(|()| self.producers_before(&appender, end_offset)) {
             // The end of the recovery computes the state.
             Err(LogError::KnownDamage { .. }) if self.is_recovering() => ProducerState::new(end_offset),
             Err(problem) if problem.is_damage() || problem.is_bad_sector() => return Err(problem),
@@ -295,6 +295,14 @@ impl PartitionLog {
             false => self.cut(&mut appender, end_offset, producers),
         })?;
         Ok(Some(saved))
+    }
+
+    /// See [`Segment::check_cut`].
+    fn check_cut(&self, end_offset: i64) -> Result<()> {
+        let segments = self.segments();
+        let (kept, removed) = segments.split_at(segments.partition_point(|segment| segment.base_offset <= end_offset));
+        let offset_limit = removed.first().map_or_else(|| self.log_end_offset(), |next| next.base_offset);
+        kept.last().map_or(Ok(()), |segment| segment.check_cut(end_offset, offset_limit))
     }
 
     /// The position of an offset inside a damaged part is not known, so a truncation removes that whole part.
@@ -449,7 +457,6 @@ impl PartitionLog {
             }
         }
         replay_producers(&mut state, segments.iter(), end_offset)?;
-        last_kept.find(end_offset)?;
         Ok(state)
     }
 

@@ -264,16 +264,20 @@ impl Quorum {
         eventually("a write is acknowledged", async || self.try_write().await.then_some(())).await;
     }
 
-    /// Makes a node replace its Raft log with a snapshot.
-    pub(super) async fn compact(&self, id: i32) {
+    /// Makes the leader replace its Raft log with a snapshot. Returns false if it is no longer the leader before that is done: openraft
+    /// postpones a leader's purge while it replicates the entries, and a former leader resumes it only at its next snapshot.
+    #[must_use]
+    pub(super) async fn compact(&self, id: i32) -> bool {
         let node = self.node(id).expect("it runs");
         let index = node.last_applied_index();
         node.trigger_snapshot().await.unwrap();
         eventually("the Raft log is purged", async || {
             node.purge_raft_log(index.unwrap_or(0)).await.unwrap();
-            (node.purged_index() >= index).then_some(())
+            let is_purged = node.purged_index() >= index;
+            let is_leader = self.active().is_some_and(|(leader, _)| leader.node_id() == id);
+            (is_purged || !is_leader).then_some(is_purged)
         })
-        .await;
+        .await
     }
 
     /// Checks that no two nodes have applied different batches at one offset.

@@ -42,7 +42,7 @@ async fn one_voter_grows_to_five_and_shrinks_to_one_by_removing_each_leader() {
         assert!(!lets_apache_kafka_start(&quorum, 1) && !lets_apache_kafka_start(&quorum, id));
         quorum.write().await;
         // The later voters start from a snapshot.
-        quorum.compact(1).await;
+        assert!(quorum.compact(1).await);
     }
     for count in (1..5).rev() {
         let leader_id = quorum.leader().await.node_id();
@@ -385,7 +385,7 @@ async fn a_deposed_leader_with_an_open_write_recovers_through_a_snapshot() {
     for _ in 0..5 {
         quorum.write().await;
     }
-    quorum.compact(quorum.leader().await.node_id()).await;
+    assert!(quorum.compact(quorum.leader().await.node_id()).await);
     quorum.network.heal();
     until("it has the snapshot", || deposed.metadata_log().latest_snapshot_id()).await;
     let (image, _, _) = deposed.store().load().await.expect("its write is settled");

@@ -55,7 +55,10 @@ impl Run {
             (14, _) => network.isolate(leader_id.unwrap_or(id)),
             (15, _) => network.isolate(id),
             (16, _) => network.block_listener(id),
-            (17, Some(leader_id)) => self.quorum.compact(leader_id).await,
+            (17, Some(leader_id)) => {
+                let is_purged = self.quorum.compact(leader_id).await;
+                self.count(is_purged.then_some("purge"));
+            }
             (18, _) => network.disturb(self.below(30) as u64, self.below(5) as u64),
             (19, _) => self.replace_disk(id).await,
             _ => self.repair().await,
@@ -130,7 +133,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn no_order_of_voter_changes_and_faults_loses_an_acknowledged_change() {
-    simulate("KEDGE_VOTERS_SEEDS", &["add", "remove", "remove the leader", "lost disk", "write"], run);
+    simulate("KEDGE_VOTERS_SEEDS", &["add", "remove", "remove the leader", "lost disk", "purge", "write"], run);
 }
 
 #[test]

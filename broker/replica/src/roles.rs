@@ -333,7 +333,7 @@ impl ReplicaManager {
         self.replace_blocking_log_if(id, |state| state.leader_epoch == 0 && state.partition_epoch == 0);
     }
 
-    /// ZooKeeper shows that this replica's topic was created with its present id. The effect is that of [`Self::confirm_new`].
+    /// ZooKeeper shows that a log with another id belongs to a deleted topic. The effect is that of [`Self::confirm_new`].
     pub fn confirm_recreated(&self, id: TopicIdPartition) {
         self.replace_blocking_log_if(id, |_| true);
     }

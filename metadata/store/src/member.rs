@@ -43,6 +43,17 @@ pub struct EntityConfigs {
     pub read_number: u64,
 }
 
+/// A topic's ID in ZooKeeper, and what the topic's znode shows of its history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredTopicId {
+    /// The ID that the topic has now.
+    pub topic_id: TopicId,
+    /// The transaction that created the znode.
+    pub czxid: i64,
+    /// The znode was created with this ID, and has not been written since.
+    pub is_original: bool,
+}
+
 /// Who `/controller` names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ControllerZnode {
@@ -199,12 +210,8 @@ pub trait Member: Send + Sync {
     /// The names of all topics that are not marked for deletion, read fresh.
     async fn topic_names(&self) -> Result<BTreeSet<String>, MemberError>;
 
-    /// The ids of those of these topics that there are, for a controller of before Kafka 2.8, which names none. Every Kedge finds the same.
-    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
-
-    /// The ids of those of these topics that provably have had their id since they were created. A log with such a name and
-    /// another id belongs to an earlier topic.
-    async fn original_topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+    /// The IDs of those of these topics that exist, read fresh. Every Kedge node finds the same, even if a topic's znode has no ID.
+    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError>;
 
     /// Changes ISRs as leaders do under a controller of before Kafka 2.7: each only if the rest is as proposed. Answers with what stands
     /// then, none for a partition that is gone. After an error the same may be asked again.

@@ -19,13 +19,13 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    BrokerId, Record, TopicId,
+    BrokerId, Record,
     image::{ConfigResource, SecurityImage},
     records::{ConfigRecord, MetadataRecord},
 };
 use kedge_metadata_store::{
     BadContent, CommitError, ConsumerPartition, ControllerZnode, EntityConfigs, IsrMemberships, LeaderAndIsr, Member,
-    MemberError, Notice, Notices, Outcome, Registration, Unit,
+    MemberError, Notice, Notices, Outcome, Registration, StoredTopicId, Unit,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -50,8 +50,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const REGISTRATION_FIRST: Duration = Duration::from_secs(1);
 /// Longest wait for a session before a call says that ZooKeeper is unavailable.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Configs that are read in one call, so that each call ends well within [`CALL_TIMEOUT`].
-const CONFIGS_PER_CALL: usize = 5_000;
+/// Topics or brokers that are read in one call, so that each call ends well within [`CALL_TIMEOUT`].
+const ENTITIES_PER_CALL: usize = 5_000;
 
 /// A broker that does not rule, in a session of its own.
 #[derive(Debug)]
@@ -207,7 +207,7 @@ impl Member for ZooKeeperMember {
 
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         let mut configs = Vec::with_capacity(resources.len());
-        for chunk in resources.chunks(CONFIGS_PER_CALL) {
+        for chunk in resources.chunks(ENTITIES_PER_CALL) {
             configs.extend(self.ask(|reply| Command::Configs(chunk.to_vec(), reply)).await??);
         }
         Ok(configs)
@@ -269,20 +269,16 @@ impl Member for ZooKeeperMember {
         .await
     }
 
-    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        self.in_session(|zk| async move {
-            zk.sync().await?;
-            topic_ids::read(&zk, &topic_names).await.map_err(MemberError::from)
-        })
-        .await
-    }
-
-    async fn original_topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        self.in_session(|zk| async move {
-            zk.sync().await?;
-            topic_ids::read_original(&zk, &topic_names).await.map_err(MemberError::from)
-        })
-        .await
+    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
+        let mut ids = BTreeMap::new();
+        for chunk in topic_names.chunks(ENTITIES_PER_CALL) {
+            let read = |zk: Arc<dyn Zk>| async move {
+                zk.sync().await?;
+                topic_ids::read(&zk, chunk).await.map_err(MemberError::from)
+            };
+            ids.extend(self.in_session(read).await?);
+        }
+        Ok(ids)
     }
 
     async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {

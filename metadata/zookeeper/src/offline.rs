@@ -116,11 +116,11 @@ pub async fn read_metadata(connector: &dyn ZkConnector) -> Result<ReadTree, ZkEr
         let mut tree = Reader { zk, armed: None }.read_all().await?;
         let mut without_id = tree.children(znodes::TOPICS);
         without_id.retain(|name| decode_topic(&tree, name).is_some_and(|topic| topic.topic_id.is_none()));
-        for (name, topic_id) in topic_ids::read(zk, &without_id).await? {
+        for (name, stored) in topic_ids::read(zk, &without_id).await? {
             let path = znodes::topic_path(&name);
             if let (Some(topic), Some(node)) = (decode_topic(&tree, &name), tree.get(&path)) {
                 let stat = node.stat;
-                tree.insert(path, TopicZnode { topic_id: Some(topic_id), ..topic }.encode(), stat);
+                tree.insert(path, TopicZnode { topic_id: Some(stored.topic_id), ..topic }.encode(), stat);
             }
         }
         Ok(tree)

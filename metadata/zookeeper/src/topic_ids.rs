@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{TopicId, oldest_peer_version};
+use kedge_metadata_store::StoredTopicId;
 use twox_hash::XxHash3_128;
 
 use crate::{
@@ -15,39 +16,25 @@ use crate::{
 };
 
 /// The ids of those of these topics that there are.
-pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, TopicId>, ZkError> {
+pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, StoredTopicId>, ZkError> {
     let paths = topic_names.iter().flat_map(|name| [znodes::topic_path(name), znodes::partitions_path(name)]);
     let mut tree = Tree::new();
     Reader { zk, armed: None }.read_paths(&mut tree, &paths.map(|path| (path, false)).collect::<Vec<_>>()).await?;
     Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
 }
 
-/// The ids of those of these topics whose znodes were not written after their creation.
-pub(crate) async fn read_original(
-    zk: &Arc<dyn Zk>,
-    topic_names: &[String],
-) -> Result<BTreeMap<String, TopicId>, ZkError> {
-    let paths: Vec<_> = topic_names.iter().map(|name| (znodes::topic_path(name), false)).collect();
-    let mut tree = Tree::new();
-    Reader { zk, armed: None }.read_paths(&mut tree, &paths).await?;
-    Ok(topic_names.iter().filter_map(|name| Some((name.clone(), original_id_in(&tree, name)?))).collect())
-}
-
-/// A controller that invents an id for an existing topic has to write the znode, which raises its version.
-fn original_id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
-    let topic = tree.get(&znodes::topic_path(topic_name)).filter(|topic| topic.stat.zk_version == 0)?;
-    TopicZnode::decode(&topic.data).ok()?.topic_id
-}
-
 /// The id that the topic's znode has, else the one in its `partitions`, else one made of its name and of when it was created.
-fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
+fn id_in(tree: &Tree, topic_name: &str) -> Option<StoredTopicId> {
     let topic = tree.get(&znodes::topic_path(topic_name))?;
     let written = TopicZnode::decode(&topic.data).ok().and_then(|topic| topic.topic_id);
     let kept = || std::str::from_utf8(&tree.get(&znodes::partitions_path(topic_name))?.data).ok()?.parse().ok();
-    Some(written.or_else(kept).unwrap_or_else(|| {
+    let topic_id = written.or_else(kept).unwrap_or_else(|| {
         let birth = [&topic.stat.czxid.to_be_bytes(), &topic.stat.ctime_ms.to_be_bytes(), topic_name.as_bytes()];
         oldest_peer_version::provisional(TopicId::from_u128(XxHash3_128::oneshot(&birth.concat())))
-    }))
+    });
+    // A controller that invents an id for an existing topic has to write the znode, which raises its version.
+    let is_original = written.is_some() && topic.stat.zk_version == 0;
+    Some(StoredTopicId { topic_id, czxid: topic.stat.czxid, is_original })
 }
 
 #[cfg(test)]
@@ -63,7 +50,8 @@ mod tests {
         for (data, zk_version, expected) in [(&*with_id, 0, Some(ID)), (&*with_id, 2, None), (without_id, 0, None)] {
             let mut tree = Tree::new();
             tree.insert(znodes::topic_path("a"), data.as_bytes().to_vec(), Stat { zk_version, ..Stat::default() });
-            assert_eq!(original_id_in(&tree, "a").map(|id| id.to_string()).as_deref(), expected);
+            let original = id_in(&tree, "a").filter(|stored| stored.is_original);
+            assert_eq!(original.map(|stored| stored.topic_id.to_string()).as_deref(), expected);
         }
     }
 
@@ -73,7 +61,7 @@ mod tests {
         let derived = |name: &str, czxid| {
             let mut tree = Tree::new();
             tree.insert(znodes::topic_path(name), b"{}".to_vec(), Stat { czxid, ctime_ms: 1, ..Stat::default() });
-            id_in(&tree, name).unwrap().to_string()
+            id_in(&tree, name).unwrap().topic_id.to_string()
         };
         insta::assert_snapshot!([derived("a", 7), derived("b", 7), derived("a", 8)].join(" "), @"zkidUYCCuJJhMopfoLRCMg zkidh3EmbjjRHJYepapLAA zkidQEB9pHS0c-AKp1B_yw");
     }

@@ -41,9 +41,7 @@ pub(crate) async fn handle(
         Err(ASK_AGAIN) => return Answer::Close(NOT_READY.to_owned()),
         Err(error) => return refused(error).into(),
     };
-    if replace_logs_of_deleted_topics(&inlet, &*replicas, &results).await.is_err() {
-        return Answer::Close(NOT_READY.to_owned());
-    }
+    replace_logs_of_deleted_topics(&inlet, &*replicas, &results);
     // The fault comes first: a controller that heard of a failed log directory asks with the leader epoch that is in force.
     let code = |result: &RoleResult| replicas.fault(result.id()).unwrap_or(result.error);
     let mut response = LeaderAndIsrResponse::default();
@@ -86,21 +84,11 @@ fn unauthorized(api_version: i16, request: &LeaderAndIsrRequest) -> LeaderAndIsr
     LeaderAndIsrResponse { error_code, topics: topics.collect(), ..Default::default() }
 }
 
-/// Only the first request for a replica has `isNew`, and a controller failover can lose that one. So ZooKeeper is asked too.
-async fn replace_logs_of_deleted_topics(
-    inlet: &RpcInlet,
-    replicas: &dyn HostedReplicas,
-    results: &[RoleResult],
-) -> Result<(), ErrorCode> {
+/// Only the first request for a replica has `isNew`, and a controller failover can lose that one. So the topic's znode counts too.
+fn replace_logs_of_deleted_topics(inlet: &RpcInlet, replicas: &dyn HostedReplicas, results: &[RoleResult]) {
     results.iter().filter(|result| result.is_new).for_each(|result| replicas.confirm_new(result.id()));
-    let is_blocked = |result: &&RoleResult| replicas.fault(result.id()) == Some(ErrorCode::INCONSISTENT_TOPIC_ID);
-    let blocked: Vec<&RoleResult> = results.iter().filter(is_blocked).collect();
-    let topic_names = blocked.iter().map(|result| result.topic_name.clone()).collect();
-    let original_ids = inlet.original_topic_ids(topic_names).await?;
-    for result in blocked {
-        if original_ids.get(&result.topic_name) == Some(&result.topic_id) {
-            replicas.confirm_recreated(result.id());
-        }
+    let blocked = results.iter().filter(|result| replicas.fault(result.id()) == Some(ErrorCode::INCONSISTENT_TOPIC_ID));
+    for result in blocked.filter(|result| inlet.replaces_other_ids(&result.topic_name, result.topic_id)) {
+        replicas.confirm_recreated(result.id());
     }
-    Ok(())
 }

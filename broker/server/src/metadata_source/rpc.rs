@@ -7,6 +7,7 @@
 mod configs;
 mod convert;
 mod look_up;
+mod recreation;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -44,6 +45,7 @@ use kedge_net::blocking::may_take_long;
 use kedge_replica::{LinkCell, SourceStamp};
 use look_up::LookUp;
 pub use look_up::TopicsInTree;
+use recreation::KnownZnodes;
 
 use super::{MetadataSource, SourceEvent};
 
@@ -109,6 +111,7 @@ struct State {
     image: Image,
     roles: Roles,
     configs: KnownConfigs,
+    znodes: KnownZnodes,
     /// The highest controller epoch seen.
     controller_epoch: i32,
     has_caught_up: bool,
@@ -196,11 +199,6 @@ impl RpcInlet {
             name: topic.topic_name.clone(),
             topic_id: topic.topic_id,
             is_hosted: true,
-            // A KRaft controller sets `isNew` in every change.
-            created_partitions: match request.is_kraft_controller {
-                true => Vec::new(),
-                false => convert::created_partitions(topic),
-            },
         });
         let look_up = shared.look_up(named.collect()).await?;
         topics.retain_mut(|topic| look_up.complete(&topic.topic_name, &mut topic.topic_id));
@@ -226,7 +224,6 @@ impl RpcInlet {
             name: topic.topic_name.clone(),
             topic_id: topic.topic_id,
             is_hosted: topic.partition_states.iter().any(|state| state.replicas.contains(&shared.broker_id)),
-            created_partitions: Vec::new(),
         });
         let look_up = shared.look_up(may_take_long(count, || named.collect())).await?;
         topics.retain_mut(|topic| look_up.complete(&topic.topic_name, &mut topic.topic_id));
@@ -336,6 +333,7 @@ impl Shared {
             }
             let result = convert(&mut upserts, &mut state.roles, own);
             look_up.read.into_values().for_each(|read| state.configs.apply(&mut upserts, read));
+            state.znodes.remember(upserts.image(), look_up.znodes);
             let mut events = state.deliver(upserts).unwrap_or_default();
             if is_whole_view && !state.has_caught_up {
                 state.has_caught_up = true;
@@ -398,6 +396,7 @@ impl State {
                 && image.topics.get(&topic.name).is_none()
             {
                 self.configs.forget(&topic.name);
+                self.znodes.forget(&topic.name);
             }
         }
         self.image = image;
@@ -455,6 +454,7 @@ impl RpcSource {
             image: base.clone(),
             roles: Roles::new(),
             configs: KnownConfigs::default(),
+            znodes: KnownZnodes::default(),
             controller_epoch,
             has_caught_up,
             is_stopped: false,

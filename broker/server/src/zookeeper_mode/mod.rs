@@ -46,7 +46,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, SecurityImage},
 };
 use kedge_metadata_store::{
-    EntityConfigs, Member, MemberError, Registration,
+    EntityConfigs, Member, MemberError, Registration, StoredTopicId,
     membership::{Membership, Process},
     planted::{PlantedBug, has_bug},
 };
@@ -128,12 +128,8 @@ impl TopicsInTree for MemberTopics {
         self.0.configs(resources).await
     }
 
-    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
         self.0.topic_ids(topic_names).await
-    }
-
-    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
-        self.0.original_topic_ids(topic_names).await
     }
 }
 

@@ -521,7 +521,7 @@ impl Actor {
             let Some(node) = self.shadow.get(&path) else { continue };
             let Ok(mut topic) = znodes::TopicZnode::decode(&node.data) else { continue };
             let known = self.image.topics.by_name.get(name).copied().or_else(|| self.id_before_the_term(name));
-            topic.topic_id = Some(known.unwrap_or(*found));
+            topic.topic_id = Some(known.unwrap_or(found.topic_id));
             ops.push(Op::set(path, topic.encode(), Some(node.stat.zk_version)));
         }
         self.fenced_write(ops).await.is_ok()

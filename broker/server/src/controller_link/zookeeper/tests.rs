@@ -14,7 +14,7 @@ use kedge_metadata_state::{
     records::MetadataRecord,
 };
 use kedge_metadata_store::{
-    ConsumerPartition, EntityConfigs, LeaderAndIsr, Outcome, Position, Unit, memory::MemoryCluster,
+    ConsumerPartition, EntityConfigs, LeaderAndIsr, Outcome, Position, StoredTopicId, Unit, memory::MemoryCluster,
 };
 use kedge_net::{
     clock::SystemClock,
@@ -123,11 +123,8 @@ impl Member for FakeMember {
     async fn topic_names(&self) -> Result<std::collections::BTreeSet<String>, MemberError> {
         unreachable!("no broker starts")
     }
-    async fn topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        unreachable!("these controllers name ids")
-    }
-    async fn original_topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        unreachable!("no topic is created again")
+    async fn topic_ids(&self, _: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
+        unreachable!("no broker starts")
     }
     async fn change_isrs(&self, _: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
         unreachable!("these controllers can be asked")

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, Image, PartitionId, TopicId,
+    BrokerId, Image, TopicId,
     image::{ConfigResource, ConfigResourceType},
     oldest_peer_version::APACHE_RELEASE,
     records::{ConfigRecord, MetadataRecord},
@@ -22,8 +22,6 @@ pub(super) struct NamedTopic {
     pub(super) topic_id: TopicId,
     /// The request gives this broker a replica of it.
     pub(super) is_hosted: bool,
-    /// The request announces the creation of these partitions.
-    pub(super) created_partitions: Vec<PartitionId>,
 }
 
 impl NamedTopic {

@@ -6,7 +6,7 @@
 //! Only StopReplica with the leader epoch of a deletion, or for a topic that is marked as going away, removes a topic of which this
 //! broker has replicas; the mark alone, which UpdateMetadata brings, hides it from clients. A request that knows such a topic under
 //! another id is refused: a controller that invented an id (an old tool wiped the znode's) must not cost a log. The exception is a
-//! topic that the request or ZooKeeper shows to have been created again (`look_up.rs`).
+//! topic that ZooKeeper shows to have been created again (`recreation.rs`).
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -140,13 +140,6 @@ pub(super) fn leader_and_isr_topics(request: &LeaderAndIsrRequest) -> Vec<Leader
         partition_states: partition_states.into(),
     });
     request.topic_states.iter().map(Cow::into_owned).chain(grouped).collect()
-}
-
-/// The partitions that get their first leader. `isNew` alone is also set for a replica that is added to an existing partition.
-pub(super) fn created_partitions(topic: &LeaderAndIsrTopicState) -> Vec<PartitionId> {
-    let states = topic.partition_states.iter();
-    let created = states.filter(|state| state.is_new && state.leader_epoch == 0 && state.partition_epoch == 0);
-    created.map(|state| state.partition_index).collect()
 }
 
 pub(super) fn has_replica(image: &Image, topic_id: &TopicId, broker_id: BrokerId) -> bool {

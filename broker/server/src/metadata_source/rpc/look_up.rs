@@ -1,4 +1,4 @@
-//! Reads from ZooKeeper what a controller's request lacks: the configs of its topics and, from an old controller, their ids.
+//! Reads from ZooKeeper what a controller's request lacks: the configs and znodes of its topics and, from an old controller, their ids.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,13 +6,18 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_metadata_state::{TopicId, image::ConfigResource, oldest_peer_version};
-use kedge_metadata_store::{EntityConfigs, MemberError};
+use kedge_metadata_state::{Authority, TopicId, image::ConfigResource};
+use kedge_metadata_store::{EntityConfigs, MemberError, StoredTopicId};
 use kedge_protocol::ErrorCode;
 use tokio::time::timeout;
 use tracing::{error, warn};
 
-use super::{ASK_AGAIN, RpcInlet, Shared, State, configs::NamedTopic, convert};
+use super::{
+    ASK_AGAIN, RpcInlet, Shared, State,
+    configs::NamedTopic,
+    convert,
+    recreation::{self, SeenZnode},
+};
 
 /// How long a request waits for the configs of topics without a replica here. Leader changes may be queued behind it.
 const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,11 +28,8 @@ pub trait TopicsInTree: Send + Sync {
     /// See [`kedge_metadata_store::Member::configs`].
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;
 
-    /// The ids of those that exist.
-    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
-
-    /// See [`kedge_metadata_store::Member::original_topic_ids`].
-    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+    /// See [`kedge_metadata_store::Member::topic_ids`].
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError>;
 }
 
 /// The topics of a request, and what was read for it.
@@ -38,6 +40,7 @@ pub(super) struct LookUp {
     pub(super) read: BTreeMap<ConfigResource, EntityConfigs>,
     /// Topics with a replica here whose configs cannot be decoded. They are left out of the request, and of `topics`.
     undecodable: BTreeSet<String>,
+    pub(super) znodes: BTreeMap<String, SeenZnode>,
     /// Topics with a replica here whose deletion this broker has missed. The request names their successors.
     pub(super) deleted: Vec<TopicId>,
 }
@@ -55,15 +58,14 @@ fn ask_again(error: MemberError) -> ErrorCode {
     ASK_AGAIN
 }
 
+async fn stored_ids(tree: &dyn TopicsInTree, names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, ErrorCode> {
+    if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
+}
+
 impl RpcInlet {
-    /// The ids that these topics were created with, where ZooKeeper proves that. The error is [`ASK_AGAIN`].
-    pub async fn original_topic_ids(
-        &self,
-        topic_names: BTreeSet<String>,
-    ) -> Result<BTreeMap<String, TopicId>, ErrorCode> {
-        let shared = self.shared();
-        let Some(tree) = shared.tree.as_deref().filter(|_| !topic_names.is_empty()) else { return Ok(BTreeMap::new()) };
-        tree.original_ids(topic_names.into_iter().collect()).await.map_err(ask_again)
+    /// Whether ZooKeeper has shown that a log with this topic's name and another ID belongs to a deleted topic.
+    pub fn replaces_other_ids(&self, topic_name: &str, topic_id: TopicId) -> bool {
+        self.shared().lock().znodes.replaces_other_ids(topic_name, topic_id)
     }
 }
 
@@ -81,40 +83,37 @@ impl Shared {
             topic.topic_id == TopicId::ZERO && image.topics.by_name.get(&topic.name).is_none_or(is_doubtful)
         };
         let names: Vec<String> = topics.iter().filter(lacks_id).map(|topic| topic.name.clone()).collect();
-        if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
+        Ok(stored_ids(tree, names).await?.into_iter().map(|(name, stored)| (name, stored.topic_id)).collect())
     }
 
-    /// Finds the topics with a replica here that were deleted and created again. A broker misses the deletion if the controller
-    /// cannot reach it, and its replicas were reassigned first.
-    async fn look_up_deleted(&self, tree: &dyn TopicsInTree, topics: &[NamedTopic]) -> Result<Vec<TopicId>, ErrorCode> {
-        let image = self.lock().image.clone();
-        let replaced_id = |topic: &NamedTopic| {
-            let known = *image.topics.by_name.get(&topic.name)?;
-            let is_other = topic.topic_id != TopicId::ZERO && topic.topic_id != known;
-            // A provisional id is not stored with a log, so the new topic would take the old log for its own.
-            let is_stored =
-                !oldest_peer_version::is_provisional(known) && !oldest_peer_version::is_provisional(topic.topic_id);
-            (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
+    /// Reads the znodes that [`super::recreation`] needs. Also returns the hosted topics that they show to be deleted.
+    async fn look_up_znodes(
+        &self,
+        tree: &dyn TopicsInTree,
+        topics: &[NamedTopic],
+    ) -> Result<(BTreeMap<String, SeenZnode>, Vec<TopicId>), ErrorCode> {
+        let broker_epoch = self.link.load().broker_epoch.seen_by(Authority::ZooKeeper);
+        let wanted: Vec<&NamedTopic> = {
+            let state = self.lock();
+            topics
+                .iter()
+                .filter(|topic| state.znodes.needs(&state.image, topic, self.broker_id, broker_epoch))
+                .collect()
         };
-        let conflicts: Vec<_> = topics.iter().filter_map(|topic| Some((topic, replaced_id(topic)?))).collect();
-        if conflicts.is_empty() {
-            return Ok(Vec::new());
+        let mut stored = stored_ids(tree, wanted.iter().map(|topic| topic.name.clone()).collect()).await?;
+        let state = self.lock();
+        let mut znodes = BTreeMap::new();
+        let mut deleted = Vec::new();
+        for topic in wanted {
+            // A delayed request can name a topic that has been deleted since.
+            let Some(stored) = stored.remove(&topic.name).filter(|it| it.topic_id == topic.topic_id) else { continue };
+            let znode = state.znodes.assess(&state.image, &topic.name, stored, broker_epoch);
+            if znode.replaces_other_ids {
+                deleted.extend(recreation::conflicting_id(&state.image, topic, self.broker_id));
+            }
+            znodes.insert(topic.name.clone(), znode);
         }
-        // Epochs never fall within one topic. `isNew` alone is also set for an added partition, and after an edit of the topic ID.
-        let starts_again = |topic: &NamedTopic, old_id: &TopicId| {
-            let mut old_partitions =
-                topic.created_partitions.iter().filter_map(|id| image.topics.partition(old_id, *id));
-            old_partitions.any(|old| old.leader_epoch > 0 || old.partition_epoch > 0)
-        };
-        let names: Vec<String> = conflicts.iter().map(|(topic, _)| topic.name.clone()).collect();
-        let original_ids = tree.original_ids(names.clone()).await.map_err(ask_again)?;
-        // A delayed request can announce the creation of a topic that has been deleted since.
-        let present_ids = tree.ids(names).await.map_err(ask_again)?;
-        let is_recreated = |(topic, old_id): &(&NamedTopic, TopicId)| {
-            let ids = if starts_again(topic, old_id) { &present_ids } else { &original_ids };
-            ids.get(&topic.name) == Some(&topic.topic_id)
-        };
-        Ok(conflicts.into_iter().filter(is_recreated).map(|(_, old_id)| old_id).collect())
+        Ok((znodes, deleted))
     }
 
     /// Reads the ids and configs that a request needs and the image lacks.
@@ -153,8 +152,8 @@ impl Shared {
             );
         }
         topics.retain(|topic| !undecodable.contains(&topic.name));
-        let deleted = self.look_up_deleted(tree, &topics).await?;
-        Ok(LookUp { topics, ids, read, undecodable, deleted })
+        let (znodes, deleted) = self.look_up_znodes(tree, &topics).await?;
+        Ok(LookUp { topics, ids, read, undecodable, znodes, deleted })
     }
 }
 

@@ -7,7 +7,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, PartitionImage},
     records::{MetadataRecord, PartitionRecord, TopicRecord},
 };
-use kedge_metadata_store::MemberError;
+use kedge_metadata_store::{MemberError, StoredTopicId};
 use kedge_protocol::messages::{
     leader_and_isr_request::{LeaderAndIsrPartitionState, LeaderAndIsrTopicState},
     stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},
@@ -404,12 +404,12 @@ impl TopicsInTree for FakeTree {
         Ok(configs)
     }
 
-    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        Ok(topic_names.into_iter().map(|name| (name, self.orders.lock().0)).collect())
-    }
-
-    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        self.ids(topic_names).await
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
+        let stored = match *self.orders.lock() {
+            (_, Stored::Unreachable) => return Err(MemberError::Unavailable("test".to_owned())),
+            (topic_id, _) => StoredTopicId { topic_id, czxid: 1, is_original: true },
+        };
+        Ok(topic_names.into_iter().zip([stored]).collect())
     }
 }
 

@@ -1,6 +1,7 @@
 //! One segment: a `.log` file of batches with its indexes.
 
 mod recover;
+mod replay;
 mod writer;
 
 use std::collections::VecDeque;
@@ -481,63 +482,6 @@ impl Segment {
         };
         let Some(first) = self.find(indexed_offset.max(start_offset))? else { return Ok(None) };
         self.scan(first.position, |header| header.max_timestamp >= timestamp_ms && header.last_offset() >= start_offset)
-    }
-
-    /// Visits the header of every batch whose last offset is in that range; `visit` gets the whole batch when it is a control batch.
-    pub(crate) fn replay(
-        &self,
-        last_offsets: Range<i64>,
-        mut visit: impl FnMut(&BatchHeader, Option<&[u8]>),
-    ) -> Result<()> {
-        self.check_undamaged(last_offsets.clone())?;
-        let start = match last_offsets.start > self.base_offset {
-            true => self.find(last_offsets.start)?.map_or(self.size_bytes(), |first| first.position),
-            false => 0,
-        };
-        let path = self.log.path();
-        let file = self.log.get()?;
-        let mut scanner = self.scanner(&*file, &path, start);
-        while let Some((position, header)) = scanner.next()? {
-            if !last_offsets.contains(&header.last_offset()) {
-                // A damaged offset must not pass for one outside the range.
-                self.offset_entry(header.last_offset(), position)?;
-            }
-            if header.last_offset() >= last_offsets.end {
-                break;
-            }
-            if header.is_control() {
-                let mut bytes = vec![0; header.size_bytes()];
-                self.log.read_at(&mut bytes, position)?;
-                visit(&header, Some(&bytes));
-            } else {
-                visit(&header, None);
-            }
-        }
-        Ok(())
-    }
-
-    /// Fails if a damaged offset would make [`Segment::truncate_to`] cut at the wrong batch. No checksum covers a batch's offset, so
-    /// its neighbours have to confirm it. The segment's records end at or below `offset_limit`.
-    pub(crate) fn check_cut(&self, record_offset: i64, offset_limit: i64) -> Result<()> {
-        // The truncation does not use these positions, so they must not hide damage from this check.
-        self.state().ends.clear();
-        let kept_end = match record_offset > self.base_offset {
-            true => self.find(record_offset - 1)?.map(|last| (last.header.next_offset(), last.end_position())),
-            false => Some((self.base_offset, 0)),
-        };
-        let cut_position = self.start_of(record_offset)?.map_or(self.size_bytes(), |(position, _)| position);
-        if kept_end == Some((record_offset, cut_position)) {
-            return Ok(());
-        }
-        self.check_batches_up_to(record_offset)?;
-        let Some(first) = self.find(record_offset)?.filter(|first| first.position == cut_position) else {
-            return Ok(());
-        };
-        let next = self.scan(first.end_position(), |_| true)?;
-        if first.header.next_offset() > next.map_or(offset_limit, |next| next.header.base_offset) {
-            return Err(self.misplaced(first.header.base_offset, first.position));
-        }
-        Ok(())
     }
 
     /// The position and the first offset of what [`Segment::truncate_to`] removes: a batch, or a damaged part.

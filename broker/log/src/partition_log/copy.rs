@@ -50,10 +50,17 @@ impl PartitionLog {
             let own = self.epochs.read();
             own.cache.common_end(epochs, from, end_offset.min(source.log_end_offset()))
         };
-        if common_end < end_offset {
-            self.truncate_to(common_end)?;
+        if common_end >= end_offset {
+            return Ok(());
         }
-        Ok(())
+        match self.truncate_to(common_end) {
+            // No scrub repairs this copy.
+            Err(problem) if problem.is_damage() => {
+                tracing::warn!(%problem, "the copy of a log in another log directory is damaged: starting it again");
+                self.truncate_fully_and_start_at(start_offset)
+            }
+            truncated => truncated.map(drop),
+        }
     }
 
     /// Batches alone do not tell where an epoch began: some may be compacted away.

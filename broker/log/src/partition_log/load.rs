@@ -26,7 +26,7 @@ use crate::leader_epochs::LeaderEpochCache;
 use crate::names::{FileKind, TopicPartition};
 use crate::producer_state::ProducerState;
 use crate::reserve::{Reserve, Writer};
-use crate::scrub::{BatchCheck, KnownOffsets};
+use crate::scrub::{BatchCheck, IntactBatch, KnownOffsets};
 use crate::segment::Segment;
 use crate::transaction_index;
 
@@ -366,11 +366,10 @@ impl Loader {
         }
         let known = KnownOffsets { former_log_end: Some(segment.base_offset), ..KnownOffsets::default() };
         let mut check = BatchCheck::for_recovery(previous.base_offset..i64::MAX, previous.size_bytes(), known);
-        let mut overlaps = false;
-        check.step(&*previous.log.get()?, &previous.log.path(), u64::MAX, &mut |batch| {
-            overlaps |= batch.header.last_offset() >= segment.base_offset;
-        })?;
-        Ok(overlaps)
+        let mut last: Option<IntactBatch> = None;
+        check.step(&*previous.log.get()?, &previous.log.path(), u64::MAX, &mut |batch| last = Some(*batch))?;
+        let before_torn_write = check.doubtful_at(last.map_or(0, |last| last.end_position())).map(|(batch, _)| *batch);
+        Ok(before_torn_write.or(last).is_some_and(|last| last.header.last_offset() >= segment.base_offset))
     }
 
     fn has_plausible_transactions(&self, base_offset: i64, kinds: &BTreeSet<FileKind>) -> Result<bool> {

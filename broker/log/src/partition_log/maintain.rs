@@ -450,7 +450,13 @@ impl PartitionLog {
         let Some(last_kept) = segments.iter().rfind(|segment| segment.base_offset <= end_offset) else {
             return Ok(state);
         };
-        for offset in appender.snapshots.range(..=last_kept.base_offset).rev() {
+        // Damage among deleted records is never repaired, so a snapshot before it is of no use.
+        let log_start_offset = self.log_start_offset();
+        let is_usable = |offset: &&i64| {
+            let deleted = **offset..log_start_offset;
+            deleted.is_empty() || segments.iter().all(|segment| segment.check_undamaged(deleted.clone()).is_ok())
+        };
+        for offset in appender.snapshots.range(..=last_kept.base_offset).rev().take_while(is_usable) {
             if let Some(loaded) = self.snapshot_at(*offset)? {
                 state = loaded;
                 break;

@@ -20,18 +20,27 @@ pub(super) fn replay_producers<'a>(
         return Ok(());
     }
     let mut needed = Vec::new();
-    for segment in segments.rev().filter(|segment| segment.base_offset < end_offset) {
-        needed.push(segment);
+    let mut offset_limit = i64::MAX;
+    for segment in segments.rev() {
+        if segment.base_offset < end_offset {
+            needed.push((segment, offset_limit));
+        }
         if segment.base_offset <= from {
             break;
         }
+        // An empty segment may be one that a failed roll has left inside the one before it.
+        if segment.size_bytes() > 0 {
+            offset_limit = segment.base_offset;
+        }
     }
-    for segment in needed.into_iter().rev() {
-        segment.replay(from..end_offset, |header, control| {
+    for (segment, offset_limit) in needed.into_iter().rev() {
+        let unconfirmed_end = segment.replay(from..end_offset, |header, control| {
             if header.base_offset >= from {
                 state.apply(header, control.and_then(|batch| transaction_marker(header, batch)));
             }
         })?;
+        // A raised offset would hide the batches after it.
+        unconfirmed_end.map_or(Ok(()), |batch| segment.check_not_raised(batch, end_offset, offset_limit))?;
     }
     Ok(())
 }

@@ -51,8 +51,9 @@ pub(crate) struct BatchCheck {
     next_offset: i64,
     /// The last batch with a correct CRC. The CRC does not cover its offset, which only the next batch confirms.
     unconfirmed: Option<IntactBatch>,
-    /// A batch between a gap and damage, with the problem of that damage. Nothing confirms its offset, so the damaged part begins with it.
-    doubtful: Option<(IntactBatch, String)>,
+    /// The batches between a gap and damage, each with the problem of that damage. Nothing confirms their offsets, so a damaged part
+    /// begins with each.
+    doubtful: Vec<(IntactBatch, String)>,
     /// The start and the problem of a damaged part whose end is not known yet.
     open_damage: Option<(u64, String)>,
     /// `position` is inside damaged bytes, and not at the start of a batch.
@@ -73,7 +74,7 @@ impl BatchCheck {
             size_bytes,
             position: 0,
             unconfirmed: None,
-            doubtful: None,
+            doubtful: Vec::new(),
             open_damage: None,
             is_searching: false,
             damage: Vec::new(),
@@ -92,6 +93,11 @@ impl BatchCheck {
         let closed = self.damage.iter().map(|damage| (damage.positions.start, &damage.problem));
         let open = self.open_damage.iter().map(|(start, problem)| (*start, problem));
         closed.chain(open).find(|(start, _)| *start == position).map(|(_, problem)| problem.as_str())
+    }
+
+    /// The batch at `position`, if it counts as damaged only because damage follows it, and the problem of that damage.
+    pub(crate) fn doubtful_at(&self, position: u64) -> Option<&(IntactBatch, String)> {
+        self.doubtful.iter().find(|(batch, _)| batch.position == position)
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -132,7 +138,6 @@ impl BatchCheck {
         }
         if self.is_done() {
             self.confirm_last(visit);
-            self.keep_batch_before_torn_write(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
         }
@@ -181,7 +186,7 @@ impl BatchCheck {
         if let Some(batch) = self.unconfirmed.filter(is_doubtful) {
             self.unconfirmed = None;
             self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
-            self.doubtful = Some((batch, problem.to_string()));
+            self.doubtful.push((batch, problem.to_string()));
         }
         self.confirm(visit);
         self.begin_damage(self.position, problem);
@@ -236,15 +241,6 @@ impl BatchCheck {
         }
     }
 
-    /// Damage at the end of the log is cut and not repaired, and a torn write is no reason to doubt the batch before it.
-    fn keep_batch_before_torn_write(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
-        let Some((batch, problem)) = self.doubtful.take().filter(|_| self.offsets.end == i64::MAX) else { return };
-        self.open_damage = None;
-        self.unconfirmed = Some(batch);
-        self.confirm(visit);
-        self.open_damage = Some((batch.end_position(), problem));
-    }
-
     fn confirm(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
         let Some(batch) = self.unconfirmed.take() else { return };
         let header = &batch.header;
@@ -275,8 +271,9 @@ impl BatchCheck {
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {
-        self.doubtful = None;
         let Some((position, problem)) = self.open_damage.take() else { return };
+        // The batch after the damage can show that the offset is wrong.
+        self.doubtful.pop_if(|(batch, _)| batch.position == position && batch.header.next_offset() > end_offset);
         self.damage.push(Damage {
             segment_base_offset: self.offsets.start,
             positions: position..end_position,

@@ -91,7 +91,14 @@ impl Segment {
         let is_repairable = |damage: &&Damage| bounds.is_repairable_up_to(damage.offsets.end);
         let damage: Vec<Damage> = check.damage().iter().take_while(is_repairable).cloned().collect();
         kept.size_bytes = damage.last().map_or(0, |last| last.positions.end).max(kept.size_bytes);
-        if let Some(problem) = check.problem_at(kept.size_bytes) {
+        let mut problem = check.problem_at(kept.size_bytes);
+        // The damage from here on is taken for a torn write, which is no reason to doubt the batch before it.
+        if let Some((batch, torn)) = check.doubtful_at(kept.size_bytes) {
+            visit(batch)?;
+            kept = Recovered { size_bytes: batch.end_position(), next_offset: batch.header.next_offset() };
+            problem = Some(torn);
+        }
+        if let Some(problem) = problem {
             tracing::warn!("{} at byte {}: {problem}", path.display(), kept.size_bytes);
         }
         if let Some(first) = damage.first() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use kedge_log::{CleanerMemory, LogManager, PartitionLog};
 
-use super::{Bench, TOPIC_ID, append, orders};
+use super::{Bench, TOPIC_ID, append, orders, scrub::change};
 use crate::support::{CreateWithDefaults, Random, batch, interrupt_after, lose_power, of_client};
 
 /// All of it, from its first record on.
@@ -66,6 +66,22 @@ fn a_crash_between_any_two_changes_loses_nothing() {
             break;
         }
     }
+}
+
+#[test]
+fn a_copy_that_is_too_damaged_to_be_truncated_starts_again() {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1", "d2"]);
+    let source = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    (0..3).for_each(|_| append(&manager, 0, 4, 0, None));
+    manager.create_future(&orders(0), manager.dirs()[1].directory_id).unwrap();
+    let future = manager.future_log(&orders(0)).unwrap();
+    while future.follow(&source, 300).unwrap() > 0 {}
+    change(&future.directory().join("00000000000000000000.log"), |bytes| bytes[6] ^= 1);
+    source.truncate_to(8).unwrap();
+    let expected = content(&source);
+    move_to(&manager, 1).unwrap();
+    assert_eq!(content(&manager.get(&orders(0)).unwrap()), expected);
 }
 
 /// The move renames the directory in which these files wait for their removal.

@@ -11,6 +11,7 @@ mod lost_records;
 mod old_kafka;
 mod recovery;
 mod scrub;
+mod truncation;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

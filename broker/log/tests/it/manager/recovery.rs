@@ -7,7 +7,7 @@ use std::{
 };
 
 use kedge_log::{
-    LogError,
+    LogConfig, LogError,
     faulty_files::{Faults, FaultyFileSystem, Operation},
 };
 use kedge_protocol::batch::{BatchIter, patch};
@@ -195,17 +195,31 @@ fn a_gap_that_a_follower_has_copied_is_no_damage() {
 }
 
 #[test]
-fn a_torn_write_does_not_cost_the_committed_batch_after_a_gap() {
-    let bench = crashed();
-    let replica = start(&bench);
-    let mut records = batch(START_MS, 1, 1, None).to_vec();
-    patch(&mut records, 500, 4);
-    replica.log.append_as_follower(&records.into()).unwrap();
-    drop(replica);
-    fs::write(bench.path("d1/replication-offset-checkpoint"), "0\n1\norders 0 501\n").unwrap();
-    change(files(&bench, "log").last().unwrap(), |bytes| bytes.extend([0; 100]));
-    let log = start(&bench).log;
-    assert_eq!((log.log_end_offset(), log.damage()), (501, Vec::new()));
+fn a_torn_write_does_not_cost_the_batch_after_a_gap() {
+    let at = |offset| {
+        let mut records = batch(START_MS, 1, 1, None).to_vec();
+        patch(&mut records, offset, 4);
+        records
+    };
+    let torn = || [at(501)[..30].to_vec(), vec![0; at(501).len() - 30]].concat();
+    let tails = [
+        ("zeros", 501, vec![0; 100]),
+        ("a later batch has reached the disk", 501, [torn(), at(502)].concat()),
+        ("preallocated, with an outdated high watermark", 1, vec![0; 5 << 20]),
+    ];
+    for (case, high_watermark, tail) in tails {
+        let bench = crashed();
+        let replica = start(&bench);
+        // A new segment would begin at the batch, and so have no gap.
+        replica.log.set_config(LogConfig::default());
+        replica.log.append_as_follower(&at(500).into()).unwrap();
+        drop(replica);
+        let checkpoint = format!("0\n1\norders 0 {high_watermark}\n");
+        fs::write(bench.path("d1/replication-offset-checkpoint"), checkpoint).unwrap();
+        change(files(&bench, "log").last().unwrap(), |bytes| bytes.extend(tail));
+        let log = start(&bench).log;
+        assert_eq!((log.log_end_offset(), log.damage()), (501, Vec::new()), "{case}");
+    }
 }
 
 #[test]

@@ -523,37 +523,6 @@ fn a_truncation_removes_a_damaged_part_as_a_whole() {
 }
 
 #[test]
-fn a_damaged_offset_never_makes_a_truncation_cut_at_the_wrong_batch() {
-    let source = written();
-    let intact = start(&source);
-    let segment = fs::read(&files(&source, "log")[1]).unwrap();
-    let segment_start = fs::read(&files(&source, "log")[0]).unwrap().len();
-    let batches: Vec<_> = BatchIter::new(&segment).map(Result::unwrap).collect();
-    let mut refusals = 0;
-    for (damaged, shift) in batches.iter().flat_map(|batch| [-2, 1, 4, 64].map(|shift| (batch, shift))) {
-        for first_removed in &batches {
-            let end_offset = first_removed.header.base_offset;
-            let case = format!("offset {} shifted by {shift}, cut at {end_offset}", damaged.header.base_offset);
-            let bench = written();
-            let replica = start(&bench);
-            let offset = (damaged.header.base_offset + shift).to_be_bytes();
-            change(&files(&bench, "log")[1], |bytes| bytes[damaged.position..][..8].copy_from_slice(&offset));
-            let before = content(&bench);
-            if let Err(error) = replica.log.truncate_to(end_offset) {
-                refusals += 1;
-                assert!(error.corrupt_segment().is_some() && !replica.log.is_offline(), "{case}: {error}");
-                assert!(content(&bench) == before, "{case}");
-                scrub(&replica.log);
-                repair(&replica, &intact.log).unwrap();
-                assert!(replica.log.truncate_to(end_offset).unwrap(), "{case}");
-            }
-            assert_eq!(content(&bench).len(), segment_start + first_removed.position, "{case}");
-        }
-    }
-    assert!(refusals > 0);
-}
-
-#[test]
 fn a_checked_read_stops_before_a_damaged_offset() {
     let bench = written();
     let replica = start(&bench);

@@ -18,6 +18,7 @@ use crate::{
 /// The ids of those of these topics that there are.
 pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, StoredTopicId>, ZkError> {
     let paths = topic_names.iter().flat_map(|name| [znodes::topic_path(name), znodes::partitions_path(name)]);
+    let paths = paths.chain([znodes::TOPICS.to_owned()]);
     let mut tree = Tree::new();
     Reader { zk, armed: None }.read_paths(&mut tree, &paths.map(|path| (path, false)).collect::<Vec<_>>()).await?;
     Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
@@ -34,7 +35,8 @@ fn id_in(tree: &Tree, topic_name: &str) -> Option<StoredTopicId> {
     });
     // A controller that invents an id for an existing topic has to write the znode, which raises its version.
     let is_original = written.is_some() && topic.stat.zk_version == 0;
-    Some(StoredTopicId { topic_id, czxid: topic.stat.czxid, is_original })
+    let tree_created_ms = tree.get(znodes::TOPICS)?.stat.ctime_ms;
+    Some(StoredTopicId { topic_id, czxid: topic.stat.czxid, tree_created_ms, is_original })
 }
 
 #[cfg(test)]
@@ -42,13 +44,19 @@ mod tests {
     use super::*;
     use crate::zk::Stat;
 
+    fn without_topics() -> Tree {
+        let mut tree = Tree::new();
+        tree.insert(znodes::TOPICS.to_owned(), Vec::new(), Stat::default());
+        tree
+    }
+
     #[test]
     fn only_the_id_of_a_znode_that_was_never_rewritten_is_original() {
         const ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
         let with_id = format!(r#"{{"version":3,"topic_id":"{ID}","partitions":{{"0":[1]}}}}"#);
         let without_id = r#"{"version":1,"partitions":{"0":[1]}}"#;
         for (data, zk_version, expected) in [(&*with_id, 0, Some(ID)), (&*with_id, 2, None), (without_id, 0, None)] {
-            let mut tree = Tree::new();
+            let mut tree = without_topics();
             tree.insert(znodes::topic_path("a"), data.as_bytes().to_vec(), Stat { zk_version, ..Stat::default() });
             let original = id_in(&tree, "a").filter(|stored| stored.is_original);
             assert_eq!(original.map(|stored| stored.topic_id.to_string()).as_deref(), expected);
@@ -59,7 +67,7 @@ mod tests {
     #[test]
     fn a_derived_id_is_the_same_for_good() {
         let derived = |name: &str, czxid| {
-            let mut tree = Tree::new();
+            let mut tree = without_topics();
             tree.insert(znodes::topic_path(name), b"{}".to_vec(), Stat { czxid, ctime_ms: 1, ..Stat::default() });
             id_in(&tree, name).unwrap().topic_id.to_string()
         };

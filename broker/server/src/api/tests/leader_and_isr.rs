@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kedge_log::TopicPartition;
-use kedge_metadata_state::{Authority, image::ConfigResource, oldest_peer_version};
+use kedge_metadata_state::{image::ConfigResource, oldest_peer_version};
 use kedge_metadata_store::{EntityConfigs, MemberError, StoredTopicId};
 use kedge_protocol::messages::{
     LeaderAndIsrRequest,
@@ -37,12 +37,12 @@ impl Tree {
 
 /// A znode that is unchanged since its creation.
 fn original(topic_id: Uuid, czxid: i64) -> StoredTopicId {
-    StoredTopicId { topic_id, czxid, is_original: true }
+    StoredTopicId { topic_id, czxid, tree_created_ms: 1, is_original: true }
 }
 
 /// A znode that was written after its creation, by a reassignment or by a change of the ID.
 fn rewritten(topic_id: Uuid, czxid: i64) -> StoredTopicId {
-    StoredTopicId { topic_id, czxid, is_original: false }
+    StoredTopicId { is_original: false, ..original(topic_id, czxid) }
 }
 
 #[async_trait::async_trait]
@@ -101,7 +101,7 @@ async fn lead(apis: &ApiTable, topic_id: Uuid, is_new: bool, leader_epoch: i32) 
         ..Default::default()
     };
     let topic = LeaderAndIsrTopicState { topic_name: "x".to_owned(), topic_id, partition_states: vec![state].into() };
-    let request = LeaderAndIsrRequest { broker_epoch: 9, topic_states: vec![topic].into(), ..Default::default() };
+    let request = LeaderAndIsrRequest { broker_epoch: 1, topic_states: vec![topic].into(), ..Default::default() };
     let context = RequestContext::for_test(LeaderAndIsrRequest::KEY, 7);
     let response = ask(apis, context, &request).await;
     let topics = response.into_iter().flat_map(|response| response.topics);
@@ -151,6 +151,11 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
         ("created again", original(NEW_ID, 2), true),
         ("created again and reassigned", rewritten(NEW_ID, 2), true),
         ("the topic ID is edited", rewritten(NEW_ID, 1), false),
+        (
+            "the topic ID is edited, and the tree copied",
+            StoredTopicId { tree_created_ms: 2, ..rewritten(NEW_ID, 2) },
+            false,
+        ),
         ("a delayed request for a topic that is gone too", original(Uuid::from_bytes([7; 16]), 3), false),
     ];
     for (case, znode, is_replaced) in cases {
@@ -159,7 +164,6 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
             let tree = Tree::with(Ok(original(OLD_ID, 1)));
             let apis = applying_apis(&node, tree.clone());
             assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
-            node.services.link.registered(Authority::ZooKeeper, 9);
             tree.set(znode);
             assert_replaces(&node, &apis, is_new, is_replaced, case).await;
         }
@@ -167,16 +171,11 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
 }
 
 #[tokio::test]
-async fn an_id_that_is_edited_after_a_restore_of_zookeeper_does_not_replace_a_log() {
+async fn a_topic_whose_znode_this_broker_may_not_read_is_served_and_replaces_no_log() {
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
-    let tree = Tree::with(Ok(original(OLD_ID, 1)));
-    let apis = applying_apis(&node, tree.clone());
+    let apis = applying_apis(&node, Tree::with(Err(MemberError::Refused("NoAuth".to_owned()))));
     assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
-    tree.set(original(OLD_ID, 2));
-    node.services.link.registered(Authority::ZooKeeper, 9);
-    assert_eq!(lead(&apis, OLD_ID, false, 1).await, Some(ErrorCode::NONE));
-    tree.set(rewritten(NEW_ID, 2));
-    assert_replaces(&node, &apis, true, false, "edited").await;
+    assert_replaces(&node, &apis, true, false, "NoAuth").await;
 }
 
 #[tokio::test]

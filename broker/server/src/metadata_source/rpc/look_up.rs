@@ -6,7 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_metadata_state::{Authority, TopicId, image::ConfigResource};
+use kedge_metadata_state::{TopicId, image::ConfigResource};
 use kedge_metadata_store::{EntityConfigs, MemberError, StoredTopicId};
 use kedge_protocol::ErrorCode;
 use tokio::time::timeout;
@@ -58,10 +58,6 @@ fn ask_again(error: MemberError) -> ErrorCode {
     ASK_AGAIN
 }
 
-async fn stored_ids(tree: &dyn TopicsInTree, names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, ErrorCode> {
-    if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
-}
-
 impl RpcInlet {
     /// Whether ZooKeeper has shown that a log with this topic's name and another ID belongs to a deleted topic.
     pub fn replaces_other_ids(&self, topic_name: &str, topic_id: TopicId) -> bool {
@@ -83,7 +79,8 @@ impl Shared {
             topic.topic_id == TopicId::ZERO && image.topics.by_name.get(&topic.name).is_none_or(is_doubtful)
         };
         let names: Vec<String> = topics.iter().filter(lacks_id).map(|topic| topic.name.clone()).collect();
-        Ok(stored_ids(tree, names).await?.into_iter().map(|(name, stored)| (name, stored.topic_id)).collect())
+        let stored = if names.is_empty() { BTreeMap::new() } else { tree.ids(names).await.map_err(ask_again)? };
+        Ok(stored.into_iter().map(|(name, stored)| (name, stored.topic_id)).collect())
     }
 
     /// Reads the znodes that [`super::recreation`] needs. Also returns the hosted topics that they show to be deleted.
@@ -92,22 +89,28 @@ impl Shared {
         tree: &dyn TopicsInTree,
         topics: &[NamedTopic],
     ) -> Result<(BTreeMap<String, SeenZnode>, Vec<TopicId>), ErrorCode> {
-        let broker_epoch = self.link.load().broker_epoch.seen_by(Authority::ZooKeeper);
         let wanted: Vec<&NamedTopic> = {
             let state = self.lock();
-            topics
-                .iter()
-                .filter(|topic| state.znodes.needs(&state.image, topic, self.broker_id, broker_epoch))
-                .collect()
+            topics.iter().filter(|topic| state.znodes.needs(&state.image, topic, self.broker_id)).collect()
         };
-        let mut stored = stored_ids(tree, wanted.iter().map(|topic| topic.name.clone()).collect()).await?;
+        if wanted.is_empty() {
+            return Ok(Default::default());
+        }
+        let mut stored = match tree.ids(wanted.iter().map(|topic| topic.name.clone()).collect()).await {
+            // Asking again would not help, and without a znode no log is replaced.
+            Err(error @ MemberError::Refused(_)) => {
+                warn!(%error, "cannot read the znodes of this broker's topics under /brokers/topics");
+                BTreeMap::new()
+            }
+            read => read.map_err(ask_again)?,
+        };
         let state = self.lock();
         let mut znodes = BTreeMap::new();
         let mut deleted = Vec::new();
         for topic in wanted {
             // A delayed request can name a topic that has been deleted since.
             let Some(stored) = stored.remove(&topic.name).filter(|it| it.topic_id == topic.topic_id) else { continue };
-            let znode = state.znodes.assess(&state.image, &topic.name, stored, broker_epoch);
+            let znode = state.znodes.assess(&state.image, &topic.name, stored);
             if znode.replaces_other_ids {
                 deleted.extend(recreation::conflicting_id(&state.image, topic, self.broker_id));
             }

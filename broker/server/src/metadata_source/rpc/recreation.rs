@@ -14,10 +14,7 @@ use super::{configs::NamedTopic, convert::has_replica};
 /// The znode in which a topic's ID was found.
 #[derive(Clone, Copy)]
 pub(super) struct SeenZnode {
-    topic_id: TopicId,
-    czxid: i64,
-    /// The registration during which it was read.
-    broker_epoch: i64,
+    stored: StoredTopicId,
     /// A log with this topic's name and another ID belongs to a deleted topic.
     pub(super) replaces_other_ids: bool,
 }
@@ -42,43 +39,39 @@ pub(super) fn conflicting_id(image: &Image, topic: &NamedTopic, broker_id: Broke
 impl KnownZnodes {
     /// The znode of the topic that the image has under this name.
     fn get(&self, image: &Image, topic_name: &str) -> Option<&SeenZnode> {
-        self.by_name.get(topic_name).filter(|seen| image.topics.by_name.get(topic_name) == Some(&seen.topic_id))
+        self.by_name.get(topic_name).filter(|seen| image.topics.by_name.get(topic_name) == Some(&seen.stored.topic_id))
     }
 
-    /// Whether a topic's znode has to be read. It is read again for each registration, because a restore of ZooKeeper ends all sessions
-    /// and can change every czxid.
-    pub(super) fn needs(&self, image: &Image, topic: &NamedTopic, broker_id: BrokerId, broker_epoch: i64) -> bool {
-        let is_current = |seen: &SeenZnode| seen.topic_id == topic.topic_id && seen.broker_epoch == broker_epoch;
+    /// Whether a topic's znode has to be read.
+    pub(super) fn needs(&self, image: &Image, topic: &NamedTopic, broker_id: BrokerId) -> bool {
         is_stored_with_logs(topic.topic_id)
-            && !self.get(image, &topic.name).is_some_and(is_current)
+            && self.get(image, &topic.name).is_none_or(|seen| seen.stored.topic_id != topic.topic_id)
             && (topic.is_hosted || conflicting_id(image, topic, broker_id).is_some())
     }
 
-    /// Compares a znode that was just read with the one that is known under its name.
-    pub(super) fn assess(
-        &self,
-        image: &Image,
-        topic_name: &str,
-        stored: StoredTopicId,
-        broker_epoch: i64,
-    ) -> SeenZnode {
-        let StoredTopicId { topic_id, czxid, is_original } = stored;
-        let is_proven_by_known = self.get(image, topic_name).is_some_and(|known| match known.topic_id == topic_id {
+    /// Compares a znode that was just read with the one that had another ID under the same name.
+    pub(super) fn assess(&self, image: &Image, topic_name: &str, stored: StoredTopicId) -> SeenZnode {
+        let is_proven_by = |known: &SeenZnode| match known.stored.topic_id == stored.topic_id {
+            // Another request has brought this ID during the read.
             true => known.replaces_other_ids,
-            false => known.czxid != czxid,
-        });
-        SeenZnode { topic_id, czxid, broker_epoch, replaces_other_ids: is_original || is_proven_by_known }
+            false => known.stored.czxid != stored.czxid && known.stored.tree_created_ms == stored.tree_created_ms,
+        };
+        SeenZnode {
+            stored,
+            replaces_other_ids: stored.is_original || self.get(image, topic_name).is_some_and(is_proven_by),
+        }
     }
 
     /// Keeps the znodes of the topics that have entered the image.
     pub(super) fn remember(&mut self, image: &Image, znodes: BTreeMap<String, SeenZnode>) {
-        let accepted = znodes.into_iter().filter(|(name, seen)| image.topics.by_name.get(name) == Some(&seen.topic_id));
+        let accepted =
+            znodes.into_iter().filter(|(name, seen)| image.topics.by_name.get(name) == Some(&seen.stored.topic_id));
         self.by_name.extend(accepted);
     }
 
     /// See [`SeenZnode::replaces_other_ids`].
     pub(super) fn replaces_other_ids(&self, topic_name: &str, topic_id: TopicId) -> bool {
-        self.by_name.get(topic_name).is_some_and(|seen| seen.topic_id == topic_id && seen.replaces_other_ids)
+        self.by_name.get(topic_name).is_some_and(|seen| seen.stored.topic_id == topic_id && seen.replaces_other_ids)
     }
 
     /// The topic was deleted.

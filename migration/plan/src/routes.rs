@@ -1,6 +1,6 @@
 //! Compares the routes from ZooKeeper to KRaft for one cluster, and recommends one. Pure.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use clap::ValueEnum;
 use kedge_metadata_state::BrokerId;
@@ -23,8 +23,6 @@ use super::{
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
-const NO_DOWNTIME: &str = "none";
-const ONLY_VOTER_DOWNTIME: &str = "no active controller while Apache Kafka 4 replaces the only voter";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
@@ -72,10 +70,34 @@ pub struct Comparison {
     pub handover_broker_restarts: usize,
     pub handover_controller_restarts: usize,
     pub new_machines: usize,
-    pub downtime: String,
+    pub downtime: Downtime,
     pub way_back: &'static str,
     /// Why this route is not possible now, whereas another one may be.
     pub obstacles: Vec<String>,
+}
+
+/// What is unavailable on a route. It is shown, and serialized, as one text.
+#[derive(Clone, Debug, Serialize)]
+#[serde(into = "String")]
+pub struct Downtime {
+    /// Which partitions, and when.
+    partitions: Option<String>,
+    replaces_only_voter: bool,
+}
+
+impl fmt::Display for Downtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let controller =
+            self.replaces_only_voter.then_some("no active controller while Apache Kafka 4 replaces the only voter");
+        let causes: Vec<&str> = self.partitions.as_deref().into_iter().chain(controller).collect();
+        f.write_str(&if causes.is_empty() { "none".to_owned() } else { causes.join("; ") })
+    }
+}
+
+impl From<Downtime> for String {
+    fn from(downtime: Downtime) -> String {
+        downtime.to_string()
+    }
 }
 
 impl Comparison {
@@ -83,12 +105,7 @@ impl Comparison {
         let count = layout.separate_controllers().len();
         self.new_machines = count;
         self.handover_controller_restarts = if self.route.has_separate_controllers() { count } else { 0 };
-        if steps::steps(layout).iter().any(|step| step.name == StepName::OnlyVoter) {
-            self.downtime = match self.downtime.as_str() {
-                NO_DOWNTIME => ONLY_VOTER_DOWNTIME.to_owned(),
-                other => format!("{other}; {ONLY_VOTER_DOWNTIME}"),
-            };
-        }
+        self.downtime.replaces_only_voter = steps::steps(layout).iter().any(|step| step.name == StepName::OnlyVoter);
     }
 
     /// The restarts of the handover in words. None if the route ends on Apache Kafka 4 without one.
@@ -285,13 +302,13 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
             "kedge migrate offline cancel, until the first node starts. After that, only a backup.",
         ),
     };
-    let downtime = match (route, cluster.partitions_without_spare_replica) {
-        (Route::Offline, _) => "the whole cluster, from the stop of the brokers to their start".to_owned(),
-        (_, count) if count == 0 || restarts == 0 => NO_DOWNTIME.to_owned(),
-        (_, count) => format!(
+    let partitions = match (route, cluster.partitions_without_spare_replica) {
+        (Route::Offline, _) => Some("the whole cluster, from the stop of the brokers to their start".to_owned()),
+        (_, count) if count == 0 || restarts == 0 => None,
+        (_, count) => Some(format!(
             "{} partitions with no more replicas than min.insync.replicas, while one of their brokers restarts",
             thousands(count)
-        ),
+        )),
     };
     let new_machines = if route.has_separate_controllers() { 3 } else { 0 };
     let handover_broker_restarts = match route {
@@ -306,7 +323,7 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
         handover_broker_restarts,
         handover_controller_restarts: new_machines,
         new_machines,
-        downtime,
+        downtime: Downtime { partitions, replaces_only_voter: false },
         way_back,
         obstacles: obstacles(cluster, route),
     }

@@ -84,5 +84,5 @@ fn route(plan: &Plan, it: &Comparison) -> String {
     if let Some(restarts) = it.handover_restarts().filter(|_| plan.target == Target::Apache4) {
         text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
     }
-    text + &view::wrapped("  downtime  ", &it.downtime) + &view::wrapped("  way back  ", it.way_back)
+    text + &view::wrapped("  downtime  ", &it.downtime.to_string()) + &view::wrapped("  way back  ", it.way_back)
 }

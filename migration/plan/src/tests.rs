@@ -364,7 +364,7 @@ fn the_replacement_of_the_only_voter_counts_as_downtime() {
         layout.target = target;
         let mut plan = Plan::for_target(cluster, Some(Route::Combined), target);
         plan.set_layout(&layout);
-        plan.comparison().downtime.clone()
+        plan.comparison().downtime.to_string()
     };
     let only_voter = "no active controller while Apache Kafka 4 replaces the only voter";
     assert_eq!(downtime(&cluster(2, 2, 0), Target::Apache4), only_voter);

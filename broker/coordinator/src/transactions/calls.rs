@@ -39,12 +39,14 @@ pub enum Reply {
     NeedsProducerId,
 }
 
-/// What is to become of a call.
+/// What is to become of a call. One that changes nothing is written too, because a coordinator that has been replaced could take a call of
+/// a later transaction for a retry.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// Never [`Reply::Done`]. A call that changes nothing is written too, because a coordinator that has been replaced could take a call
-    /// of a later transaction for a retry.
-    Answer(Reply),
+    /// See [`Reply::Refused`].
+    Refuse(ErrorCode),
+    /// See [`Reply::NeedsProducerId`].
+    AskForProducerId,
     /// It is done once this is in the log.
     Write(Transaction),
     /// The transaction of the former producer is aborted by this first.
@@ -80,7 +82,7 @@ impl Transaction {
             Call::Add(producer, partitions) => self.check(*producer).map(|()| self.add(partitions, wall_ms)),
             Call::End(producer, is_commit) => self.check(*producer).and_then(|()| self.end(*is_commit, wall_ms)),
         };
-        decided.unwrap_or_else(|error| Decision::Answer(Reply::Refused(error)))
+        decided.unwrap_or_else(Decision::Refuse)
     }
 
     /// Whether it is the id's producer who calls.
@@ -115,7 +117,7 @@ impl Transaction {
             _ if epoch < LAST_EPOCH => (producer_id, epoch + 1),
             _ => match fresh_id {
                 Some(fresh_id) => (fresh_id, 0),
-                None => return Ok(Decision::Answer(Reply::NeedsProducerId)),
+                None => return Ok(Decision::AskForProducerId),
             },
         };
         Ok(Decision::Write(Transaction {

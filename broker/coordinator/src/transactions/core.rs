@@ -114,7 +114,10 @@ struct Turn<'a> {
 impl Turn<'_> {
     fn call(&mut self, waiting: Waiting) {
         match self.entry.transaction.decide(&waiting.call, self.entry.is_writing, self.wall_ms) {
-            Decision::Answer(reply) => return self.effects.push(Effect::Reply(waiting.waiter, reply)),
+            Decision::Refuse(error) => return self.effects.push(Effect::Reply(waiting.waiter, Reply::Refused(error))),
+            Decision::AskForProducerId => {
+                return self.effects.push(Effect::Reply(waiting.waiter, Reply::NeedsProducerId));
+            }
             Decision::Write(next) => return self.write(Some(next), Some(waiting.waiter)),
             Decision::Fence(next) => self.write(Some(next), None),
             Decision::Wait => {}

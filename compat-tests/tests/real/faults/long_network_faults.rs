@@ -13,12 +13,15 @@ use kedge_harness::{
     recovery::{TOPIC, assert_recovered, produce, segment, start_load_on},
     requests,
     shares::all_topics,
-    topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
+    topics::{create_on_brokers, delete_on_the_wire, topic_id, wait_for_full_isr, wait_for_partitions},
     wait_for, wire,
 };
 use kedge_protocol::{
     ErrorCode,
-    messages::{FindCoordinatorRequest, MetadataRequest},
+    messages::{
+        AlterPartitionReassignmentsRequest, FindCoordinatorRequest, MetadataRequest,
+        alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
+    },
 };
 use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped};
 use serde_json::json;
@@ -153,6 +156,45 @@ fn a_topic_recreated_after_a_broker_missed_its_deletion_keeps_its_retention() {
         });
         assert_eq!(kept.judge_log(&bootstrap, SOON).faults, []);
     });
+}
+
+#[test]
+fn a_broker_that_missed_the_deletion_of_its_topic_serves_a_new_one_that_was_reassigned() {
+    run("recreated_and_reassigned", Mode::ZooKeeper, &Properties::new(), |network, cluster| {
+        let [controller, victim, other] = controller_first(cluster);
+        let bootstrap = cluster.brokers[controller as usize - 1].bootstrap();
+        let victim_address = cluster.brokers[victim as usize - 1].bootstrap();
+        create_on_brokers(&bootstrap, "reused", &[other, victim], &[]);
+        produce(cluster, &network.host(CLIENTS), "reused");
+
+        network.break_links(victim, &[ZOOKEEPER, controller, other], LinkFault::Drop);
+        wait_for("the end of the broker's session", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 2));
+        // A deletion waits for every replica.
+        reassign(&bootstrap, "reused", &[other, controller]);
+        delete_on_the_wire(&bootstrap, "reused");
+        // As in Apache Kafka, the name is taken until the controller has removed the topic's znodes.
+        wait_for("the new topic", || {
+            create_on_brokers(&bootstrap, "reused", &[other], &[]);
+            all_topics(&bootstrap).is_ok_and(|all| all.topics.iter().any(|it| it.name.as_deref() == Some("reused")))
+        });
+        reassign(&bootstrap, "reused", &[other, controller]);
+        network.hosts.heal();
+
+        let new_id = topic_id(&bootstrap, "reused");
+        wait_for("the new topic in the broker's metadata", || topic_id(&victim_address, "reused") == new_id);
+        reassign(&bootstrap, "reused", &[victim, controller]);
+        let mut load = produce(cluster, &network.host(CLIENTS), "reused");
+        assert_eq!(load.judge_log(&bootstrap, SOON).faults, []);
+    });
+}
+
+/// Moves a topic's only partition, and waits until it has arrived.
+fn reassign(bootstrap: &str, topic: &str, replicas: &[i32]) {
+    let partition = ReassignablePartition { partition_index: 0, replicas: Some(replicas.to_vec()) };
+    let topics = vec![ReassignableTopic { name: topic.to_owned(), partitions: vec![partition] }];
+    let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
+    ask_each(bootstrap, 0, &request, |it| (it.responses.first()?.partitions[0].error_code == 0).then_some(())).unwrap();
+    wait_for_partitions(bootstrap, topic, "the end of the reassignment", SOON, |line| line.replicas == replicas);
 }
 
 #[test]

@@ -299,10 +299,16 @@ impl PartitionLog {
 
     /// See [`Segment::check_cut`].
     fn check_cut(&self, end_offset: i64) -> Result<()> {
+        self.segment_at(end_offset)
+            .map_or(Ok(()), |(segment, offset_limit)| segment.check_cut(end_offset, offset_limit))
+    }
+
+    /// The last segment that begins at or below an offset, and the offset at which it ends.
+    pub(super) fn segment_at(&self, record_offset: i64) -> Option<(Arc<Segment>, i64)> {
         let segments = self.segments();
-        let (kept, removed) = segments.split_at(segments.partition_point(|segment| segment.base_offset <= end_offset));
-        let offset_limit = removed.first().map_or_else(|| self.log_end_offset(), |next| next.base_offset);
-        kept.last().map_or(Ok(()), |segment| segment.check_cut(end_offset, offset_limit))
+        let (up_to, later) =
+            segments.split_at(segments.partition_point(|segment| segment.base_offset <= record_offset));
+        Some((up_to.last()?.clone(), later.first().map_or_else(|| self.log_end_offset(), |next| next.base_offset)))
     }
 
     /// The position of an offset inside a damaged part is not known, so a truncation removes that whole part.

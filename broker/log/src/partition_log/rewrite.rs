@@ -88,6 +88,13 @@ impl PartitionLog {
         if headers.is_empty() && !slice.is_empty() {
             return Err(self.changed());
         }
+        // An offset that was raised since the scrub would make the repair leave out the remaining batches.
+        if slice.is_empty()
+            && let Some((segment, offset_limit)) = self.segment_at(wanted.start)
+            && let Some(next) = segment.find(wanted.start)?
+        {
+            segment.check_not_raised(next, wanted.end, offset_limit)?;
+        }
         Ok(VerifiedBatches::new(&records, &headers, wanted, slice.is_empty()))
     }
 

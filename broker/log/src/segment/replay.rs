@@ -47,14 +47,16 @@ impl Segment {
         Ok(None)
     }
 
-    /// Fails if damage has made a batch reach `record_offset`, as far as the next batch and its own CRC show. The segment's records end
+    /// Fails if damage has made a batch reach `record_offset`, as far as its CRC and whatever follows it show. The segment's records end
     /// at or below `offset_limit`.
     pub(crate) fn check_not_raised(&self, batch: BatchPosition, record_offset: i64, offset_limit: i64) -> Result<()> {
         let BatchPosition { position, header } = batch;
         let path = self.log.path();
         let file = self.log.get()?;
         let mut scanner = self.scanner(&*file, &path, batch.end_position());
-        if header.next_offset() > scanner.next()?.map_or(offset_limit, |(_, next)| next.base_offset) {
+        let next_offset = scanner.next()?.map_or(offset_limit, |(_, next)| next.base_offset);
+        let damage = self.first_damage(|damage| damage.positions.start > position);
+        if header.next_offset() > damage.map_or(next_offset, |damage| damage.offsets.start.min(next_offset)) {
             return Err(self.misplaced(header.base_offset, position));
         }
         if header.base_offset < record_offset { scanner.check_crc(position, header) } else { Ok(()) }

@@ -498,6 +498,28 @@ fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
 }
 
 #[test]
+fn a_repair_leaves_out_no_batch_whose_offset_was_raised_after_the_scrub() {
+    let other = written();
+    let source = start(&other);
+    let intact = fs::read(&files(&other, "log")[1]).unwrap();
+    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    for (raised, raise) in batches[..4].iter().flat_map(|batch| [1, 2, 8].map(|raise| (batch, raise))) {
+        let bench = written();
+        let replica = start(&bench);
+        let path = &files(&bench, "log")[1];
+        change(path, |bytes| bytes[batches[4].position + 30] ^= 1);
+        scrub(&replica.log);
+        let offset = raised.header.base_offset + raise;
+        change(path, |bytes| bytes[raised.position..][..8].copy_from_slice(&offset.to_be_bytes()));
+        let case = format!("offset {} raised to {offset}", raised.header.base_offset);
+        assert!(repair(&replica, &source.log).is_err_and(|error| error.corrupt_segment().is_some()), "{case}");
+        scrub(&replica.log);
+        repair(&replica, &source.log).unwrap();
+        assert!(content(&bench) == content(&other), "{case}");
+    }
+}
+
+#[test]
 fn batches_of_another_history_are_not_taken() {
     let bench = written();
     let replica = start(&bench);

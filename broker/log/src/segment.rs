@@ -160,9 +160,9 @@ impl Segment {
         }
     }
 
-    /// Where the first damaged part after `position` begins.
-    pub(crate) fn next_damage(&self, position: u64) -> Option<u64> {
-        self.first_damage(|damage| damage.positions.start > position).map(|damage| damage.positions.start)
+    /// The first damaged part after `position`.
+    pub(crate) fn next_damage(&self, position: u64) -> Option<Damage> {
+        self.first_damage(|damage| damage.positions.start > position)
     }
 
     fn scanner<'a>(&self, file: &'a dyn RawFile, path: &'a Path, position: u64) -> BatchScanner<'a> {

@@ -156,6 +156,14 @@ impl PartitionLog {
                 break;
             }
             let first = segment.find(start_offset)?;
+            let next_base_offset = segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset);
+            let next_damage = first.and_then(|first| segment.next_damage(first.position));
+            let offset_limit = next_damage.as_ref().map_or(next_base_offset, |it| it.offsets.start).min(log_end_offset);
+            // Such a batch can lie beyond every reader's bound, so each would wait for it forever. It also hides intact batches, which
+            // must not be reported as known damage.
+            if let Some(first) = first.filter(|first| first.header.last_offset() >= offset_limit) {
+                return Err(segment.misplaced(first.header.base_offset, first.position));
+            }
             segment.check_undamaged(
                 start_offset..first.map_or(bound_offset, |it| it.header.base_offset.min(bound_offset)),
             )?;
@@ -163,20 +171,15 @@ impl PartitionLog {
                 segment.check_batches_up_to(start_offset)?;
             }
             let Some(first) = first else { continue };
-            let next_base_offset = segments.get(index + 1).map_or(i64::MAX, |next| next.base_offset);
             slice.position = first.position;
             slice.path = segment.log.path();
-            slice.offset_limit = next_base_offset.min(log_end_offset);
-            // Such a batch lies beyond every reader's bound, so each would wait for it forever.
-            if first.header.last_offset() >= slice.offset_limit {
-                return Err(slice.misplaced_batch(first.position, first.header.base_offset));
-            }
+            slice.offset_limit = offset_limit;
             if first.header.last_offset() >= bound_offset {
                 break;
             }
             let is_last = next_base_offset >= bound_offset;
             let end = if is_last { Self::end_position(segment, bound_offset)? } else { segment.size_bytes() };
-            let damage_position = segment.next_damage(first.position);
+            let damage_position = next_damage.map(|damage| damage.positions.start);
             slice.readable_end = damage_position.unwrap_or_else(|| segment.size_bytes());
             let end = end.min(slice.readable_end);
             let first_size = first.header.size_bytes();

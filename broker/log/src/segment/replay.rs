@@ -55,7 +55,7 @@ impl Segment {
         let file = self.log.get()?;
         let mut scanner = self.scanner(&*file, &path, batch.end_position());
         let next_offset = scanner.next()?.map_or(offset_limit, |(_, next)| next.base_offset);
-        let damage = self.first_damage(|damage| damage.positions.start > position);
+        let damage = self.next_damage(position);
         if header.next_offset() > damage.map_or(next_offset, |damage| damage.offsets.start.min(next_offset)) {
             return Err(self.misplaced(header.base_offset, position));
         }

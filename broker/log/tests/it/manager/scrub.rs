@@ -512,6 +512,8 @@ fn a_repair_leaves_out_no_batch_whose_offset_was_raised_after_the_scrub() {
         let offset = raised.header.base_offset + raise;
         change(path, |bytes| bytes[raised.position..][..8].copy_from_slice(&offset.to_be_bytes()));
         let case = format!("offset {} raised to {offset}", raised.header.base_offset);
+        let intact_read = read(&replica.log, batches[3].header.base_offset);
+        assert!(!matches!(intact_read, Err(LogError::KnownDamage { .. })), "{case}: another replica would give up");
         assert!(repair(&replica, &source.log).is_err_and(|error| error.corrupt_segment().is_some()), "{case}");
         scrub(&replica.log);
         repair(&replica, &source.log).unwrap();

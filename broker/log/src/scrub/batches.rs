@@ -54,6 +54,8 @@ pub(crate) struct BatchCheck {
     /// The batches between a gap and damage, each with the problem of that damage. Nothing confirms their offsets, so a damaged part
     /// begins with each.
     doubtful: Vec<(IntactBatch, String)>,
+    /// The end of the last batch that was added to the damage before it, because a gap follows it.
+    doubted_end: Option<u64>,
     /// The start and the problem of a damaged part whose end is not known yet.
     open_damage: Option<(u64, String)>,
     /// `position` is inside damaged bytes, and not at the start of a batch.
@@ -75,6 +77,7 @@ impl BatchCheck {
             position: 0,
             unconfirmed: None,
             doubtful: Vec::new(),
+            doubted_end: None,
             open_damage: None,
             is_searching: false,
             damage: Vec::new(),
@@ -137,6 +140,10 @@ impl BatchCheck {
             }
         }
         if self.is_done() {
+            // After a crash, the end of a segment can be missing.
+            if !self.is_recovery {
+                self.doubt_after_damage(self.offsets.end);
+            }
             self.confirm_last(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
@@ -150,6 +157,7 @@ impl BatchCheck {
         let lowest_offset = self.unconfirmed.map_or(self.next_offset, |previous| previous.header.next_offset());
         self.position = batch.end_position();
         if base_offset >= lowest_offset {
+            self.doubt_after_damage(base_offset);
             self.confirm(visit);
             if self.is_after_gap(&batch) && self.known.consecutive_from.is_some_and(|from| lowest_offset >= from) {
                 return self.begin_damage(batch.position, &misplaced(base_offset));
@@ -162,6 +170,7 @@ impl BatchCheck {
             previous.header.base_offset > self.next_offset && base_offset >= self.next_offset
         };
         let Some(previous) = self.unconfirmed.take_if(may_be_too_high) else {
+            self.doubt_before_damage(&misplaced(base_offset));
             self.confirm(visit);
             return self.begin_damage(batch.position, &misplaced(base_offset));
         };
@@ -180,14 +189,7 @@ impl BatchCheck {
         visit: &mut dyn FnMut(&IntactBatch),
     ) -> Result<()> {
         self.reject_raised_last();
-        // Gaps are normal in a compacted segment, and an old message has only the offset of its last record.
-        let is_doubtful =
-            |batch: &IntactBatch| self.is_after_gap(batch) && self.gaps.is_some() && !batch.header.is_legacy();
-        if let Some(batch) = self.unconfirmed.filter(is_doubtful) {
-            self.unconfirmed = None;
-            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
-            self.doubtful.push((batch, problem.to_string()));
-        }
+        self.doubt_before_damage(problem);
         self.confirm(visit);
         self.begin_damage(self.position, problem);
         // The stated length is usually right, and a search could take a batch inside a record's value for a real one.
@@ -222,6 +224,32 @@ impl BatchCheck {
 
     fn is_after_gap(&self, batch: &IntactBatch) -> bool {
         batch.header.base_offset > self.next_offset && self.open_damage.is_none()
+    }
+
+    /// Whether a gap next to this batch casts doubt on its offset. Gaps are normal in a compacted segment, and an old message has only
+    /// the offset of its last record.
+    fn expects_no_gap(&self, batch: &IntactBatch) -> bool {
+        self.gaps.is_some() && !batch.header.is_legacy() && batch.header.records_count > batch.header.last_offset_delta
+    }
+
+    /// Damage follows the unconfirmed batch. If a gap precedes it, its offset may be raised, so the damaged part begins with it.
+    fn doubt_before_damage(&mut self, problem: &BatchError) {
+        if let Some(batch) = self.unconfirmed.filter(|batch| self.is_after_gap(batch) && self.expects_no_gap(batch)) {
+            self.unconfirmed = None;
+            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+            self.doubtful.push((batch, problem.to_string()));
+        }
+    }
+
+    /// `next_offset` follows the unconfirmed batch. If that leaves a gap and damage precedes the batch, its offset may be lowered, so the
+    /// damaged part ends with it. A second such batch in a row suggests compaction instead.
+    fn doubt_after_damage(&mut self, next_offset: i64) {
+        let Some(batch) = self.unconfirmed.filter(|_| self.open_damage.is_some()) else { return };
+        let is_before_gap = batch.header.next_offset() < next_offset && self.expects_no_gap(&batch);
+        if is_before_gap && self.doubted_end != Some(batch.position) {
+            self.unconfirmed = None;
+            self.doubted_end = Some(batch.end_position());
+        }
     }
 
     fn confirm_last(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {

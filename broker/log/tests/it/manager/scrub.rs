@@ -498,6 +498,33 @@ fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
 }
 
 #[test]
+fn two_neighbours_with_damaged_offsets_are_repaired_together() {
+    let other = written();
+    let source = start(&other);
+    let intact = fs::read(&files(&other, "log")[1]).unwrap();
+    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    for pair in batches.windows(2) {
+        // In each case, only one of the two is out of order.
+        for shifts in [[1 << 40, -1], [1, -16]] {
+            let bench = written();
+            let replica = start(&bench);
+            change(&files(&bench, "log")[1], |bytes| {
+                for (batch, shift) in pair.iter().zip(shifts) {
+                    bytes[batch.position..][..8]
+                        .copy_from_slice(&(batch.header.base_offset + shift).max(0).to_be_bytes());
+                }
+            });
+            scrub(&replica.log);
+            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
+            let expected = pair[0].header.base_offset..pair[1].header.next_offset();
+            assert_eq!(damaged, [expected], "{shifts:?}");
+            repair(&replica, &source.log).unwrap();
+            assert!(content(&bench) == content(&other), "{shifts:?}");
+        }
+    }
+}
+
+#[test]
 fn a_repair_leaves_out_no_batch_whose_offset_was_raised_after_the_scrub() {
     let other = written();
     let source = start(&other);

@@ -54,10 +54,10 @@ pub(crate) struct BatchCheck {
     /// The batches between a gap and damage, each with the problem of that damage. Nothing confirms their offsets, so a damaged part
     /// begins with each.
     doubtful: Vec<(IntactBatch, String)>,
-    /// The end of the last batch that was added to the damage before it, because a gap follows it.
-    doubted_end: Option<u64>,
     /// The start and the problem of a damaged part whose end is not known yet.
     open_damage: Option<(u64, String)>,
+    /// That part has at least the offsets below this one, according to the header of its first batch.
+    damaged_up_to: i64,
     /// `position` is inside damaged bytes, and not at the start of a batch.
     is_searching: bool,
     damage: Vec<Damage>,
@@ -77,8 +77,8 @@ impl BatchCheck {
             position: 0,
             unconfirmed: None,
             doubtful: Vec::new(),
-            doubted_end: None,
             open_damage: None,
+            damaged_up_to: 0,
             is_searching: false,
             damage: Vec::new(),
             gaps: Some(Vec::new()),
@@ -140,10 +140,7 @@ impl BatchCheck {
             }
         }
         if self.is_done() {
-            // After a crash, the end of a segment can be missing.
-            if !self.is_recovery {
-                self.doubt_after_damage(self.offsets.end);
-            }
+            self.doubt_after_damage(self.offsets.end);
             self.confirm_last(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
@@ -160,7 +157,7 @@ impl BatchCheck {
             self.doubt_after_damage(base_offset);
             self.confirm(visit);
             if self.is_after_gap(&batch) && self.known.consecutive_from.is_some_and(|from| lowest_offset >= from) {
-                return self.begin_damage(batch.position, &misplaced(base_offset));
+                return self.begin_damage_with(&batch);
             }
             self.unconfirmed = Some(batch);
             return;
@@ -172,9 +169,9 @@ impl BatchCheck {
         let Some(previous) = self.unconfirmed.take_if(may_be_too_high) else {
             self.doubt_before_damage(&misplaced(base_offset));
             self.confirm(visit);
-            return self.begin_damage(batch.position, &misplaced(base_offset));
+            return self.begin_damage_with(&batch);
         };
-        self.begin_damage(previous.position, &misplaced(previous.header.base_offset));
+        self.begin_damage_with(&previous);
         // Unless the previous batch fills that gap exactly, compaction may have made it, and either batch may be the wrong one.
         if base_offset == self.next_offset + i64::from(previous.header.last_offset_delta) + 1 {
             self.unconfirmed = Some(batch);
@@ -191,7 +188,8 @@ impl BatchCheck {
         self.reject_raised_last();
         self.doubt_before_damage(problem);
         self.confirm(visit);
-        self.begin_damage(self.position, problem);
+        let damaged = BatchHeader::parse_any(scanner.bytes(self.position, HEADER_SIZE_BYTES)?).ok();
+        self.begin_damage(self.position, damaged, problem);
         // The stated length is usually right, and a search could take a batch inside a record's value for a real one.
         if let Ok(header) = self.header_at(scanner, self.position)? {
             let stated_end = self.position + header.size_bytes() as u64;
@@ -226,30 +224,25 @@ impl BatchCheck {
         batch.header.base_offset > self.next_offset && self.open_damage.is_none()
     }
 
-    /// Whether a gap next to this batch casts doubt on its offset. Gaps are normal in a compacted segment, and an old message has only
-    /// the offset of its last record.
-    fn expects_no_gap(&self, batch: &IntactBatch) -> bool {
-        self.gaps.is_some() && !batch.header.is_legacy() && batch.header.records_count > batch.header.last_offset_delta
-    }
-
     /// Damage follows the unconfirmed batch. If a gap precedes it, its offset may be raised, so the damaged part begins with it.
     fn doubt_before_damage(&mut self, problem: &BatchError) {
-        if let Some(batch) = self.unconfirmed.filter(|batch| self.is_after_gap(batch) && self.expects_no_gap(batch)) {
+        // Gaps are normal in a compacted segment, and an old message has only the offset of its last record.
+        let is_doubtful =
+            |batch: &IntactBatch| self.is_after_gap(batch) && self.gaps.is_some() && !batch.header.is_legacy();
+        if let Some(batch) = self.unconfirmed.filter(is_doubtful) {
             self.unconfirmed = None;
-            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+            self.begin_damage_with(&batch);
             self.doubtful.push((batch, problem.to_string()));
         }
     }
 
-    /// `next_offset` follows the unconfirmed batch. If that leaves a gap and damage precedes the batch, its offset may be lowered, so the
-    /// damaged part ends with it. A second such batch in a row suggests compaction instead.
+    /// `next_offset` follows the unconfirmed batch. Its offset is lowered if it leaves too little room for the damage before it, and a gap
+    /// after it. The damaged part then includes it.
     fn doubt_after_damage(&mut self, next_offset: i64) {
-        let Some(batch) = self.unconfirmed.filter(|_| self.open_damage.is_some()) else { return };
-        let is_before_gap = batch.header.next_offset() < next_offset && self.expects_no_gap(&batch);
-        if is_before_gap && self.doubted_end != Some(batch.position) {
-            self.unconfirmed = None;
-            self.doubted_end = Some(batch.end_position());
-        }
+        let damaged_up_to = self.open_damage.as_ref().map(|_| self.damaged_up_to);
+        self.unconfirmed.take_if(|batch| {
+            damaged_up_to.is_some_and(|end| batch.header.base_offset < end) && batch.header.next_offset() < next_offset
+        });
     }
 
     fn confirm_last(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
@@ -265,7 +258,7 @@ impl BatchCheck {
         if self.is_after_gap(&batch) && !batch.header.is_legacy() && self.known.former_log_end == Some(end_without_gap)
         {
             self.unconfirmed = None;
-            self.begin_damage(batch.position, &misplaced(batch.header.base_offset));
+            self.begin_damage_with(&batch);
         }
     }
 
@@ -294,8 +287,19 @@ impl BatchCheck {
         self.gaps.take_if(|gaps| gaps.len() > GAPS_MAX);
     }
 
-    fn begin_damage(&mut self, position: u64, problem: &BatchError) {
-        self.open_damage.get_or_insert_with(|| (position, problem.to_string()));
+    /// For a batch whose offset is wrong.
+    fn begin_damage_with(&mut self, batch: &IntactBatch) {
+        self.begin_damage(batch.position, Some(batch.header), &misplaced(batch.header.base_offset));
+    }
+
+    fn begin_damage(&mut self, position: u64, header: Option<BatchHeader>, problem: &BatchError) {
+        if self.open_damage.is_some() {
+            return;
+        }
+        self.open_damage = Some((position, problem.to_string()));
+        // Either field may be the damaged one, so they have to agree.
+        let counted = header.filter(|it| i64::from(it.records_count) == i64::from(it.last_offset_delta) + 1);
+        self.damaged_up_to = self.next_offset + counted.map_or(0, |it| i64::from(it.records_count));
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {

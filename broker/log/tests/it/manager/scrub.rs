@@ -8,7 +8,7 @@ use kedge_log::{
     SliceCheck,
     faulty_files::{BadSectors, FaultyFileSystem},
 };
-use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType};
+use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType, patch};
 
 use super::{Bench, START_MS, TOPIC_ID, orders};
 use crate::support::{
@@ -522,6 +522,21 @@ fn two_neighbours_with_damaged_offsets_are_repaired_together() {
             assert!(content(&bench) == content(&other), "{shifts:?}");
         }
     }
+}
+
+#[test]
+fn a_batch_between_damage_and_a_gap_of_compaction_stays_intact() {
+    let bench = Bench::fast();
+    let (manager, _) = bench.open(&["d1"]);
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    for offset in [0, 1, 2, 7] {
+        let mut records = batch(START_MS, 1, 1, None).to_vec();
+        patch(&mut records, offset, 0);
+        log.append_as_follower(&records.into()).unwrap();
+    }
+    change(&files(&bench, "log")[0], |bytes| bytes[batch(START_MS, 1, 1, None).len() + 30] ^= 1);
+    scrub(&log);
+    assert_eq!(log.damage()[0].offsets, 1..2);
 }
 
 #[test]

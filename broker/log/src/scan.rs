@@ -116,6 +116,16 @@ impl<'a> BatchScanner<'a> {
         Ok(Some((position, header)))
     }
 
+    /// Like [`BatchScanner::next`], but a batch that begins below `lowest_offset` is corrupt too. No CRC covers its offset.
+    pub(crate) fn next_in_order(&mut self, lowest_offset: i64) -> Result<Option<(u64, BatchHeader)>> {
+        match self.next()? {
+            Some((position, BatchHeader { base_offset, .. })) if base_offset < lowest_offset => {
+                Err(self.corrupt(position, BatchError::InvalidField { field: "baseOffset", value: base_offset }))
+            }
+            next => Ok(next),
+        }
+    }
+
     /// The header of the batch at a position before the end.
     pub(crate) fn header_at(&mut self, position: u64) -> Result<BatchHeader> {
         let header = self.bytes(position, HEADER_SIZE_BYTES)?;

@@ -432,10 +432,9 @@ impl Segment {
         let file = self.log.get()?;
         let mut scanner = self.scanner(&*file, &path, from);
         let mut previous: Option<BatchPosition> = None;
-        while let Some((position, header)) = scanner.next()? {
-            if header.base_offset < previous.map_or(self.base_offset, |it| it.header.next_offset()) {
-                return Err(self.misplaced(header.base_offset, position));
-            }
+        while let Some((position, header)) =
+            scanner.next_in_order(previous.map_or(self.base_offset, |it| it.header.next_offset()))?
+        {
             if header.last_offset() >= record_offset {
                 break;
             }

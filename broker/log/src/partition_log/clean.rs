@@ -200,7 +200,7 @@ impl Cleaning<'_> {
             if segment.base_offset >= self.range.end_offset && aborted.are_decided_below(self.range.end_offset) {
                 break;
             }
-            segment.replay(start_offset..i64::MAX, |header, control| {
+            segment.replay_from(start_offset, |header, control| {
                 let control_type = control.and_then(|bytes| control_type(&view(*header, 0, bytes)));
                 aborted.note(header, control_type);
             })?;

@@ -421,7 +421,7 @@ impl Loader {
     fn rebuild_epochs(&mut self, log_start_offset: i64) -> Result<()> {
         for segment in self.segments.values() {
             let epochs = &mut self.epochs;
-            segment.replay(log_start_offset..i64::MAX, |header, _| {
+            segment.replay_from(log_start_offset, |header, _| {
                 let leader_epoch = header.partition_leader_epoch;
                 if leader_epoch >= 0 && epochs.latest().is_none_or(|latest| leader_epoch > latest) {
                     epochs.assign(leader_epoch, header.base_offset.max(log_start_offset));

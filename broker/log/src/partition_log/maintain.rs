@@ -453,9 +453,7 @@ impl PartitionLog {
     pub(super) fn producers_before(&self, appender: &Appender, end_offset: i64) -> Result<ProducerState> {
         let segments = self.segments();
         let mut state = ProducerState::new(self.log_start_offset().min(end_offset));
-        let Some(last_kept) = segments.iter().rfind(|segment| segment.base_offset <= end_offset) else {
-            return Ok(state);
-        };
+        let Some((last_kept, _)) = self.segment_at(end_offset) else { return Ok(state) };
         // Damage among deleted records is never repaired, so a snapshot before it is of no use.
         let log_start_offset = self.log_start_offset();
         let is_usable = |offset: &&i64| {

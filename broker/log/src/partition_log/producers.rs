@@ -34,13 +34,11 @@ pub(super) fn replay_producers<'a>(
         }
     }
     for (segment, offset_limit) in needed.into_iter().rev() {
-        let unconfirmed_end = segment.replay(from..end_offset, |header, control| {
+        segment.replay(from..end_offset, offset_limit, |header, control| {
             if header.base_offset >= from {
                 state.apply(header, control.and_then(|batch| transaction_marker(header, batch)));
             }
         })?;
-        // A raised offset would hide the batches after it.
-        unconfirmed_end.map_or(Ok(()), |batch| segment.check_not_raised(batch, end_offset, offset_limit))?;
     }
     Ok(())
 }

@@ -274,7 +274,7 @@ impl PartitionLog {
     fn offset_of_max_timestamp_left(&self) -> Result<Option<TimestampedOffset>> {
         let mut newest: Option<(i64, i64, Arc<Segment>)> = None;
         for segment in self.segments().iter() {
-            segment.replay(self.log_start_offset()..i64::MAX, |header, _| {
+            segment.replay_from(self.log_start_offset(), |header, _| {
                 let is_newer = newest.as_ref().is_none_or(|(timestamp_ms, ..)| header.max_timestamp > *timestamp_ms);
                 if header.records_count > 0 && is_newer {
                     newest = Some((header.max_timestamp, header.base_offset, segment.clone()));

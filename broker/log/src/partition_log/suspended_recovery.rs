@@ -94,7 +94,7 @@ impl PartitionLog {
                 appender.snapshots.insert(segment.base_offset);
             }
             let mut aborted = Vec::new();
-            segment.replay(start_offset..i64::MAX, |header, control| {
+            segment.replay_from(start_offset, |header, control| {
                 aborted.extend(producers.apply(header, control.and_then(|batch| transaction_marker(header, batch))));
             })?;
             segment.replace_aborted(aborted)?;

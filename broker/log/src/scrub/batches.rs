@@ -41,6 +41,14 @@ pub(crate) struct KnownOffsets {
     pub(crate) former_log_end: Option<i64>,
 }
 
+/// A damaged part whose end is not known yet.
+struct OpenDamage {
+    position: u64,
+    problem: String,
+    /// The part has at least the offsets below this one, according to the header of its first batch.
+    min_end_offset: i64,
+}
+
 /// The check of one segment, which can be run in steps.
 pub(crate) struct BatchCheck {
     /// From the segment's base offset to the next segment's, or to the log end.
@@ -54,10 +62,7 @@ pub(crate) struct BatchCheck {
     /// The batches between a gap and damage, each with the problem of that damage. Nothing confirms their offsets, so a damaged part
     /// begins with each.
     doubtful: Vec<(IntactBatch, String)>,
-    /// The start and the problem of a damaged part whose end is not known yet.
-    open_damage: Option<(u64, String)>,
-    /// That part has at least the offsets below this one, according to the header of its first batch.
-    damaged_up_to: i64,
+    open_damage: Option<OpenDamage>,
     /// `position` is inside damaged bytes, and not at the start of a batch.
     is_searching: bool,
     damage: Vec<Damage>,
@@ -78,7 +83,6 @@ impl BatchCheck {
             unconfirmed: None,
             doubtful: Vec::new(),
             open_damage: None,
-            damaged_up_to: 0,
             is_searching: false,
             damage: Vec::new(),
             gaps: Some(Vec::new()),
@@ -94,7 +98,7 @@ impl BatchCheck {
     /// What is wrong with the damaged part that begins at `position`, even if its end is not known yet.
     pub(crate) fn problem_at(&self, position: u64) -> Option<&str> {
         let closed = self.damage.iter().map(|damage| (damage.positions.start, &damage.problem));
-        let open = self.open_damage.iter().map(|(start, problem)| (*start, problem));
+        let open = self.open_damage.iter().map(|damage| (damage.position, &damage.problem));
         closed.chain(open).find(|(start, _)| *start == position).map(|(_, problem)| problem.as_str())
     }
 
@@ -239,9 +243,9 @@ impl BatchCheck {
     /// `next_offset` follows the unconfirmed batch. Its offset is lowered if it leaves too little room for the damage before it, and a gap
     /// after it. The damaged part then includes it.
     fn doubt_after_damage(&mut self, next_offset: i64) {
-        let damaged_up_to = self.open_damage.as_ref().map(|_| self.damaged_up_to);
+        let Some(damage) = &self.open_damage else { return };
         self.unconfirmed.take_if(|batch| {
-            damaged_up_to.is_some_and(|end| batch.header.base_offset < end) && batch.header.next_offset() < next_offset
+            batch.header.base_offset < damage.min_end_offset && batch.header.next_offset() < next_offset
         });
     }
 
@@ -296,14 +300,14 @@ impl BatchCheck {
         if self.open_damage.is_some() {
             return;
         }
-        self.open_damage = Some((position, problem.to_string()));
         // Either field may be the damaged one, so they have to agree.
         let counted = header.filter(|it| i64::from(it.records_count) == i64::from(it.last_offset_delta) + 1);
-        self.damaged_up_to = self.next_offset + counted.map_or(0, |it| i64::from(it.records_count));
+        let min_end_offset = self.next_offset + counted.map_or(0, |it| i64::from(it.records_count));
+        self.open_damage = Some(OpenDamage { position, problem: problem.to_string(), min_end_offset });
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {
-        let Some((position, problem)) = self.open_damage.take() else { return };
+        let Some(OpenDamage { position, problem, .. }) = self.open_damage.take() else { return };
         // The batch after the damage can show that the offset is wrong.
         self.doubtful.pop_if(|(batch, _)| batch.position == position && batch.header.next_offset() > end_offset);
         self.damage.push(Damage {

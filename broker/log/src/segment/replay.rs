@@ -8,14 +8,19 @@ use super::{BatchPosition, Segment};
 use crate::error::Result;
 
 impl Segment {
+    /// [`Segment::replay`] up to the segment's end.
+    pub(crate) fn replay_from(&self, start_offset: i64, visit: impl FnMut(&BatchHeader, Option<&[u8]>)) -> Result<()> {
+        self.replay(start_offset..i64::MAX, i64::MAX, visit)
+    }
+
     /// Visits the header of every batch whose last offset is in that range; `visit` gets the whole batch when it is a control batch.
-    ///
-    /// Returns the first batch after the range if the batch before it does not confirm its offset. See [`Segment::check_not_raised`].
+    /// The segment's records end at or below `offset_limit`.
     pub(crate) fn replay(
         &self,
         last_offsets: Range<i64>,
+        offset_limit: i64,
         mut visit: impl FnMut(&BatchHeader, Option<&[u8]>),
-    ) -> Result<Option<BatchPosition>> {
+    ) -> Result<()> {
         self.check_undamaged(last_offsets.clone())?;
         let start = match last_offsets.start > self.base_offset {
             true => self.find(last_offsets.start)?.map_or(self.size_bytes(), |first| first.position),
@@ -25,15 +30,15 @@ impl Segment {
         let file = self.log.get()?;
         let mut scanner = self.scanner(&*file, &path, start);
         let mut next_offset = self.base_offset;
-        while let Some((position, header)) = scanner.next()? {
-            if header.base_offset < next_offset {
-                return Err(self.misplaced(header.base_offset, position));
-            }
+        while let Some((position, header)) = scanner.next_in_order(next_offset)? {
             if header.last_offset() >= last_offsets.end {
                 // An offset that no index can hold is damaged whatever follows.
                 self.offset_entry(header.last_offset(), position)?;
-                let is_confirmed = next_offset == last_offsets.end && header.base_offset == next_offset;
-                return Ok((!is_confirmed).then_some(BatchPosition { position, header }));
+                if next_offset == last_offsets.end && header.base_offset == next_offset {
+                    break;
+                }
+                // The batch before it does not confirm its offset, and a raised one would hide the batches after it.
+                return self.check_not_raised(BatchPosition { position, header }, last_offsets.end, offset_limit);
             }
             next_offset = header.next_offset();
             if header.is_control() {
@@ -44,7 +49,7 @@ impl Segment {
                 visit(&header, None);
             }
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Fails if damage has made a batch reach `record_offset`, as far as its CRC and whatever follows it show. The segment's records end

@@ -8,7 +8,7 @@ use kedge_log::{
     SliceCheck,
     faulty_files::{BadSectors, FaultyFileSystem},
 };
-use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType, patch};
+use kedge_protocol::batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, patch};
 
 use super::{Bench, START_MS, TOPIC_ID, orders};
 use crate::support::{
@@ -75,6 +75,20 @@ pub(super) fn start(bench: &Bench) -> Replica {
 
 pub(super) fn files(bench: &Bench, extension: &str) -> Vec<PathBuf> {
     files_with_extension(&bench.path("d1/orders-0"), extension)
+}
+
+/// A batch in a segment file.
+pub(super) struct StoredBatch {
+    pub(super) position: usize,
+    pub(super) header: BatchHeader,
+}
+
+/// The second segment of [`written`], and its batches.
+pub(super) fn second_segment(bench: &Bench) -> (PathBuf, Vec<StoredBatch>) {
+    let path = files(bench, "log")[1].clone();
+    let bytes = fs::read(&path).unwrap();
+    let batches = BatchIter::new(&bytes).map(Result::unwrap);
+    (path, batches.map(|batch| StoredBatch { position: batch.position, header: batch.header }).collect())
 }
 
 pub(super) fn change(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
@@ -476,8 +490,7 @@ fn a_checkpoint_that_lacks_the_last_epoch_changes_no_batch() {
 fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
     let other = written();
     let source = start(&other);
-    let intact = fs::read(&files(&other, "log")[1]).unwrap();
-    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    let (_, batches) = second_segment(&other);
     for pair in batches.windows(2) {
         for raise in [1, 2, 4] {
             let bench = written();
@@ -501,8 +514,7 @@ fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
 fn two_neighbours_with_damaged_offsets_are_repaired_together() {
     let other = written();
     let source = start(&other);
-    let intact = fs::read(&files(&other, "log")[1]).unwrap();
-    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    let (_, batches) = second_segment(&other);
     for pair in batches.windows(2) {
         // In each case, only one of the two is out of order.
         for shifts in [[1 << 40, -1], [1, -16]] {
@@ -543,8 +555,7 @@ fn a_batch_between_damage_and_a_gap_of_compaction_stays_intact() {
 fn a_repair_leaves_out_no_batch_whose_offset_was_raised_after_the_scrub() {
     let other = written();
     let source = start(&other);
-    let intact = fs::read(&files(&other, "log")[1]).unwrap();
-    let batches: Vec<_> = BatchIter::new(&intact).map(Result::unwrap).collect();
+    let (_, batches) = second_segment(&other);
     for (raised, raise) in batches[..4].iter().flat_map(|batch| [1, 2, 8].map(|raise| (batch, raise))) {
         let bench = written();
         let replica = start(&bench);

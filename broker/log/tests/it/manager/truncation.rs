@@ -1,20 +1,12 @@
 //! A truncation meets damaged headers that no scrub has found.
 
-use std::{fs, path::PathBuf};
+use std::fs;
 
 use kedge_log::{LogManager, PartitionLog};
-use kedge_protocol::batch::{BatchHeader, BatchIter};
 
 use super::Bench;
-use super::scrub::{Replica, change, content, files, repair, start, written};
+use super::scrub::{Replica, StoredBatch, change, content, files, repair, second_segment, start, written};
 use crate::support::scrub;
-
-/// The second segment of [`written`], and the position and the header of each of its batches.
-fn second_segment(bench: &Bench) -> (PathBuf, Vec<(usize, BatchHeader)>) {
-    let path = files(bench, "log")[1].clone();
-    let bytes = fs::read(&path).unwrap();
-    (path, BatchIter::new(&bytes).map(Result::unwrap).map(|batch| (batch.position, batch.header)).collect())
-}
 
 /// What a truncation leaves: the size of the log, and the producer state that a clean shutdown stores.
 fn outcome(bench: &Bench, manager: &LogManager) -> (usize, Vec<u8>) {
@@ -40,12 +32,14 @@ fn a_damaged_offset_changes_neither_the_cut_nor_the_producer_state() {
     let source = start(&other);
     let (_, batches) = second_segment(&other);
     let mut refusals = 0;
-    for end_offset in batches.iter().map(|(_, header)| header.base_offset) {
+    for end_offset in batches.iter().map(|batch| batch.header.base_offset) {
         let intact = written();
         let replica = start(&intact);
         assert!(!truncate(&intact, &replica, end_offset, &source.log));
         let expected = outcome(&intact, &replica.manager);
-        for ((position, header), shift) in batches.iter().flat_map(|batch| [-2, 1, 4, 64].map(|shift| (batch, shift))) {
+        for (StoredBatch { position, header }, shift) in
+            batches.iter().flat_map(|batch| [-2, 1, 4, 64].map(|shift| (batch, shift)))
+        {
             let bench = written();
             let replica = start(&bench);
             let offset = header.base_offset + shift;
@@ -65,11 +59,11 @@ fn a_damaged_length_does_not_hide_the_first_removed_batch() {
     let bench = written();
     let replica = start(&bench);
     let (path, batches) = second_segment(&bench);
-    let [(kept_position, kept), (removed_position, removed)] = [batches[0], batches[1]];
-    let length = kept.batch_length + i32::try_from(removed.size_bytes()).unwrap();
-    change(&path, |bytes| bytes[kept_position + 8..][..4].copy_from_slice(&length.to_be_bytes()));
-    truncate(&bench, &replica, removed.base_offset, &source.log);
-    assert_eq!(content(&bench).len(), fs::read(&files(&other, "log")[0]).unwrap().len() + removed_position);
+    let [kept, removed] = [&batches[0], &batches[1]];
+    let length = kept.header.batch_length + i32::try_from(removed.header.size_bytes()).unwrap();
+    change(&path, |bytes| bytes[kept.position + 8..][..4].copy_from_slice(&length.to_be_bytes()));
+    truncate(&bench, &replica, removed.header.base_offset, &source.log);
+    assert_eq!(content(&bench).len(), fs::read(&files(&other, "log")[0]).unwrap().len() + removed.position);
 }
 
 #[test]
@@ -79,7 +73,7 @@ fn damage_among_deleted_records_does_not_block_a_truncation() {
     let (path, batches) = second_segment(&bench);
     change(&path, |bytes| bytes[30] ^= 1);
     scrub(&replica.log);
-    replica.log.advance_log_start_offset(batches[2].1.base_offset).unwrap();
+    replica.log.advance_log_start_offset(batches[2].header.base_offset).unwrap();
     assert_eq!(replica.log.damage(), Vec::new());
-    assert!(replica.log.truncate_to(batches[4].1.base_offset).unwrap());
+    assert!(replica.log.truncate_to(batches[4].header.base_offset).unwrap());
 }

@@ -17,17 +17,24 @@ use crate::{
 
 /// The ids of those of these topics that there are.
 pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, StoredTopicId>, ZkError> {
-    let paths = topic_names.iter().flat_map(|name| [znodes::topic_path(name), znodes::partitions_path(name)]);
-    let paths = paths.chain([znodes::TOPICS.to_owned()]);
+    let mut reader = Reader { zk, armed: None };
     let mut tree = Tree::new();
-    Reader { zk, armed: None }.read_paths(&mut tree, &paths.map(|path| (path, false)).collect::<Vec<_>>()).await?;
+    let topics = topic_names.iter().map(|name| znodes::topic_path(name)).chain([znodes::TOPICS.to_owned()]);
+    reader.read_paths(&mut tree, &Vec::from_iter(topics.map(|path| (path, false)))).await?;
+    let without_id = topic_names.iter().filter(|name| written_id(&tree, name).is_none());
+    let partitions = Vec::from_iter(without_id.map(|name| (znodes::partitions_path(name), false)));
+    reader.read_paths(&mut tree, &partitions).await?;
     Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
+}
+
+fn written_id(tree: &Tree, topic_name: &str) -> Option<TopicId> {
+    TopicZnode::decode(&tree.get(&znodes::topic_path(topic_name))?.data).ok()?.topic_id
 }
 
 /// The id that the topic's znode has, else the one in its `partitions`, else one made of its name and of when it was created.
 fn id_in(tree: &Tree, topic_name: &str) -> Option<StoredTopicId> {
     let topic = tree.get(&znodes::topic_path(topic_name))?;
-    let written = TopicZnode::decode(&topic.data).ok().and_then(|topic| topic.topic_id);
+    let written = written_id(tree, topic_name);
     let kept = || std::str::from_utf8(&tree.get(&znodes::partitions_path(topic_name))?.data).ok()?.parse().ok();
     let topic_id = written.or_else(kept).unwrap_or_else(|| {
         let birth = [&topic.stat.czxid.to_be_bytes(), &topic.stat.ctime_ms.to_be_bytes(), topic_name.as_bytes()];

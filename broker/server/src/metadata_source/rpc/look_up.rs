@@ -22,6 +22,9 @@ use super::{
 /// How long a request waits for the configs of topics without a replica here. Leader changes may be queued behind it.
 const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// By topic name.
+type StoredIds = BTreeMap<String, StoredTopicId>;
+
 /// What the tree knows of topics that are new to a broker, beyond what pushes say.
 #[async_trait]
 pub trait TopicsInTree: Send + Sync {
@@ -66,67 +69,47 @@ impl RpcInlet {
 }
 
 impl Shared {
-    /// Looks up the ids that an old controller does not send. A name that had no replica here may belong to a new topic by now,
+    /// Reads the ids, configs and znodes that a request needs and the image lacks.
+    pub(super) async fn look_up(&self, mut topics: Vec<NamedTopic>) -> Result<LookUp, ErrorCode> {
+        // A stopped source refuses the request anyway.
+        let Some(tree) = self.tree.as_deref().filter(|_| !self.lock().is_stopped) else { return Ok(LookUp::default()) };
+        let stored = self.read_missing_ids(tree, &topics).await?;
+        let ids: BTreeMap<_, _> = stored.iter().map(|(name, stored)| (name.clone(), stored.topic_id)).collect();
+        for topic in &mut topics {
+            topic.topic_id = *ids.get(&topic.name).unwrap_or(&topic.topic_id);
+        }
+        let ((read, undecodable), stored) =
+            tokio::try_join!(self.read_configs(tree, &topics), self.read_znodes(tree, &topics, stored))?;
+        for topic_name in &undecodable {
+            error!(
+                topic_name,
+                "cannot parse the topic's config, so its replicas stay offline: repair its znode under \
+                 /config/topics and restart the broker"
+            );
+        }
+        topics.retain(|topic| !undecodable.contains(&topic.name));
+        let (znodes, deleted) = self.assess_znodes(&topics, stored);
+        Ok(LookUp { topics, ids, read, undecodable, znodes, deleted })
+    }
+
+    /// Reads the ids that an old controller does not send. A name that had no replica here may belong to a new topic by now,
     /// because a deletion does not wait for such a broker.
-    async fn look_up_ids(
-        &self,
-        tree: &dyn TopicsInTree,
-        topics: &[NamedTopic],
-    ) -> Result<BTreeMap<String, TopicId>, ErrorCode> {
+    async fn read_missing_ids(&self, tree: &dyn TopicsInTree, topics: &[NamedTopic]) -> Result<StoredIds, ErrorCode> {
         let image = self.lock().image.clone();
         let lacks_id = |topic: &&NamedTopic| {
             let is_doubtful = |known| topic.is_hosted && !convert::has_replica(&image, known, self.broker_id);
             topic.topic_id == TopicId::ZERO && image.topics.by_name.get(&topic.name).is_none_or(is_doubtful)
         };
         let names: Vec<String> = topics.iter().filter(lacks_id).map(|topic| topic.name.clone()).collect();
-        let stored = if names.is_empty() { BTreeMap::new() } else { tree.ids(names).await.map_err(ask_again)? };
-        Ok(stored.into_iter().map(|(name, stored)| (name, stored.topic_id)).collect())
+        if names.is_empty() { Ok(StoredIds::new()) } else { tree.ids(names).await.map_err(ask_again) }
     }
 
-    /// Reads the znodes that [`super::recreation`] needs. Also returns the hosted topics that they show to be deleted.
-    async fn look_up_znodes(
+    /// Reads the configs that the image lacks. Also returns the hosted topics whose configs cannot be decoded.
+    async fn read_configs(
         &self,
         tree: &dyn TopicsInTree,
         topics: &[NamedTopic],
-    ) -> Result<(BTreeMap<String, SeenZnode>, Vec<TopicId>), ErrorCode> {
-        let wanted: Vec<&NamedTopic> = {
-            let state = self.lock();
-            topics.iter().filter(|topic| state.znodes.needs(&state.image, topic, self.broker_id)).collect()
-        };
-        if wanted.is_empty() {
-            return Ok(Default::default());
-        }
-        let mut stored = match tree.ids(wanted.iter().map(|topic| topic.name.clone()).collect()).await {
-            // Asking again would not help, and without a znode no log is replaced.
-            Err(error @ MemberError::Refused(_)) => {
-                warn!(%error, "cannot read the znodes of this broker's topics under /brokers/topics");
-                BTreeMap::new()
-            }
-            read => read.map_err(ask_again)?,
-        };
-        let state = self.lock();
-        let mut znodes = BTreeMap::new();
-        let mut deleted = Vec::new();
-        for topic in wanted {
-            // A delayed request can name a topic that has been deleted since.
-            let Some(stored) = stored.remove(&topic.name).filter(|it| it.topic_id == topic.topic_id) else { continue };
-            let znode = state.znodes.assess(&state.image, &topic.name, stored);
-            if znode.replaces_other_ids {
-                deleted.extend(recreation::conflicting_id(&state.image, topic, self.broker_id));
-            }
-            znodes.insert(topic.name.clone(), znode);
-        }
-        Ok((znodes, deleted))
-    }
-
-    /// Reads the ids and configs that a request needs and the image lacks.
-    pub(super) async fn look_up(&self, mut topics: Vec<NamedTopic>) -> Result<LookUp, ErrorCode> {
-        // A stopped source refuses the request anyway.
-        let Some(tree) = self.tree.as_deref().filter(|_| !self.lock().is_stopped) else { return Ok(LookUp::default()) };
-        let ids = self.look_up_ids(tree, &topics).await?;
-        for topic in &mut topics {
-            topic.topic_id = *ids.get(&topic.name).unwrap_or(&topic.topic_id);
-        }
+    ) -> Result<(BTreeMap<ConfigResource, EntityConfigs>, BTreeSet<String>), ErrorCode> {
         let (defaults, unknown) = {
             let state = self.lock();
             let unknown = topics.iter().filter(|topic| !state.configs.covers(&state.image, topic));
@@ -146,17 +129,61 @@ impl Shared {
             return Err(ASK_AGAIN);
         }
         let undecodable = unknown.into_iter().filter(|topic| topic.is_hosted && !read.contains_key(&topic.resource()));
-        let undecodable: BTreeSet<String> = undecodable.map(|topic| topic.name.clone()).collect();
-        for topic_name in &undecodable {
-            error!(
-                topic_name,
-                "cannot parse the topic's config, so its replicas stay offline: repair its znode under \
-                 /config/topics and restart the broker"
-            );
+        let undecodable = undecodable.map(|topic| topic.name.clone()).collect();
+        Ok((read, undecodable))
+    }
+
+    /// The znodes that [`super::recreation`] needs. Those in `already_read` are not read again.
+    async fn read_znodes(
+        &self,
+        tree: &dyn TopicsInTree,
+        topics: &[NamedTopic],
+        mut already_read: StoredIds,
+    ) -> Result<StoredIds, ErrorCode> {
+        let wanted: Vec<&NamedTopic> = {
+            let state = self.lock();
+            topics.iter().filter(|topic| state.znodes.needs(&state.image, topic, self.broker_id)).collect()
+        };
+        let mut stored = StoredIds::new();
+        let mut unread = Vec::new();
+        for topic in wanted {
+            match already_read.remove_entry(&topic.name) {
+                Some(znode) => stored.extend([znode]),
+                None => unread.push(topic.name.clone()),
+            }
         }
-        topics.retain(|topic| !undecodable.contains(&topic.name));
-        let (znodes, deleted) = self.look_up_znodes(tree, &topics).await?;
-        Ok(LookUp { topics, ids, read, undecodable, znodes, deleted })
+        if unread.is_empty() {
+            return Ok(stored);
+        }
+        match tree.ids(unread).await {
+            // Asking again would not help, and without a znode no log is replaced.
+            Err(error @ MemberError::Refused(_)) => {
+                warn!(%error, "cannot read the znodes of this broker's topics under /brokers/topics");
+            }
+            read => stored.extend(read.map_err(ask_again)?),
+        }
+        Ok(stored)
+    }
+
+    /// Compares the znodes with the known ones. Also returns the hosted topics that they show to be deleted.
+    fn assess_znodes(
+        &self,
+        topics: &[NamedTopic],
+        mut stored: StoredIds,
+    ) -> (BTreeMap<String, SeenZnode>, Vec<TopicId>) {
+        let state = self.lock();
+        let mut znodes = BTreeMap::new();
+        let mut deleted = Vec::new();
+        for topic in topics {
+            // A delayed request can name a topic that has been deleted since.
+            let Some(stored) = stored.remove(&topic.name).filter(|it| it.topic_id == topic.topic_id) else { continue };
+            let znode = state.znodes.assess(&state.image, &topic.name, stored);
+            if znode.replaces_other_ids {
+                deleted.extend(recreation::conflicting_id(&state.image, topic, self.broker_id));
+            }
+            znodes.insert(topic.name.clone(), znode);
+        }
+        (znodes, deleted)
     }
 }
 

@@ -20,6 +20,21 @@ pub fn delete_topic(topic: &str) -> DeleteTopicsRequest {
     DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1_000, ..Default::default() }
 }
 
+/// Each partition comes with its new replicas.
+pub fn reassign<'a>(
+    topic: &str,
+    partitions: impl IntoIterator<Item = (i32, &'a [i32])>,
+) -> AlterPartitionReassignmentsRequest {
+    use alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+    let partition = |(partition_index, replicas): (i32, &[i32])| ReassignablePartition {
+        partition_index,
+        replicas: Some(replicas.to_vec()),
+    };
+    let topic =
+        ReassignableTopic { name: topic.to_owned(), partitions: partitions.into_iter().map(partition).collect() };
+    AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() }
+}
+
 /// With acks=all.
 pub fn produce(topic: &str, index: i32, batch: &[u8], timeout_ms: i32) -> ProduceRequest {
     let data = produce_request::PartitionProduceData { index, records: Some(Records::Bytes(batch.to_vec().into())) };

@@ -8,13 +8,11 @@ use kedge_harness::{
     SOON, combined_configs,
     load::client_source,
     partitions::{Topics, poll, seconds},
+    requests,
     topics::{delete_on_the_wire, wait_for_full_isr},
     wire,
 };
-use kedge_protocol::messages::{
-    AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest,
-    alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
-};
+use kedge_protocol::messages::ListPartitionReassignmentsRequest;
 use kedge_real_parts::{JavaProgram, Properties, TestSite};
 
 use super::{Case, Measure, Subject, Turn};
@@ -102,9 +100,8 @@ impl Observer<'_> {
 /// Sends the request of `kafka-reassign-partitions`, and waits until the controller lists no reassignment. The tool
 /// itself would add the seconds that its JVM takes to start, twice.
 fn reassign(bootstrap: &str, topic: &str, broker_id: i32) {
-    let partition = |partition_index| ReassignablePartition { partition_index, replicas: Some(vec![broker_id]) };
-    let topic = ReassignableTopic { name: topic.to_owned(), partitions: (0..PARTITIONS).map(partition).collect() };
-    let request = AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
+    let replicas = [broker_id];
+    let request = requests::reassign(topic, (0..PARTITIONS).map(|partition| (partition, &replicas[..])));
     let answer = wire::call(bootstrap, 0, &request, SOON).unwrap();
     let mut partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
     assert!(answer.error_code == 0 && partitions.all(|partition| partition.error_code == 0), "{answer:?}");

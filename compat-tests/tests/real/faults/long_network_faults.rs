@@ -18,10 +18,7 @@ use kedge_harness::{
 };
 use kedge_protocol::{
     ErrorCode,
-    messages::{
-        AlterPartitionReassignmentsRequest, FindCoordinatorRequest, MetadataRequest,
-        alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
-    },
+    messages::{FindCoordinatorRequest, MetadataRequest},
 };
 use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped};
 use serde_json::json;
@@ -190,9 +187,7 @@ fn a_broker_that_missed_the_deletion_of_its_topic_serves_a_new_one_that_was_reas
 
 /// Moves a topic's only partition, and waits until it has arrived.
 fn reassign(bootstrap: &str, topic: &str, replicas: &[i32]) {
-    let partition = ReassignablePartition { partition_index: 0, replicas: Some(replicas.to_vec()) };
-    let topics = vec![ReassignableTopic { name: topic.to_owned(), partitions: vec![partition] }];
-    let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
+    let request = requests::reassign(topic, [(0, replicas)]);
     ask_each(bootstrap, 0, &request, |it| (it.responses.first()?.partitions[0].error_code == 0).then_some(())).unwrap();
     wait_for_partitions(bootstrap, topic, "the end of the reassignment", SOON, |line| line.replicas == replicas);
 }

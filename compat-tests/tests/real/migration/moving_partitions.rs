@@ -11,16 +11,14 @@ use kedge_harness::{
     cluster::{CHROOT, Shape, broker_properties, controller_id, short_sessions, wait_for_controller, with_all},
     load::Load,
     migration::MigrationCluster,
+    requests,
     tools::run_tool,
     topics::{create_topic, wait_for_full_isr, wait_for_partitions},
     wait_for, wire,
 };
 use kedge_protocol::{
     Request,
-    messages::{
-        AlterPartitionReassignmentsRequest, DescribeLogDirsRequest, ListPartitionReassignmentsRequest,
-        alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
-    },
+    messages::{DescribeLogDirsRequest, ListPartitionReassignmentsRequest},
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
@@ -47,12 +45,7 @@ fn move_to(bootstrap: &str, replicas: &[i32]) {
 }
 
 fn order<'a>(bootstrap: &str, partitions: impl Iterator<Item = (i32, &'a [i32])>) {
-    let partition = |(partition_index, replicas): (i32, &[i32])| ReassignablePartition {
-        partition_index,
-        replicas: Some(replicas.to_vec()),
-    };
-    let topic = ReassignableTopic { name: TOPIC.to_owned(), partitions: partitions.map(partition).collect() };
-    let request = AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
+    let request = requests::reassign(TOPIC, partitions);
     let answer = ask(bootstrap, &request, |answer| answer.error_code).unwrap();
     let mut results = answer.responses.iter().flat_map(|topic| &topic.partitions);
     assert!(results.all(|partition| partition.error_code == 0), "{answer:?}");

@@ -47,6 +47,9 @@ struct OpenDamage {
     problem: String,
     /// The part has at least the offsets below this one, according to the header of its first batch.
     min_end_offset: i64,
+    /// An intact batch that begins at this position is judged by `min_end_offset` alone. Before any other, the part has bytes whose
+    /// number of records is unknown.
+    counted_up_to: u64,
 }
 
 /// The check of one segment, which can be run in steps.
@@ -144,7 +147,8 @@ impl BatchCheck {
             }
         }
         if self.is_done() {
-            self.doubt_after_damage(self.offsets.end);
+            // After a crash, the end of a segment can be missing.
+            self.doubt_after_damage(self.offsets.end, self.is_recovery);
             self.confirm_last(visit);
             self.note_gap(self.size_bytes, self.offsets.end);
             self.close_damage(self.size_bytes, self.offsets.end);
@@ -158,7 +162,7 @@ impl BatchCheck {
         let lowest_offset = self.unconfirmed.map_or(self.next_offset, |previous| previous.header.next_offset());
         self.position = batch.end_position();
         if base_offset >= lowest_offset {
-            self.doubt_after_damage(base_offset);
+            self.doubt_after_damage(base_offset, false);
             self.confirm(visit);
             if self.is_after_gap(&batch) && self.known.consecutive_from.is_some_and(|from| lowest_offset >= from) {
                 return self.begin_damage_with(&batch);
@@ -228,25 +232,33 @@ impl BatchCheck {
         batch.header.base_offset > self.next_offset && self.open_damage.is_none()
     }
 
+    /// Whether a gap next to this batch casts doubt on its offset. Gaps are normal in a compacted segment, and an old message has only
+    /// the offset of its last record.
+    fn expects_no_gap(&self, batch: &IntactBatch) -> bool {
+        self.gaps.is_some() && !batch.header.is_legacy() && batch.header.records_count > batch.header.last_offset_delta
+    }
+
     /// Damage follows the unconfirmed batch. If a gap precedes it, its offset may be raised, so the damaged part begins with it.
     fn doubt_before_damage(&mut self, problem: &BatchError) {
-        // Gaps are normal in a compacted segment, and an old message has only the offset of its last record.
-        let is_doubtful =
-            |batch: &IntactBatch| self.is_after_gap(batch) && self.gaps.is_some() && !batch.header.is_legacy();
-        if let Some(batch) = self.unconfirmed.filter(is_doubtful) {
+        if let Some(batch) = self.unconfirmed.filter(|batch| self.is_after_gap(batch) && self.expects_no_gap(batch)) {
             self.unconfirmed = None;
             self.begin_damage_with(&batch);
             self.doubtful.push((batch, problem.to_string()));
         }
     }
 
-    /// `next_offset` follows the unconfirmed batch. Its offset is lowered if it leaves too little room for the damage before it, and a gap
-    /// after it. The damaged part then includes it.
-    fn doubt_after_damage(&mut self, next_offset: i64) {
-        let Some(damage) = &self.open_damage else { return };
-        self.unconfirmed.take_if(|batch| {
-            batch.header.base_offset < damage.min_end_offset && batch.header.next_offset() < next_offset
-        });
+    /// `next_offset` follows the unconfirmed batch. If that leaves a gap and damage precedes the batch, its offset may be lowered. The
+    /// damaged part includes it, unless it is known to leave enough room for the damaged records.
+    fn doubt_after_damage(&mut self, next_offset: i64, may_lack_batches: bool) {
+        let Some(batch) = self.unconfirmed.filter(|batch| batch.header.next_offset() < next_offset) else { return };
+        let is_gap_unexpected = !may_lack_batches && self.expects_no_gap(&batch);
+        let Some(damage) = &mut self.open_damage else { return };
+        let is_room_unknown = batch.position != damage.counted_up_to;
+        if batch.header.base_offset < damage.min_end_offset || (is_room_unknown && is_gap_unexpected) {
+            self.unconfirmed = None;
+            // A gap after the next batch too would suggest compaction.
+            damage.counted_up_to = batch.end_position();
+        }
     }
 
     fn confirm_last(&mut self, visit: &mut dyn FnMut(&IntactBatch)) {
@@ -303,7 +315,8 @@ impl BatchCheck {
         // Either field may be the damaged one, so they have to agree.
         let counted = header.filter(|it| i64::from(it.records_count) == i64::from(it.last_offset_delta) + 1);
         let min_end_offset = self.next_offset + counted.map_or(0, |it| i64::from(it.records_count));
-        self.open_damage = Some(OpenDamage { position, problem: problem.to_string(), min_end_offset });
+        let counted_up_to = position + counted.map_or(0, |it| it.size_bytes() as u64);
+        self.open_damage = Some(OpenDamage { position, problem: problem.to_string(), min_end_offset, counted_up_to });
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {

@@ -537,6 +537,35 @@ fn two_neighbours_with_damaged_offsets_are_repaired_together() {
 }
 
 #[test]
+fn a_lowered_offset_after_damage_of_unknown_extent_is_repaired_with_it() {
+    let other = written();
+    let source = start(&other);
+    let (_, batches) = second_segment(&other);
+    for (row, lowered_by) in batches.windows(3).flat_map(|row| [(row, 1), (row, 2)]) {
+        for has_header in [true, false] {
+            let bench = written();
+            let replica = start(&bench);
+            let lowered = row[2].header.base_offset - lowered_by;
+            change(&second_segment(&bench).0, |bytes| {
+                bytes[row[0].position + 30] ^= 1;
+                bytes[row[1].position + 30] ^= 1;
+                if !has_header {
+                    bytes[row[0].position..][..61].fill(0);
+                }
+                bytes[row[2].position..][..8].copy_from_slice(&lowered.to_be_bytes());
+            });
+            scrub(&replica.log);
+            let case = format!("offset {} lowered to {lowered}, header: {has_header}", row[2].header.base_offset);
+            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
+            let expected = row[0].header.base_offset..row[2].header.next_offset();
+            assert_eq!(damaged, [expected], "{case}");
+            repair(&replica, &source.log).unwrap();
+            assert!(content(&bench) == content(&other), "{case}");
+        }
+    }
+}
+
+#[test]
 fn a_batch_between_damage_and_a_gap_of_compaction_stays_intact() {
     let bench = Bench::fast();
     let (manager, _) = bench.open(&["d1"]);

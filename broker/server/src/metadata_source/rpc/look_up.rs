@@ -78,8 +78,9 @@ impl Shared {
         for topic in &mut topics {
             topic.topic_id = *ids.get(&topic.name).unwrap_or(&topic.topic_id);
         }
-        let ((read, undecodable), stored) =
-            tokio::try_join!(self.read_configs(tree, &topics), self.read_znodes(tree, &topics, stored))?;
+        // The znodes come first, because the member starts no other call while it reads configs.
+        let (stored, (read, undecodable)) =
+            tokio::try_join!(self.read_znodes(tree, &topics, stored), self.read_configs(tree, &topics))?;
         for topic_name in &undecodable {
             error!(
                 topic_name,

@@ -50,6 +50,8 @@ struct OpenDamage {
     /// An intact batch that begins at this position is judged by `min_end_offset` alone. Before any other, the part has bytes whose
     /// number of records is unknown.
     counted_up_to: u64,
+    /// The offsets leave a gap at this position, and it is unknown whether the batch before or after it is the wrong one.
+    gap_position: Option<u64>,
 }
 
 /// The check of one segment, which can be run in steps.
@@ -229,7 +231,10 @@ impl BatchCheck {
     }
 
     fn is_after_gap(&self, batch: &IntactBatch) -> bool {
-        batch.header.base_offset > self.next_offset && self.open_damage.is_none()
+        match &self.open_damage {
+            Some(damage) => damage.gap_position == Some(batch.position),
+            None => batch.header.base_offset > self.next_offset,
+        }
     }
 
     /// Whether a gap next to this batch casts doubt on its offset. Gaps are normal in a compacted segment, and an old message has only
@@ -254,8 +259,10 @@ impl BatchCheck {
         let is_gap_unexpected = !may_lack_batches && self.expects_no_gap(&batch);
         let Some(damage) = &mut self.open_damage else { return };
         let is_room_unknown = batch.position != damage.counted_up_to;
-        if batch.header.base_offset < damage.min_end_offset || (is_room_unknown && is_gap_unexpected) {
+        let is_lowered = batch.header.base_offset < damage.min_end_offset;
+        if is_lowered || (is_room_unknown && is_gap_unexpected) {
             self.unconfirmed = None;
+            damage.gap_position = (!is_lowered).then_some(batch.end_position());
             // A gap after the next batch too would suggest compaction.
             damage.counted_up_to = batch.end_position();
         }
@@ -316,7 +323,8 @@ impl BatchCheck {
         let counted = header.filter(|it| i64::from(it.records_count) == i64::from(it.last_offset_delta) + 1);
         let min_end_offset = self.next_offset + counted.map_or(0, |it| i64::from(it.records_count));
         let counted_up_to = position + counted.map_or(0, |it| it.size_bytes() as u64);
-        self.open_damage = Some(OpenDamage { position, problem: problem.to_string(), min_end_offset, counted_up_to });
+        let problem = problem.to_string();
+        self.open_damage = Some(OpenDamage { position, problem, min_end_offset, counted_up_to, gap_position: None });
     }
 
     fn close_damage(&mut self, end_position: u64, end_offset: i64) {

@@ -566,6 +566,26 @@ fn a_lowered_offset_after_damage_of_unknown_extent_is_repaired_with_it() {
 }
 
 #[test]
+fn a_raised_offset_between_a_doubtful_batch_and_damage_is_repaired_with_them() {
+    let other = written();
+    let source = start(&other);
+    let (_, batches) = second_segment(&other);
+    for row in batches.windows(4) {
+        let bench = written();
+        let replica = start(&bench);
+        let raised = row[2].header.base_offset + 1;
+        change(&second_segment(&bench).0, |bytes| {
+            bytes[row[0].position..][..61].fill(0);
+            bytes[row[2].position..][..8].copy_from_slice(&raised.to_be_bytes());
+            bytes[row[3].position + 30] ^= 1;
+        });
+        scrub(&replica.log);
+        repair(&replica, &source.log).unwrap();
+        assert!(content(&bench) == content(&other), "raised to {raised}");
+    }
+}
+
+#[test]
 fn a_batch_between_damage_and_a_gap_of_compaction_stays_intact() {
     let bench = Bench::fast();
     let (manager, _) = bench.open(&["d1"]);

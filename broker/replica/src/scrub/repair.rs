@@ -32,6 +32,8 @@ enum RepairError {
     NoCopy(#[from] NoCopy),
     #[error("the other replicas have only a part of the offsets {} to {}", .0.start, .0.end - 1)]
     Incomplete(Range<i64>),
+    #[error("the offset of the last batch does not fit the damage at offset {0}")]
+    WrongLastOffset(i64),
     #[error("the log has to be copied, but its last records are not committed")]
     NotCommitted,
     #[error("the log has to be copied, but broker {0} is behind")]
@@ -50,7 +52,8 @@ enum RepairError {
 impl RepairError {
     /// Whether only an operator can end the damage.
     fn is_final(&self) -> bool {
-        matches!(self, RepairError::Incomplete(_)) || matches!(self, RepairError::NoCopy(it) if it.is_certain())
+        matches!(self, RepairError::Incomplete(_) | RepairError::WrongLastOffset(_))
+            || matches!(self, RepairError::NoCopy(it) if it.is_certain())
     }
 
     /// Whether a recovery need not try again. Its log takes no part in a commit, and a full disk may stay full.
@@ -60,11 +63,14 @@ impl RepairError {
 
     /// The one of a segment's damaged parts at which the repair has failed.
     fn failed_part<'a>(&self, parts: &'a [Damage]) -> &'a Damage {
-        let (RepairError::NoCopy(NoCopy { offset, .. }) | RepairError::Incomplete(Range { start: offset, .. })) = self
-        else {
-            return &parts[0];
+        let is_failed = |part: &&Damage| match self {
+            RepairError::NoCopy(NoCopy { offset, .. }) | RepairError::Incomplete(Range { start: offset, .. }) => {
+                part.offsets.contains(offset)
+            }
+            RepairError::WrongLastOffset(offset) => part.offsets.start == *offset,
+            _ => false,
         };
-        parts.iter().find(|part| part.offsets.contains(offset)).unwrap_or(&parts[0])
+        parts.iter().find(is_failed).unwrap_or(&parts[0])
     }
 
     /// Whether it is worth no message, because the next attempt will probably succeed.
@@ -225,16 +231,20 @@ impl<'a> Repairer<'a> {
         let is_compacted = self.log.config()?.cleanup_compact;
         let wanted = self.wanted(part);
         let mut source = None;
+        let mut has_other_size = false;
         for order in self.peers.orders() {
             let supply = self.peers.measure(wanted.clone(), &order).await?;
             let size_bytes = part.positions.end - part.positions.start;
             let has_same_size = wanted == part.offsets && size_bytes > 0 && supply.size_bytes == size_bytes;
-            if wanted.is_empty() || has_same_size || (supply.is_contiguous && !is_compacted) {
+            let has_all_offsets = wanted.is_empty() || (supply.is_contiguous && !is_compacted);
+            if has_same_size || (has_all_offsets && !self.has_unconfirmed_end(part)?) {
                 return Ok(Plan::Same { order, supply });
             }
+            has_other_size |= has_all_offsets;
             source = source.or(supply.source);
         }
         match source {
+            _ if has_other_size => Err(RepairError::WrongLastOffset(part.offsets.start)),
             Some(source) if is_compacted => Ok(Plan::CopyLog { source }),
             _ => {
                 // A replica that has not answered may have all of it.
@@ -246,6 +256,21 @@ impl<'a> Repairer<'a> {
                 Err(RepairError::Incomplete(wanted))
             }
         }
+    }
+
+    /// Whether only the offset of the log's last batch says where this part ends. No CRC covers that offset, and recovery has no log end to
+    /// check it against. Only the part's size can confirm it.
+    fn has_unconfirmed_end(&self, part: &Damage) -> Result<bool, RepairError> {
+        let ends_segment =
+            |base_offset: &i64| *base_offset > part.segment_base_offset && *base_offset == part.offsets.end;
+        if !self.log.recovery_may_give_up(part)
+            || part.positions.is_empty()
+            || self.log.segment_base_offsets().iter().any(ends_segment)
+        {
+            return Ok(false);
+        }
+        let rest = part.offsets.end..self.log.log_end_offset();
+        Ok(self.read_own(&rest, 1)?.next_offset >= rest.end)
     }
 
     fn wanted(&self, part: &Damage) -> Range<i64> {

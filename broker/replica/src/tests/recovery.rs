@@ -1,10 +1,10 @@
 //! Two brokers that start after a crash, with damage that no scrub has found.
 
-use kedge_log::{AppendOptions, AppendOrigin, LogConfig, TopicPartition};
+use kedge_log::{AppendOptions, AppendOrigin, LogConfig, PartitionLog, TopicPartition};
 
 use super::{
     replication::{Pair, led_by, pair_started_by, until},
-    scrub::{IN_VALUE, content, flip, log},
+    scrub::{IN_VALUE, content, flip, flip_bits, log},
     *,
 };
 
@@ -12,6 +12,12 @@ const RECORDS: i64 = 20;
 
 /// Its records are all committed, and those at the `damaged` offsets have a flipped bit.
 fn restarted(broker_id: BrokerId, damaged: &[i64], comparison_timeout_ms: i64) -> TestBroker {
+    restarted_after(broker_id, comparison_timeout_ms, |log| {
+        damaged.iter().for_each(|offset| flip(log, *offset, IN_VALUE))
+    })
+}
+
+fn restarted_after(broker_id: BrokerId, comparison_timeout_ms: i64, damage: impl Fn(&PartitionLog)) -> TestBroker {
     let TestBroker { manager, dir, .. } = TestBroker::start(broker_id);
     let name = TopicPartition::new(TOPIC_NAME, 0);
     let log = manager.logs.create_partition(&name, Some(TOPIC), None, LogConfig::default()).unwrap();
@@ -21,7 +27,7 @@ fn restarted(broker_id: BrokerId, damaged: &[i64], comparison_timeout_ms: i64) -
     }
     log.set_high_watermark(RECORDS);
     assert!(manager.logs.checkpoint_high_watermarks().is_empty());
-    damaged.iter().for_each(|offset| flip(&log, *offset, IN_VALUE));
+    damage(&log);
     drop((log, manager));
     let config = ReplicaConfig { comparison_timeout_ms, min_insync_replicas: 2, ..ReplicaConfig::for_test(broker_id) };
     // In KRaft mode, a first image without the partition would make its log a stray.
@@ -67,6 +73,28 @@ async fn the_log_ends_at_the_first_damage_that_no_replica_can_repair() {
     assert_replicates_from(&pair, 15).await;
     let saved = pair.brokers[0].dir.path().join("00000000000000000015.orders-0.1700000000000.truncated.log");
     assert_eq!(std::fs::read(saved).unwrap().len(), 5 * batch(&["value 000"]).len());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wrong_offset_in_the_last_batch_does_not_mislead_the_repair_of_the_batches_before_it() {
+    const IN_LOWEST_OFFSET_BYTE: usize = 7;
+    const IN_RECORD_COUNT: usize = 60;
+    let cases = [
+        (&[18][..], IN_RECORD_COUNT, 18),
+        (&[17, 18], IN_VALUE, 18),
+        (&[3, 17, 18], IN_VALUE, 18),
+        (&[18], IN_VALUE, 20),
+    ];
+    for (damaged, byte, last_offset) in cases {
+        let damage = |log: &PartitionLog| {
+            damaged.iter().for_each(|offset| flip(log, *offset, byte));
+            flip_bits(log, 19, IN_LOWEST_OFFSET_BYTE, 19 ^ last_offset);
+        };
+        let start = |id| if id == 1 { restarted(id, &[], 300_000) } else { restarted_after(id, 300_000, damage) };
+        let pair = pair_started_by(start).await;
+        pair.learn_both(&led_by(1, 2, &[1], 2));
+        assert_replicates_from(&pair, RECORDS).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

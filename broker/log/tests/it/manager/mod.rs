@@ -3,6 +3,7 @@
 mod bulk;
 mod cleaning;
 mod damage;
+mod damaged_offsets;
 mod descriptors;
 mod full_disk;
 mod futures;

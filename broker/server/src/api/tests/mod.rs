@@ -114,6 +114,9 @@ fn cluster(dialect: Dialect) -> Image {
         MetadataRecord::DelegationToken(DelegationTokenRecord {
             owner: "User:bob".to_owned(),
             token_id: "t".to_owned(),
+            // The controller would remove an expired token during a slow test.
+            max_timestamp: i64::MAX,
+            expiration_timestamp: i64::MAX,
             ..Default::default()
         }),
     ]);

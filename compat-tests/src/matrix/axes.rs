@@ -131,7 +131,8 @@ const CLIENT_FAULTS: [ClientFault; 5] = [
         symptoms: &[
             // A client that has stalled does not recover when the old broker leaves.
             (&[Phase::Zookeeper, Phase::Joining, Phase::Dual, Phase::Back], STAYING_CONNECTED, CONSUMER_STALLS),
-            (&[Phase::Back, Phase::Final], STAYING_CONNECTED, "no acknowledgement in "),
+            // The client keeps the old broker's API versions for its successor, so any later leader change can stall a producer.
+            (&[Phase::Joining, Phase::Dual, Phase::Back, Phase::Final], STAYING_CONNECTED, "no acknowledgement in "),
             // In both steps, a member resumes from a committed offset that has a leader epoch.
             (MIXED, "resume", CONSUMER_STALLS),
             (MIXED, GROUP_OF_TWO, "no partition for each member in "),

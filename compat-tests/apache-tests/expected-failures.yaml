@@ -24,7 +24,6 @@
     - PlaintextAdminIntegrationTest.scala:772
     - PlaintextAdminIntegrationTest.scala:790
     - PlaintextAdminIntegrationTest.scala:804
-    - PlaintextAdminIntegrationTest.scala:807
     - PlaintextAdminIntegrationTest.scala:1588
     - PlaintextAdminIntegrationTest.scala:1590
     - PlaintextAdminIntegrationTest.scala:1633
@@ -53,7 +52,7 @@
     - KRaftClusterTest#testIncrementalAlterConfigs
     - KRaftClusterTest#testLegacyAlterConfigs
     - KRaftClusterTest#testOverlyLargeCreateTopics
-    - PlaintextAdminIntegrationTest#testCreatePartitions
+    - PlaintextAdminIntegrationTest#testCreatePartitions[2]
     - PlaintextAdminIntegrationTest#testElectPreferredLeaders
     - PlaintextAdminIntegrationTest#testInvalidIncrementalAlterConfigs
     - PlaintextAdminIntegrationTest#testNullConfigs[1]
@@ -443,6 +442,11 @@
   reason: The test writes to the znode of a topic that it has just deleted. Kedge has usually removed the znode by then.
   tests:
     - DeleteTopicTest#testAddPartitionDuringDeleteTopic[1]
+
+- kind: not-run
+  reason: The test expects a topic that it has just deleted to be still queued for deletion. The controller can finish before the next request.
+  tests:
+    - PlaintextAdminIntegrationTest#testCreatePartitions[1]
 
 - kind: not-run
   reason: The test must send a record within a transaction timeout of 100 ms, which a busy machine misses.

@@ -18,6 +18,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.CreateTopicsResult;
+import org.apache.kafka.clients.admin.DescribeTopicsOptions;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -48,6 +49,9 @@ import org.apache.kafka.common.resource.ResourceType;
  *
  * <p>A write with an unknown outcome may take effect at any time, so its resource is abandoned. The only later write is a topic's deletion.
  *
+ * <p>A broker forwards a request again if the controller fails before it answers. A creation or a deletion can thus be refused because its own
+ * first attempt has succeeded. Such a write gets a second line, with an unknown outcome.
+ *
  * <pre>
  * write OPERATION RESOURCE STATE|absent OUTCOME
  * topic-id ID
@@ -63,7 +67,8 @@ final class MetadataWriter {
     private static final int ABANDONED_TOPICS_KEPT = 8;
     private static final int MIN_ITERATIONS = 4096;
     private static final int WRITES_PER_USER = 3;
-    /** Errors that say that a write had no effect. */
+    private static final int DESCRIBE_TIMEOUT_MS = 1000;
+    /** Errors that say that the last attempt at a write had no effect. */
     private static final Set<Class<?>> REFUSALS = Set.of(TopicExistsException.class, UnknownTopicOrPartitionException.class,
             InvalidReplicaAssignmentException.class, InvalidReplicationFactorException.class, ReassignmentInProgressException.class);
 
@@ -133,6 +138,7 @@ final class MetadataWriter {
         CreateTopicsResult result = admin.createTopics(List.of(new NewTopic(name, Map.of(0, topic.replicas())).configs(configs)));
         Outcome outcome = writeTopic("create-topic", name, topic, result.all());
         if (outcome == Outcome.REFUSED) freeNames.add(name);
+        if (failsWith(result.all(), TopicExistsException.class)) history.report("write", "create-topic", "topic/" + name, topic, "unknown");
         if (outcome == Outcome.ACKNOWLEDGED) history.report("topic-id", result.topicId(name).toCompletionStage().toCompletableFuture().join());
         return outcome;
     }
@@ -171,7 +177,30 @@ final class MetadataWriter {
         if (isRestricted) names.removeIf(name -> topics.get(name).replicas().size() < options.brokers());
         if (names.isEmpty()) return reassignTo(allBrokers());
         String name = names.get(random.nextInt(names.size()));
-        return writeTopic("delete-topic", name, null, admin.deleteTopics(List.of(name)).all());
+        // A refusal must not excuse a topic that was lost before its deletion.
+        Future<?> description = admin.describeTopics(List.of(name), new DescribeTopicsOptions().timeoutMs(DESCRIBE_TIMEOUT_MS)).allTopicNames();
+        boolean wasAbsent = failsWith(description, UnknownTopicOrPartitionException.class);
+        Future<?> deletion = admin.deleteTopics(List.of(name)).all();
+        Outcome outcome = writeTopic("delete-topic", name, null, deletion);
+        if (!wasAbsent && failsWith(deletion, UnknownTopicOrPartitionException.class)) {
+            history.report("write", "delete-topic", "topic/" + name, ABSENT, "unknown");
+            abandon(name);
+        }
+        return outcome;
+    }
+
+    private static boolean failsWith(Future<?> request, Class<?> cause) throws InterruptedException {
+        try {
+            request.get();
+            return false;
+        } catch (ExecutionException error) {
+            return cause.isInstance(error.getCause());
+        }
+    }
+
+    private void abandon(String name) {
+        topics.remove(name);
+        abandoned.add(name);
     }
 
     /** Changes one of the topics. */
@@ -187,8 +216,7 @@ final class MetadataWriter {
     private Outcome writeTopic(String operation, String name, Topic topic, Future<?> write) throws InterruptedException {
         Outcome outcome = await(operation, "topic/" + name, topic == null ? ABSENT : topic, write);
         if (outcome == Outcome.UNKNOWN) {
-            topics.remove(name);
-            abandoned.add(name);
+            abandon(name);
         } else if (outcome == Outcome.ACKNOWLEDGED && topic == null) {
             topics.remove(name);
             if (options.reusesTopicNames()) freeNames.add(name);

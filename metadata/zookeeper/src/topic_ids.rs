@@ -21,20 +21,20 @@ pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTr
     let mut tree = Tree::new();
     let topics = topic_names.iter().map(|name| znodes::topic_path(name)).chain([znodes::TOPICS.to_owned()]);
     reader.read_paths(&mut tree, &Vec::from_iter(topics.map(|path| (path, false)))).await?;
-    let without_id = topic_names.iter().filter(|name| written_id(&tree, name).is_none());
-    let partitions = Vec::from_iter(without_id.map(|name| (znodes::partitions_path(name), false)));
+    let written = Vec::from_iter(topic_names.iter().map(|name| (name, written_id(&tree, name))));
+    let without_id = written.iter().filter(|(_, topic_id)| topic_id.is_none());
+    let partitions = Vec::from_iter(without_id.map(|(name, _)| (znodes::partitions_path(name), false)));
     reader.read_paths(&mut tree, &partitions).await?;
-    Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
+    Ok(written.into_iter().filter_map(|(name, topic_id)| Some((name.clone(), id_in(&tree, name, topic_id)?))).collect())
 }
 
 fn written_id(tree: &Tree, topic_name: &str) -> Option<TopicId> {
     TopicZnode::decode(&tree.get(&znodes::topic_path(topic_name))?.data).ok()?.topic_id
 }
 
-/// The id that the topic's znode has, else the one in its `partitions`, else one made of its name and of when it was created.
-fn id_in(tree: &Tree, topic_name: &str) -> Option<StoredTopicId> {
+/// The id that is `written` in the topic's znode, else the one in its `partitions`, else one made of its name and of when it was created.
+fn id_in(tree: &Tree, topic_name: &str, written: Option<TopicId>) -> Option<StoredTopicId> {
     let topic = tree.get(&znodes::topic_path(topic_name))?;
-    let written = written_id(tree, topic_name);
     let kept = || std::str::from_utf8(&tree.get(&znodes::partitions_path(topic_name))?.data).ok()?.parse().ok();
     let topic_id = written.or_else(kept).unwrap_or_else(|| {
         let birth = [&topic.stat.czxid.to_be_bytes(), &topic.stat.ctime_ms.to_be_bytes(), topic_name.as_bytes()];
@@ -65,7 +65,7 @@ mod tests {
         for (data, zk_version, expected) in [(&*with_id, 0, Some(ID)), (&*with_id, 2, None), (without_id, 0, None)] {
             let mut tree = without_topics();
             tree.insert(znodes::topic_path("a"), data.as_bytes().to_vec(), Stat { zk_version, ..Stat::default() });
-            let original = id_in(&tree, "a").filter(|stored| stored.is_original);
+            let original = id_in(&tree, "a", written_id(&tree, "a")).filter(|stored| stored.is_original);
             assert_eq!(original.map(|stored| stored.topic_id.to_string()).as_deref(), expected);
         }
     }
@@ -76,7 +76,7 @@ mod tests {
         let derived = |name: &str, czxid| {
             let mut tree = without_topics();
             tree.insert(znodes::topic_path(name), b"{}".to_vec(), Stat { czxid, ctime_ms: 1, ..Stat::default() });
-            id_in(&tree, name).unwrap().topic_id.to_string()
+            id_in(&tree, name, None).unwrap().topic_id.to_string()
         };
         insta::assert_snapshot!([derived("a", 7), derived("b", 7), derived("a", 8)].join(" "), @"zkidUYCCuJJhMopfoLRCMg zkidh3EmbjjRHJYepapLAA zkidQEB9pHS0c-AKp1B_yw");
     }

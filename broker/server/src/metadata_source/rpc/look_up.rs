@@ -32,7 +32,7 @@ pub trait TopicsInTree: Send + Sync {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;
 
     /// See [`kedge_metadata_store::Member::topic_ids`].
-    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError>;
+    async fn ids(&self, topic_names: Vec<String>) -> Result<StoredIds, MemberError>;
 }
 
 /// The topics of a request, and what was read for it.

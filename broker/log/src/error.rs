@@ -265,3 +265,8 @@ impl LogError {
 
 /// Shorthand of this crate.
 pub type Result<T> = std::result::Result<T, LogError>;
+
+/// What is wrong with a batch that cannot have this offset where it is stored. The CRC does not cover the offset.
+pub(crate) fn misplaced(base_offset: i64) -> BatchError {
+    BatchError::InvalidField { field: "baseOffset", value: base_offset }
+}

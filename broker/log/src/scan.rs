@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, HEADER_SIZE_BYTES};
 
 use crate::damage::Damage;
-use crate::error::{LogError, Result};
+use crate::error::{LogError, Result, misplaced};
 use crate::files::{RawFile, read_full, read_or_zero};
 
 /// For smaller batches, one read of a whole window costs less than a read of each header.
@@ -120,7 +120,7 @@ impl<'a> BatchScanner<'a> {
     pub(crate) fn next_in_order(&mut self, lowest_offset: i64) -> Result<Option<(u64, BatchHeader)>> {
         match self.next()? {
             Some((position, BatchHeader { base_offset, .. })) if base_offset < lowest_offset => {
-                Err(self.corrupt(position, BatchError::InvalidField { field: "baseOffset", value: base_offset }))
+                Err(self.corrupt(position, misplaced(base_offset)))
             }
             next => Ok(next),
         }

@@ -10,12 +10,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use kedge_protocol::batch::{BatchError, BatchHeader};
+use kedge_protocol::batch::BatchHeader;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::config::LogConfig;
 use crate::damage::Damage;
-use crate::error::{LogError, Result};
+use crate::error::{LogError, Result, misplaced};
 use crate::files::{DirPath, FileCache, LogFile, RawFile};
 use crate::index::{Index, IndexEntry, OffsetEntry, TimeEntry};
 use crate::names::FileKind;
@@ -249,10 +249,9 @@ impl Segment {
         }
     }
 
-    /// The error for a batch whose offset does not belong where it is. The CRC does not cover the offset.
+    /// The error for a batch whose offset does not belong where it is.
     pub(crate) fn misplaced(&self, record_offset: i64, position: u64) -> LogError {
-        let source = BatchError::InvalidField { field: "baseOffset", value: record_offset };
-        LogError::Corrupt { path: self.log.path(), position, source }
+        LogError::Corrupt { path: self.log.path(), position, source: misplaced(record_offset) }
     }
 
     /// Notes the largest timestamp so far in the time index.

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::{BatchError, BatchIter};
+use kedge_protocol::batch::BatchIter;
 
 use super::PartitionLog;
-use crate::error::{LogError, Result};
+use crate::error::{LogError, Result, misplaced};
 use crate::files::{RawFile, read_full};
 use crate::segment::{BatchPosition, Segment};
 
@@ -63,8 +63,7 @@ impl FetchSlice {
 
     /// The error for a batch that cannot have this offset where it is stored.
     fn misplaced_batch(&self, position: u64, base_offset: i64) -> LogError {
-        let source = BatchError::InvalidField { field: "baseOffset", value: base_offset };
-        LogError::Corrupt { path: self.path.clone(), position, source }
+        LogError::Corrupt { path: self.path.clone(), position, source: misplaced(base_offset) }
     }
 }
 

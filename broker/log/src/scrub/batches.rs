@@ -6,7 +6,7 @@ use std::path::Path;
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, HEADER_SIZE_BYTES};
 
 use crate::damage::Damage;
-use crate::error::{LogError, Result};
+use crate::error::{LogError, Result, misplaced};
 use crate::files::RawFile;
 use crate::producer_state::{EndTransaction, transaction_marker};
 use crate::scan::BatchScanner;
@@ -376,7 +376,3 @@ impl BatchCheck {
 
 /// The inner result of a read: the file could be read, but its bytes may be wrong.
 type Parsed<T> = std::result::Result<T, BatchError>;
-
-fn misplaced(base_offset: i64) -> BatchError {
-    BatchError::InvalidField { field: "baseOffset", value: base_offset }
-}

@@ -7,7 +7,7 @@ use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
 use super::{Segment, SegmentState};
 use crate::config::LogConfig;
 use crate::damage::Damage;
-use crate::error::Result;
+use crate::error::{Result, misplaced};
 use crate::index::TimeEntry;
 use crate::producer_state::ProducerState;
 use crate::scrub::{BatchCheck, IntactBatch, KnownOffsets};
@@ -137,7 +137,7 @@ impl Segment {
     ) -> std::result::Result<(), BatchError> {
         BatchView { header: *header, position: 0, bytes }.validate_crc()?;
         if header.base_offset < next_offset || self.relative(header.last_offset()).is_none() {
-            return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
+            return Err(misplaced(header.base_offset));
         }
         Ok(())
     }

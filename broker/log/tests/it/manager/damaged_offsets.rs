@@ -1,11 +1,21 @@
 //! Scrub and repair of a batch whose offset is damaged, next to other damage. No CRC covers that offset.
 
-use kedge_log::LogError;
+use std::ops::Range;
+
+use kedge_log::{LogError, PartitionLog};
 use kedge_protocol::batch::patch;
 
-use super::scrub::{change, content, files, read, repair, second_segment, start, written};
+use super::scrub::{Replica, change, content, files, read, repair, second_segment, start, written};
 use super::{Bench, START_MS, TOPIC_ID, orders};
 use crate::support::{CreateWithDefaults, batch, scrub};
+
+#[track_caller]
+fn assert_found_and_repaired(replica: &Replica, offsets: Range<i64>, source: &PartitionLog, case: &str) {
+    scrub(&replica.log);
+    let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
+    assert_eq!(damaged, [offsets], "{case}");
+    repair(replica, source).unwrap();
+}
 
 #[test]
 fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
@@ -21,12 +31,14 @@ fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
                 bytes[pair[0].position..][..8].copy_from_slice(&raised.to_be_bytes());
                 bytes[pair[1].position + 8..][..40].fill(0);
             });
-            scrub(&replica.log);
-            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
-            let expected = pair[0].header.base_offset..pair[1].header.next_offset();
-            assert_eq!(damaged, [expected], "raised to {raised}");
-            repair(&replica, &source.log).unwrap();
-            assert!(content(&bench) == content(&other), "raised to {raised}");
+            let case = format!("raised to {raised}");
+            assert_found_and_repaired(
+                &replica,
+                pair[0].header.base_offset..pair[1].header.next_offset(),
+                &source.log,
+                &case,
+            );
+            assert!(content(&bench) == content(&other), "{case}");
         }
     }
 }
@@ -47,12 +59,14 @@ fn two_neighbours_with_damaged_offsets_are_repaired_together() {
                         .copy_from_slice(&(batch.header.base_offset + shift).max(0).to_be_bytes());
                 }
             });
-            scrub(&replica.log);
-            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
-            let expected = pair[0].header.base_offset..pair[1].header.next_offset();
-            assert_eq!(damaged, [expected], "{shifts:?}");
-            repair(&replica, &source.log).unwrap();
-            assert!(content(&bench) == content(&other), "{shifts:?}");
+            let case = format!("{shifts:?}");
+            assert_found_and_repaired(
+                &replica,
+                pair[0].header.base_offset..pair[1].header.next_offset(),
+                &source.log,
+                &case,
+            );
+            assert!(content(&bench) == content(&other), "{case}");
         }
     }
 }
@@ -75,12 +89,13 @@ fn a_lowered_offset_after_damage_of_unknown_extent_is_repaired_with_it() {
                 }
                 bytes[row[2].position..][..8].copy_from_slice(&lowered.to_be_bytes());
             });
-            scrub(&replica.log);
             let case = format!("offset {} lowered to {lowered}, header: {has_header}", row[2].header.base_offset);
-            let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
-            let expected = row[0].header.base_offset..row[2].header.next_offset();
-            assert_eq!(damaged, [expected], "{case}");
-            repair(&replica, &source.log).unwrap();
+            assert_found_and_repaired(
+                &replica,
+                row[0].header.base_offset..row[2].header.next_offset(),
+                &source.log,
+                &case,
+            );
             assert!(content(&bench) == content(&other), "{case}");
         }
     }

@@ -35,6 +35,8 @@ pub enum RepairScope {
 #[derive(Clone, Debug)]
 pub struct VerifiedBatches {
     bytes: Bytes,
+    /// That of the first batch, which may be below the wanted offsets. None if there is no batch.
+    pub base_offset: Option<i64>,
     /// Where the next read starts. It is the end of the wanted offsets if the replica has no more batches among them.
     pub next_offset: i64,
     /// No offset is left out.
@@ -53,6 +55,7 @@ impl VerifiedBatches {
         }
         VerifiedBatches {
             bytes: records.slice(..headers.iter().map(BatchHeader::size_bytes).sum::<usize>()),
+            base_offset: headers.first().map(|header| header.base_offset),
             is_contiguous: is_contiguous && (!is_complete || next_offset == wanted.end),
             next_offset: if is_complete { wanted.end } else { next_offset },
         }

@@ -79,16 +79,19 @@ pub(super) struct Fetched {
 pub(super) struct Supply {
     pub(super) size_bytes: u64,
     pub(super) is_contiguous: bool,
+    /// That of the first batch.
+    pub(super) base_offset: Option<i64>,
     /// The first replica that has sent something. None for an empty range.
     pub(super) source: Option<BrokerId>,
 }
 
 impl Supply {
-    pub(super) const NOTHING: Supply = Supply { size_bytes: 0, is_contiguous: true, source: None };
+    pub(super) const NOTHING: Supply = Supply { size_bytes: 0, is_contiguous: true, base_offset: None, source: None };
 
     pub(super) fn add(&mut self, fetched: &Fetched) {
         self.size_bytes += fetched.batches.size_bytes() as u64;
         self.is_contiguous &= fetched.batches.is_contiguous;
+        self.base_offset = self.base_offset.or(fetched.batches.base_offset);
         self.source.get_or_insert(fetched.broker_id);
     }
 }

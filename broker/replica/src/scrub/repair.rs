@@ -32,8 +32,8 @@ enum RepairError {
     NoCopy(#[from] NoCopy),
     #[error("the other replicas have only a part of the offsets {} to {}", .0.start, .0.end - 1)]
     Incomplete(Range<i64>),
-    #[error("the offset of the last batch does not fit the damage at offset {0}")]
-    WrongLastOffset(i64),
+    #[error("the offset of the next batch does not fit the damage at offset {0}")]
+    UnconfirmedEnd(i64),
     #[error("the log has to be copied, but its last records are not committed")]
     NotCommitted,
     #[error("the log has to be copied, but broker {0} is behind")]
@@ -52,7 +52,7 @@ enum RepairError {
 impl RepairError {
     /// Whether only an operator can end the damage.
     fn is_final(&self) -> bool {
-        matches!(self, RepairError::Incomplete(_) | RepairError::WrongLastOffset(_))
+        matches!(self, RepairError::Incomplete(_) | RepairError::UnconfirmedEnd(_))
             || matches!(self, RepairError::NoCopy(it) if it.is_certain())
     }
 
@@ -67,7 +67,7 @@ impl RepairError {
             RepairError::NoCopy(NoCopy { offset, .. }) | RepairError::Incomplete(Range { start: offset, .. }) => {
                 part.offsets.contains(offset)
             }
-            RepairError::WrongLastOffset(offset) => part.offsets.start == *offset,
+            RepairError::UnconfirmedEnd(offset) => part.offsets.start == *offset,
             _ => false,
         };
         parts.iter().find(is_failed).unwrap_or(&parts[0])
@@ -188,17 +188,14 @@ struct Repairer<'a> {
 impl<'a> Repairer<'a> {
     /// `parts` are all the damaged parts of one segment.
     async fn repair_segment(&self, parts: &[Damage]) -> Result<(), RepairError> {
-        let mut plans = Vec::new();
-        for part in parts {
-            plans.push(self.plan(part).await?);
-        }
-        let loses_records = plans.iter().any(|plan| matches!(plan, Plan::AcceptLoss));
+        let plans = self.plan(parts).await?;
+        let loses_records = plans.iter().any(|(_, plan)| matches!(plan, Plan::AcceptLoss));
         let source =
-            plans.iter().find_map(|plan| if let Plan::CopyLog { source } = plan { Some(*source) } else { None });
+            plans.iter().find_map(|(_, plan)| if let Plan::CopyLog { source } = plan { Some(*source) } else { None });
         let saved_in = match source {
-            _ if loses_records => self.commit(self.remove_parts(parts, &plans).await?, true)?,
+            _ if loses_records => self.commit(self.remove_parts(&plans).await?, true)?,
             Some(source) => self.commit(self.copy_log(source).await?, true)?,
-            None => self.commit(self.replace_parts(parts, &plans, None).await?, false)?,
+            None => self.commit(self.replace_parts(&plans, None).await?, false)?,
         };
         let partition = self.partition.name();
         let offsets: Vec<String> = parts.iter().map(Damage::describe_offsets).collect();
@@ -216,14 +213,37 @@ impl<'a> Repairer<'a> {
         Ok(())
     }
 
-    async fn plan(&self, part: &Damage) -> Result<Plan, RepairError> {
-        // Recovery has rebuilt such a segment's transaction index, which no longer tells which markers are lost.
-        let is_accepted = self.accepted.contains(part) && !self.log.recovery_may_give_up(part);
-        match self.plan_without_loss(part).await {
-            Err(error) if error.is_final() && (is_accepted || has_bug(PlantedBug::RepairGivesUp)) => {
-                Ok(Plan::AcceptLoss)
-            }
-            planned => planned,
+    /// The parts to replace, and a plan for each.
+    async fn plan(&self, damage: &[Damage]) -> Result<Vec<(Damage, Plan)>, RepairError> {
+        let mut plans = Vec::new();
+        let mut parts = damage.iter().peekable();
+        while let Some(part) = parts.next() {
+            // Recovery has rebuilt such a segment's transaction index, which no longer tells which markers are lost.
+            let is_accepted = self.accepted.contains(part) && !self.log.recovery_may_give_up(part);
+            plans.push(match self.plan_without_loss(part).await {
+                Err(error) if error.is_final() => match self.plan_joined(part, parts.peek().copied()).await? {
+                    Some(joined) => {
+                        parts.next();
+                        joined
+                    }
+                    None if is_accepted || has_bug(PlantedBug::RepairGivesUp) => (part.clone(), Plan::AcceptLoss),
+                    None => return Err(error),
+                },
+                plan => (part.clone(), plan?),
+            });
+        }
+        Ok(plans)
+    }
+
+    /// A plan for two parts and the batches between them. If the offset of such a batch is wrong, neither part fits by itself.
+    async fn plan_joined(&self, part: &Damage, next: Option<&Damage>) -> Result<Option<(Damage, Plan)>, RepairError> {
+        let Some(next) = next else { return Ok(None) };
+        let mut joined = part.clone();
+        joined.offsets.end = next.offsets.end;
+        joined.positions.end = next.positions.end;
+        match self.plan_without_loss(&joined).await {
+            Err(error) if error.is_final() => Ok(None),
+            plan => Ok(Some((joined, plan?))),
         }
     }
 
@@ -231,20 +251,22 @@ impl<'a> Repairer<'a> {
         let is_compacted = self.log.config()?.cleanup_compact;
         let wanted = self.wanted(part);
         let mut source = None;
-        let mut has_other_size = false;
+        let size_bytes = part.positions.end - part.positions.start;
         for order in self.peers.orders() {
             let supply = self.peers.measure(wanted.clone(), &order).await?;
-            let size_bytes = part.positions.end - part.positions.start;
-            let has_same_size = wanted == part.offsets && size_bytes > 0 && supply.size_bytes == size_bytes;
+            // The batch that contains the log start offset is sent whole.
+            let has_same_start = wanted == part.offsets || supply.base_offset == Some(part.offsets.start);
+            let has_same_size = has_same_start && size_bytes > 0 && supply.size_bytes == size_bytes;
             let has_all_offsets = wanted.is_empty() || (supply.is_contiguous && !is_compacted);
-            if has_same_size || (has_all_offsets && !self.has_unconfirmed_end(part)?) {
+            if !has_same_size && has_all_offsets && self.has_unconfirmed_end(part)? {
+                return Err(RepairError::UnconfirmedEnd(part.offsets.start));
+            }
+            if has_same_size || has_all_offsets {
                 return Ok(Plan::Same { order, supply });
             }
-            has_other_size |= has_all_offsets;
             source = source.or(supply.source);
         }
         match source {
-            _ if has_other_size => Err(RepairError::WrongLastOffset(part.offsets.start)),
             Some(source) if is_compacted => Ok(Plan::CopyLog { source }),
             _ => {
                 // A replica that has not answered may have all of it.
@@ -258,19 +280,28 @@ impl<'a> Repairer<'a> {
         }
     }
 
-    /// Whether only the offset of the log's last batch says where this part ends. No CRC covers that offset, and recovery has no log end to
-    /// check it against. Only the part's size can confirm it.
+    /// Whether the batch after this part may have a wrong offset, which no CRC covers. That offset says where the part ends. It is
+    /// confirmed by an intact batch, a segment or a log end that follows without a gap, but recovery knows no log end.
     fn has_unconfirmed_end(&self, part: &Damage) -> Result<bool, RepairError> {
-        let ends_segment =
-            |base_offset: &i64| *base_offset > part.segment_base_offset && *base_offset == part.offsets.end;
-        if !self.log.recovery_may_give_up(part)
-            || part.positions.is_empty()
-            || self.log.segment_base_offsets().iter().any(ends_segment)
-        {
+        let log_end_offset = self.log.log_end_offset();
+        let next_segment = self.log.segment_base_offsets().into_iter().find(|base| *base > part.segment_base_offset);
+        let end_offset = part.offsets.end;
+        if part.positions.is_empty() || next_segment == Some(end_offset) || end_offset < self.log.log_start_offset() {
             return Ok(false);
         }
-        let rest = part.offsets.end..self.log.log_end_offset();
-        Ok(self.read_own(&rest, 1)?.next_offset >= rest.end)
+        let damage = self.log.damage();
+        let is_damaged_from = |offset: i64| damage.iter().any(|other| other != part && other.offsets.start == offset);
+        let segment_end = next_segment.unwrap_or(log_end_offset);
+        if is_damaged_from(end_offset) {
+            return Ok(true);
+        }
+        let after_batch = self.read_own(&(end_offset..segment_end), 1)?.next_offset;
+        Ok(match after_batch {
+            _ if is_damaged_from(after_batch) => true,
+            _ if after_batch >= log_end_offset => self.log.recovery_may_give_up(part),
+            _ if after_batch >= segment_end => false,
+            _ => !self.read_own(&(after_batch..segment_end), 1)?.is_contiguous,
+        })
     }
 
     fn wanted(&self, part: &Damage) -> Range<i64> {
@@ -278,14 +309,14 @@ impl<'a> Repairer<'a> {
     }
 
     /// Writes one segment without the records that no replica has. If transaction markers were among them, a second pass restores those.
-    async fn remove_parts(&self, parts: &[Damage], plans: &[Plan]) -> Result<Repair<'a>, RepairError> {
+    async fn remove_parts(&self, plans: &[(Damage, Plan)]) -> Result<Repair<'a>, RepairError> {
         let partition = self.partition.name();
-        let mut repair = self.replace_parts(parts, plans, Some(LostMarkers::default())).await?;
+        let mut repair = self.replace_parts(plans, Some(LostMarkers::default())).await?;
         let mut lost = may_block(|| repair.lost_markers())?;
         if !lost.offsets().is_empty() {
             info!(partition, offsets = ?lost.offsets(), "restoring transaction markers that were among the damaged records");
             may_block(|| drop(repair));
-            repair = self.replace_parts(parts, plans, Some(lost)).await?;
+            repair = self.replace_parts(plans, Some(lost)).await?;
             lost = may_block(|| repair.lost_markers())?;
         }
         if !lost.offsets().is_empty() {
@@ -304,16 +335,16 @@ impl<'a> Repairer<'a> {
     /// Writes one segment again: its own intact batches, and the other replicas' in between. `lost_markers` is None unless records are lost.
     async fn replace_parts(
         &self,
-        parts: &[Damage],
-        plans: &[Plan],
+        plans: &[(Damage, Plan)],
         lost_markers: Option<LostMarkers>,
     ) -> Result<Repair<'a>, RepairError> {
-        let mut repair = self.begin(RepairScope::Segment(parts[0].segment_base_offset))?;
+        let (first_part, _) = &plans[0];
+        let mut repair = self.begin(RepairScope::Segment(first_part.segment_base_offset))?;
         if let Some(lost_markers) = lost_markers {
             may_block(|| repair.accept_loss(lost_markers))?;
         }
         let mut rest = repair.offsets();
-        for (part, plan) in parts.iter().zip(plans) {
+        for (part, plan) in plans {
             self.copy_own(&mut repair, rest.start..part.offsets.start).await?;
             let wanted = self.wanted(part);
             match plan {

@@ -4,7 +4,7 @@ use kedge_log::{AppendOptions, AppendOrigin, LogConfig, PartitionLog, TopicParti
 
 use super::{
     replication::{Pair, led_by, pair_started_by, until},
-    scrub::{IN_VALUE, content, flip, flip_bits, log},
+    scrub::{IN_LOWEST_OFFSET_BYTE, IN_VALUE, content, flip, flip_bits, log},
     *,
 };
 
@@ -17,17 +17,21 @@ fn restarted(broker_id: BrokerId, damaged: &[i64], comparison_timeout_ms: i64) -
     })
 }
 
+fn fill(log: &PartitionLog, end_offset: i64) {
+    let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
+    for offset in log.log_end_offset()..end_offset {
+        log.append_as_leader(&batch(&[&format!("value {offset:03}")]), options).unwrap();
+    }
+    log.set_high_watermark(end_offset);
+}
+
 fn restarted_after(broker_id: BrokerId, comparison_timeout_ms: i64, damage: impl Fn(&PartitionLog)) -> TestBroker {
     let TestBroker { manager, dir, .. } = TestBroker::start(broker_id);
     let name = TopicPartition::new(TOPIC_NAME, 0);
     let log = manager.logs.create_partition(&name, Some(TOPIC), None, LogConfig::default()).unwrap();
-    let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
-    for offset in 0..RECORDS {
-        log.append_as_leader(&batch(&[&format!("value {offset:03}")]), options).unwrap();
-    }
-    log.set_high_watermark(RECORDS);
-    assert!(manager.logs.checkpoint_high_watermarks().is_empty());
+    fill(&log, RECORDS);
     damage(&log);
+    assert!(manager.logs.checkpoint_high_watermarks().is_empty());
     drop((log, manager));
     let config = ReplicaConfig { comparison_timeout_ms, min_insync_replicas: 2, ..ReplicaConfig::for_test(broker_id) };
     // In KRaft mode, a first image without the partition would make its log a stray.
@@ -76,8 +80,7 @@ async fn the_log_ends_at_the_first_damage_that_no_replica_can_repair() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wrong_offset_in_the_last_batch_does_not_mislead_the_repair_of_the_batches_before_it() {
-    const IN_LOWEST_OFFSET_BYTE: usize = 7;
+async fn a_wrong_offset_in_the_last_batch_of_a_segment_does_not_mislead_the_repair_of_the_batches_before_it() {
     const IN_RECORD_COUNT: usize = 60;
     let cases = [
         (&[18][..], IN_RECORD_COUNT, 18),
@@ -85,16 +88,47 @@ async fn a_wrong_offset_in_the_last_batch_does_not_mislead_the_repair_of_the_bat
         (&[3, 17, 18], IN_VALUE, 18),
         (&[18], IN_VALUE, 20),
     ];
-    for (damaged, byte, last_offset) in cases {
+    for ((damaged, byte, last_offset), later_records) in cases.into_iter().flat_map(|case| [(case, 0), (case, 2)]) {
+        let add_segment = |log: &PartitionLog| {
+            if later_records > 0 {
+                log.roll().unwrap();
+                fill(log, RECORDS + later_records);
+            }
+        };
         let damage = |log: &PartitionLog| {
+            add_segment(log);
             damaged.iter().for_each(|offset| flip(log, *offset, byte));
             flip_bits(log, 19, IN_LOWEST_OFFSET_BYTE, 19 ^ last_offset);
         };
-        let start = |id| if id == 1 { restarted(id, &[], 300_000) } else { restarted_after(id, 300_000, damage) };
+        let start = |id| restarted_after(id, 300_000, |log| if id == 1 { add_segment(log) } else { damage(log) });
         let pair = pair_started_by(start).await;
         pair.learn_both(&led_by(1, 2, &[1], 2));
-        assert_replicates_from(&pair, RECORDS).await;
+        assert_replicates_from(&pair, RECORDS + later_records).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_batch_that_contains_the_log_start_is_repaired() {
+    let prepare = |log: &PartitionLog, is_damaged: bool| {
+        let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
+        log.append_as_leader(&batch(&["deleted record", "kept record"]), options).unwrap();
+        fill(log, RECORDS + 3);
+        if is_damaged {
+            flip(log, RECORDS, IN_VALUE);
+        }
+    };
+    let start = |broker_id| {
+        let broker = restarted_after(broker_id, 300_000, |log| prepare(log, broker_id == 1));
+        let log = broker.manager.logs.get(&TopicPartition::new(TOPIC_NAME, 0)).unwrap();
+        log.advance_log_start_offset(RECORDS + 1).unwrap();
+        broker
+    };
+    let pair = pair_started_by(start).await;
+    pair.learn_both(&led_by(1, 2, &[1], 2));
+    until(|| replica(&pair, 0).isr_gauges().is_some_and(|isr| isr.in_sync == 2)).await;
+    assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS + 3));
+    let below_log_start = RECORDS as usize * batch(&["value 000"]).len();
+    assert!(content(&log(&pair, 0)) == content(&log(&pair, 1))[below_log_start..]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use kedge_log::{
-    CleanerMemory, LogConfig, PartitionLog,
+    AppendOptions, CleanerMemory, LogConfig, PartitionLog,
     faulty_files::{BadSectors, FaultyFileSystem},
 };
 use kedge_net::{
@@ -68,6 +68,7 @@ pub(super) fn flip_bits(log: &PartitionLog, offset: i64, byte: usize, bits: u8) 
 pub(super) const IN_VALUE: usize = 68;
 /// Adds 256 to the offset.
 pub(super) const IN_OFFSET: usize = 6;
+pub(super) const IN_LOWEST_OFFSET_BYTE: usize = 7;
 const IN_LEADER_EPOCH: usize = 14;
 
 fn ask(pair: &Pair, index: usize, action: Action) -> ReplicaStatus {
@@ -114,6 +115,33 @@ async fn replicas_that_are_damaged_in_neighbouring_batches_repair_each_other() {
         assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
         until(|| pair.brokers.iter().all(|broker| broker.manager.gauges().damaged_partitions == 0)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wrong_offset_between_two_damaged_batches_is_repaired_with_them() {
+    for (damaged, wrong_offset) in [(&[9, 11][..], 11), (&[8, 9, 11], 9), (&[9, 11, 12], 11)] {
+        let pair = filled(pair().await).await;
+        let follower = log(&pair, 1);
+        damaged.iter().for_each(|offset| flip(&follower, *offset, IN_VALUE));
+        flip_bits(&follower, 10, IN_LOWEST_OFFSET_BYTE, 10 ^ wrong_offset);
+        assert_eq!(run_scrub(&pair, &[1], Action::Repair).await, [None]);
+        assert!(content(&follower) == content(&log(&pair, 0)), "{damaged:?}, and 10 changed to {wrong_offset}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wrong_offset_that_is_no_batch_boundary_is_repaired_too() {
+    let pair = filled(pair().await).await;
+    let follower = log(&pair, 1);
+    let options = AppendOptions { leader_epoch: 1, origin: kedge_log::AppendOrigin::Client, zstd_allowed: true };
+    for _ in 0..4 {
+        log(&pair, 0).append_as_leader(&batch(&["first value", "second value"]), options).unwrap();
+    }
+    assert_eq!(pair.append(0, "more", -1).await, Ok(28));
+    [20, 24].into_iter().for_each(|offset| flip(&follower, offset, IN_VALUE));
+    flip_bits(&follower, 22, IN_LOWEST_OFFSET_BYTE, 22 ^ 23);
+    assert_eq!(run_scrub(&pair, &[1], Action::Repair).await, [None]);
+    assert!(content(&follower) == content(&log(&pair, 0)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -368,6 +368,10 @@ codes! {
     pub(crate) UNDO_ROLLBACK_LOSES 621 Warn, "metadata that a rollback after the undo would lose",
         "ZooKeeper has no place for this metadata. The quorum keeps it until the rollback.",
         "Remove the metadata, or pass --accept-loss to kedge migrate rollback.";
+    pub DEPOSED_CONTROLLER_ELECTED 622 Warn, "the ZooKeeper controller needs a restart",
+        "A migration took the controller role from this Apache Kafka process. If that interrupted a change, it now \
+         logs \"state change requests batch is not empty\", cannot delete topics, and may not handle a broker failure.",
+        "Restart this broker.";
     pub(crate) OTHER_CLUSTER 630 Block, "the active controller's ZooKeeper holds another cluster",
         "/cluster/id is not this cluster's ID, so the controller neither claims that ZooKeeper nor writes to it.",
         "Correct zookeeper.connect on this controller, including its chroot, and restart it.";

@@ -9,7 +9,7 @@ use imbl::ordset::DiffItem;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BrokerId, PartitionId, TimestampMs, TopicId,
+    BrokerId, PartitionId, TimestampMs, TopicId, Uuid,
     history::{History, Monitoring},
 };
 
@@ -116,6 +116,9 @@ pub struct MigrationFacts {
     /// controller may send them to Apache Kafka brokers without asking ZooKeeper. Older versions drop it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_topics_digest: Option<String>,
+    /// The Apache Kafka processes from which the quorum has taken the controller role, in any attempt. Older versions drop them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deposed_controllers: Vec<DeposedController>,
     /// The canary and the guard rails.
     #[serde(default, skip_serializing_if = "Monitoring::is_default")]
     pub monitoring: Monitoring,
@@ -140,10 +143,23 @@ impl MigrationFacts {
             highest_zk_controller_epoch: None,
             undo: None,
             stored_topics_digest: None,
+            deposed_controllers: Vec::new(),
             monitoring: Monitoring::default(),
             history: None,
         }
     }
+}
+
+/// An Apache Kafka process that was the ZooKeeper controller when the quorum claimed that role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeposedController {
+    /// Its broker ID.
+    pub broker_id: BrokerId,
+    /// The ID with which it is registered with the quorum. A restart changes it.
+    #[serde(with = "uuid_text")]
+    pub incarnation_id: Uuid,
+    /// The epoch of the term that the claim was to end. While that term lasts, the claim has not happened.
+    pub controller_epoch: i32,
 }
 
 /// The last undo. It is kept until the next finalization, because the properties files may still name another ZooKeeper.

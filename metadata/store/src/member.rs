@@ -420,6 +420,18 @@ pub trait Mirror: Send + Sync {
     /// `/controller_epoch` has this dataVersion. Without `highest_stamp`, every `state` znode is read for it.
     async fn release(&self, highest_stamp: Option<i32>, controller_epoch_zk_version: i32) -> Result<(), ClaimError>;
 
+    /// Deletes `/controller` if that broker holds it, so that the brokers elect a controller again.
+    async fn repeat_election(&self, controller_id: BrokerId) -> Result<(), ClaimError>;
+
+    /// Creates an ephemeral `/controller` in the quorum's name, if there is none and `/controller_epoch` has this dataVersion. A
+    /// [`Self::release`] of it prompts an election: an Apache Kafka broker campaigns only when it sees that znode being deleted.
+    async fn create_placeholder(
+        &self,
+        controller_id: BrokerId,
+        kraft_epoch: KRaftEpoch,
+        controller_epoch_zk_version: i32,
+    ) -> Result<(), ClaimError>;
+
     /// Closes the session; `/controller` and `/migration` stay. A later call opens a new one.
     async fn close(&self);
 }

@@ -32,7 +32,7 @@ use crate::{
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
     reader::Reader,
     store::{can_hold, now_ms},
-    takeover::{epoch_of, release},
+    takeover::{create_placeholder, depose, epoch_of, release},
     tree::{self, ReadTree, Tree},
     zk::{Op, Zk, ZkError, ZkEvents},
     znodes,
@@ -555,6 +555,24 @@ impl Mirror for ZooKeeperMirror {
         };
         let control = read_control(&zk).await.map_err(claim_error)?;
         release(&*zk, &control, highest_stamp, controller_epoch_zk_version).await
+    }
+
+    async fn repeat_election(&self, controller_id: BrokerId) -> Result<(), ClaimError> {
+        let mut state = self.state.lock().await;
+        let zk = self.session(&mut state).await?;
+        depose(&*zk, controller_id).await.map_err(claim_error)
+    }
+
+    async fn create_placeholder(
+        &self,
+        controller_id: BrokerId,
+        kraft_epoch: KRaftEpoch,
+        controller_epoch_zk_version: i32,
+    ) -> Result<(), ClaimError> {
+        let mut state = self.state.lock().await;
+        let zk = self.session(&mut state).await?;
+        let data = znodes::encode_controller(controller_id, now_ms(), kraft_epoch.0);
+        create_placeholder(&*zk, data, controller_epoch_zk_version).await.map_err(claim_error)
     }
 
     async fn close(&self) {

@@ -109,6 +109,28 @@ pub(crate) async fn release(
     })
 }
 
+/// Creates an ephemeral `/controller`, unless a broker has been elected since `/controller_epoch` had this dataVersion.
+pub(crate) async fn create_placeholder(
+    zk: &dyn Zk,
+    data: Vec<u8>,
+    controller_epoch_zk_version: i32,
+) -> Result<(), ZkError> {
+    let check = Op::Check { path: znodes::CONTROLLER_EPOCH.to_owned(), zk_version: controller_epoch_zk_version };
+    let created = async {
+        if zk.creates_in_multi() {
+            let create = Op::create_ephemeral(znodes::CONTROLLER, data);
+            return zk.multi(vec![check, create]).await.map(drop).map_err(|failed| failed.error);
+        }
+        zk.multi(vec![check]).await.map_err(|failed| failed.error)?;
+        zk.create(znodes::CONTROLLER, &data, CreateKind::Ephemeral).await.map(drop)
+    };
+    match created.await {
+        // A broker was first.
+        Err(ZkError::NodeExists | ZkError::BadVersion) => Ok(()),
+        created => created,
+    }
+}
+
 /// Deletes `/controller` if it is that broker's ephemeral.
 pub(crate) async fn depose(zk: &dyn Zk, broker_id: i32) -> Result<(), ZkError> {
     let deposed = async {

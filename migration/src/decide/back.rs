@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState, sidecar::MigrationPhase};
 use kedge_metadata_store::{ClaimError, CommitError};
 
-use super::{Driver, Inspection, Listing, Work, wrong_state};
+use super::{Driver, Inspection, Listing, Work, deposed::Elections, wrong_state};
 use crate::{
     codes,
     plural::counted,
@@ -33,6 +33,8 @@ pub(super) struct RollbackState {
     proofs_failed: u32,
     /// Back5: the last request to the successor failed.
     successor_failed: bool,
+    /// Back5: the elections among Apache Kafka brokers.
+    pub(super) elections: Elections,
 }
 
 impl RollbackState {
@@ -55,7 +57,7 @@ impl Driver {
             // Nothing was claimed: the command is forgotten.
             Joining | Staging => {
                 self.zk_work = None;
-                self.end_attempt();
+                self.end_attempt(None);
                 self.state_command =
                     Some((command_number, "migration canceled; the ZooKeeper controller remains active"));
             }
@@ -282,6 +284,9 @@ impl Driver {
                     let place = format!("broker {controller_id} has epoch {epoch}, at least {required} is required");
                     return self.block(codes::CONTROLLER_EPOCH_TOO_LOW, place);
                 }
+                if self.replace_deposed_controller(controller_id, inspection) {
+                    return;
+                }
                 // The tree cannot tell a dead one before its session is over, nor can another broker take its place.
                 self.report(match self.rollback.successor_failed {
                     false => format!("broker {controller_id} is the ZooKeeper controller"),
@@ -290,23 +295,29 @@ impl Driver {
                          another broker takes over when its session expires (zookeeper.session.timeout.ms)"
                     ),
                 });
-                self.end_attempt();
+                self.end_attempt(inspection.controller_epoch.filter(|_| self.rollback.elections.were_repeated()));
             }
-            // Its ephemeral is gone again: any broker that sees it campaigns.
-            None => self.retry_later("/controller does not exist; waiting for a broker to become the controller"),
+            None => self.await_election(inspection),
             // This controller was replaced without knowing it, and the claim may be that of a later migration.
             Some(_) if self.kraft_epoch.is_some_and(|own| own.0 < controller.kraft_controller_epoch) => {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {}", controller.kraft_controller_epoch));
             }
+            Some(_) if self.is_placeholder_new(inspection) => {
+                self.retry_later("prompting the brokers to elect a controller")
+            }
             Some(_) => self.ask_successor(inspection.controller_epoch_zk_version),
         }
+    }
+
+    pub(super) fn has_apache_brokers_on_zookeeper(&self) -> bool {
+        self.fleet.brokers.values().any(|broker| broker.kind.is_apache_on_zookeeper())
     }
 
     fn ask_successor(&mut self, controller_epoch_zk_version: Option<i32>) {
         let named = self.facts().successor;
         let failed = named.filter(|_| self.rollback.successor_failed);
         // They need not answer: each of them campaigns whenever it finds no controller.
-        let has_apache_brokers = self.fleet.brokers.values().any(|broker| broker.kind.is_apache_on_zookeeper());
+        let has_apache_brokers = self.has_apache_brokers_on_zookeeper();
         match rollback::successor(&self.fleet, named, failed) {
             None => match controller_epoch_zk_version.filter(|_| has_apache_brokers) {
                 Some(controller_epoch_zk_version) => {
@@ -354,10 +365,14 @@ impl Driver {
     }
 
     /// Back7: back to `prepared`. The log keeps its content; wiping it would crash observers.
-    fn end_attempt(&mut self) {
+    ///
+    /// `last_epoch` is that of a repeated election. The fleet may still show the winner of the one before it, which must not count.
+    fn end_attempt(&mut self, last_epoch: Option<i32>) {
+        self.rollback.elections = Elections::default();
         self.commit_and_go(DriverState::Ending, None, |facts| {
             facts.phase = MigrationPhase::Prepared;
             facts.migration_zk_version = None;
+            facts.highest_zk_controller_epoch = facts.highest_zk_controller_epoch.max(last_epoch);
             facts.successor = None;
         });
     }

@@ -252,6 +252,8 @@ pub enum Reply {
     Transferred(Result<(), ClaimError>),
     /// To [`Work::Release`].
     Released(Result<(), ClaimError>),
+    /// To [`Work::RepeatElection`] and [`Work::CreatePlaceholder`].
+    ElectionRepeated(Result<(), ClaimError>),
     /// To [`Work::CheckUndo`].
     UndoChecked(Box<UndoFindings>),
     /// To [`Work::Initialize`].
@@ -382,6 +384,18 @@ pub enum Work {
         /// The dataVersion of `/controller_epoch` under the claim that may be ended.
         controller_epoch_zk_version: i32,
     },
+    /// Deletes `/controller`, so that the brokers elect a controller again.
+    RepeatElection {
+        /// Nothing is deleted unless this broker holds it.
+        controller_id: BrokerId,
+    },
+    /// Creates a `/controller` for a [`Work::Release`] to delete, because no broker campaigns.
+    CreatePlaceholder {
+        /// Leader epoch of this leader.
+        kraft_epoch: KRaftEpoch,
+        /// dataVersion that `/controller_epoch` must have.
+        controller_epoch_zk_version: i32,
+    },
     /// Waits briefly for the pushes that are under way, and asks which brokers have accepted all of them.
     ListPushes,
     /// Asks every node, and reads this ZooKeeper, before an undo. Changes nothing.
@@ -404,7 +418,10 @@ impl Reply {
             Reply::Applied(reply) => reply.is_err(),
             Reply::Marked(reply) => reply.is_err(),
             Reply::Padded(reply) => reply.is_err(),
-            Reply::Transferred(reply) | Reply::Released(reply) | Reply::Initialized(reply) => reply.is_err(),
+            Reply::Transferred(reply)
+            | Reply::Released(reply)
+            | Reply::ElectionRepeated(reply)
+            | Reply::Initialized(reply) => reply.is_err(),
             Reply::Verified(verdict, _) => *verdict == Verdict::NotComparable,
             Reply::ReadAhead(read) => read.is_err(),
             Reply::Commit(reply) => *reply != CommitReply::Committed,

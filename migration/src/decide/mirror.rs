@@ -3,7 +3,7 @@
 use kedge_metadata_state::{
     SidecarRecord,
     records::{MetadataRecord, ProducerIdsRecord},
-    sidecar::{ForeignWrite, MigrationPhase},
+    sidecar::{DeposedController, ForeignWrite, MigrationPhase},
 };
 use kedge_metadata_store::{
     Claim, ClaimError, CommitError, LoadError, Outcome, Progress,
@@ -29,6 +29,11 @@ pub(super) enum ClaimStep {
     Inspect,
     /// In an undo: ZooKeeper has no cluster yet.
     Initialize,
+    /// An Apache Kafka process holds the role. A claim at this version can depose no other.
+    RecordDeposed {
+        process: DeposedController,
+        controller_epoch_zk_version: i32,
+    },
     Confirm {
         controller_epoch_zk_version: i32,
     },
@@ -60,14 +65,22 @@ impl Driver {
             return;
         }
         self.claiming.may_have_sent |= matches!(self.claiming.step, ClaimStep::Seize { .. });
-        self.send_zk(match self.claiming.step {
+        let work = match self.claiming.step {
             ClaimStep::Inspect => Work::Inspect,
             ClaimStep::Initialize => self.initialization(),
+            ClaimStep::RecordDeposed { process, controller_epoch_zk_version } => {
+                if !self.record_deposed(process) {
+                    return;
+                }
+                self.claiming.step = ClaimStep::Confirm { controller_epoch_zk_version };
+                Work::Confirm
+            }
             ClaimStep::Confirm { .. } => Work::Confirm,
             ClaimStep::Seize { controller_epoch_zk_version } => {
                 Work::Seize { kraft_epoch, controller_epoch_zk_version }
             }
-        });
+        };
+        self.send_zk(work);
     }
 
     pub(super) fn inspected(&mut self, inspected: Result<Inspection, NoAnswer>) {
@@ -104,7 +117,10 @@ impl Driver {
         if self.kraft_epoch.is_some_and(|own| inspection.controller.kraft_controller_epoch < own.0) {
             self.blocked.retain(|problem| problem.code != codes::CONTROL_LOST);
         }
-        self.claiming.step = ClaimStep::Confirm { controller_epoch_zk_version };
+        self.claiming.step = match self.apache_controller(&inspection) {
+            Some(process) => ClaimStep::RecordDeposed { process, controller_epoch_zk_version },
+            None => ClaimStep::Confirm { controller_epoch_zk_version },
+        };
     }
 
     /// Blocks unless ZooKeeper holds this cluster. Nothing else that an inspection has found means anything before that is known.

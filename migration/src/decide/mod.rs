@@ -7,7 +7,7 @@
 //! - [`mod@messages`]: events and actions. [`mod@forward`]: Fwd0 to Fwd3. [`mod@mirror`]: claim, Fwd4 and the mirror. [`mod@back`]: Back1 to Back7.
 //!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end. [`mod@undo`]: from there back to `dual`.
 //!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@stored_topics`]: which topics they may get.
-//!   [`mod@status`]: what an operator sees.
+//!   [`mod@deposed`]: the Apache Kafka controller that the claim replaces. [`mod@status`]: what an operator sees.
 //!
 //! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
 //! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
@@ -21,6 +21,7 @@
 mod ahead;
 mod back;
 mod canonical;
+mod deposed;
 mod finalize;
 mod forward;
 mod messages;
@@ -241,6 +242,7 @@ impl Driver {
     /// Everything this process only remembered is void. What was begun elsewhere may still be answered: nobody listens.
     fn stand_by(&mut self) {
         self.answer_commands_of_an_ended_term();
+        self.abandon_placeholder();
         let fresh = Driver::new(self.settings);
         let driver = std::mem::replace(self, fresh);
         self.fleet = driver.fleet;
@@ -396,6 +398,8 @@ impl Driver {
             Reply::PushesListed(up_to_date) => self.rollback.up_to_date_brokers = Some(up_to_date),
             Reply::Transferred(result) => self.transferred(result),
             Reply::Released(result) => self.released(result),
+            Reply::ElectionRepeated(Ok(())) => {}
+            Reply::ElectionRepeated(Err(error)) => self.retry_later(error.to_string()),
             Reply::UndoChecked(findings) => self.undo_checked(&findings),
             Reply::Initialized(result) => self.initialized(result),
             Reply::Commit(_) | Reply::Loaded(_) => panic!("a reply of the log came for a work of ZooKeeper"),
@@ -512,6 +516,7 @@ impl Driver {
                 facts.holding.clone_from(&present.holding);
                 facts.monitoring = present.monitoring;
                 facts.foreign_writes.clone_from(&present.foreign_writes);
+                facts.deposed_controllers.clone_from(&present.deposed_controllers);
                 // Pushes may have begun in a new epoch meanwhile.
                 facts.highest_zk_controller_epoch =
                     facts.highest_zk_controller_epoch.max(present.highest_zk_controller_epoch);

@@ -68,6 +68,7 @@ impl Driver {
                 .cloned()
                 .chain(self.zookeeper_mode_brokers())
                 .chain(self.why_handed_back())
+                .chain(self.deposed_controller_problem())
                 .collect(),
             given_up: self.why_given_up(),
             rollback_pending: self.rollback_pending(),

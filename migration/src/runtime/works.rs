@@ -85,6 +85,12 @@ impl Worker {
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 Reply::Released(mirror.release(highest_stamp, controller_epoch_zk_version).await)
             }
+            Work::RepeatElection { controller_id } => {
+                Reply::ElectionRepeated(mirror.repeat_election(controller_id).await)
+            }
+            Work::CreatePlaceholder { kraft_epoch, controller_epoch_zk_version } => Reply::ElectionRepeated(
+                mirror.create_placeholder(self.controller_id, kraft_epoch, controller_epoch_zk_version).await,
+            ),
             Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers().await),
             Work::CheckUndo { zookeeper_connect } => {
                 // Without a term, the driver has stopped waiting for this reply.

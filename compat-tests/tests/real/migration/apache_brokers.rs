@@ -1,6 +1,8 @@
 //! `docs/apache-brokers.md` under load: Apache Kafka 3.9 brokers migrate under a Kedge quorum, roll back, migrate again and end as
-//! Apache Kafka 4. `--long` adds the first restart, the rollback of brokers in KRaft mode, and the cases of the module `long`.
+//! Apache Kafka 4. `--long` adds the first restart, the rollback of brokers in KRaft mode, and the cases of its modules.
 
+#[cfg(feature = "long")]
+mod deposed_controller;
 #[cfg(feature = "long")]
 mod long;
 

@@ -4,7 +4,7 @@ use kedge_metadata_state::{
     TopicId,
     records::{MetadataRecord, PartitionRecord, TopicRecord},
 };
-use kedge_metadata_store::{ClaimError, CommitError, MetadataStore, Mirror};
+use kedge_metadata_store::{ClaimError, CommitError, KRaftEpoch, MetadataStore, Mirror};
 use kedge_zookeeper::{zk::Op, znodes};
 
 use crate::model::{candidate, data_at, mirror_plan, open_mirror, registration, ruled, seize};
@@ -67,5 +67,26 @@ async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
         assert!(data_at(&cluster, "/brokers/topics/new").is_some());
         let notice = data_at(&cluster, &format!("{}0000000000", znodes::CONFIG_CHANGE_PREFIX));
         assert_eq!(notice.is_some_and(|notice| notice.contains("topics/new")), is_noticed);
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_election_and_a_placeholder_leave_a_later_controller_alone() {
+    for creates_in_multi in [true, false] {
+        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let quorum = open_mirror(&cluster, 3000);
+        let elected = data_at(&cluster, znodes::CONTROLLER);
+        let version = quorum.inspect().await.unwrap().controller_epoch_zk_version.unwrap();
+        quorum.repeat_election(2).await.unwrap();
+        quorum.create_placeholder(3000, KRaftEpoch(1), version).await.unwrap();
+        assert_eq!(data_at(&cluster, znodes::CONTROLLER), elected);
+
+        quorum.repeat_election(1).await.unwrap();
+        quorum.create_placeholder(3000, KRaftEpoch(1), version - 1).await.unwrap();
+        assert_eq!(data_at(&cluster, znodes::CONTROLLER), None);
+        quorum.create_placeholder(3000, KRaftEpoch(1), version).await.unwrap();
+        assert_eq!(quorum.inspect().await.unwrap().controller.kraft_controller_epoch, 1);
+        quorum.release(Some(0), version).await.unwrap();
+        broker.campaign(candidate(1)).await.unwrap();
     }
 }

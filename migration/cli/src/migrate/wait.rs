@@ -153,6 +153,8 @@ pub(super) async fn follow(
             last_line = line;
         }
         if target.is_reached(&status) {
+            let needs_restart = |problem: &ProblemView| problem.code == codes::DEPOSED_CONTROLLER_ELECTED.to_string();
+            out.problems(&Vec::from_iter(status.blocked.into_iter().filter(needs_restart)))?;
             return Ok(Exit::Success);
         }
         let is_back = target.gone_back.as_ref() == Some(&status.state_without_hold());

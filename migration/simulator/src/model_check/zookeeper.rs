@@ -302,7 +302,9 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
         (Work::ReadAhead { .. }, _) => Reply::ReadAhead(Err(NoAnswer(cause()))),
         (Work::Verify, _) => Reply::Verified(Verdict::NotComparable, Vec::new()),
         (Work::Commit { .. } | Work::Reload, _) => unreachable!("{work:?} is for the log"),
-        (Work::Release { .. } | Work::ListPushes, _) => unreachable!("the model has no Apache Kafka brokers"),
+        (Work::Release { .. } | Work::RepeatElection { .. } | Work::CreatePlaceholder { .. } | Work::ListPushes, _) => {
+            unreachable!("the model has no Apache Kafka brokers")
+        }
     })
 }
 
@@ -364,7 +366,9 @@ impl Model {
                 })
             }
             work @ (Work::Commit { .. } | Work::Reload) => unreachable!("{work:?} is for the log"),
-            Work::Release { .. } | Work::ListPushes => unreachable!("the model has no Apache Kafka brokers"),
+            Work::Release { .. } | Work::RepeatElection { .. } | Work::CreatePlaceholder { .. } | Work::ListPushes => {
+                unreachable!("the model has no Apache Kafka brokers")
+            }
         }
     }
 }

@@ -66,6 +66,13 @@ impl World {
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 Reply::Released(self.runtime.block_on(mirror.release(highest_stamp, controller_epoch_zk_version)))
             }
+            Work::RepeatElection { controller_id: elected } => {
+                Reply::ElectionRepeated(self.runtime.block_on(mirror.repeat_election(elected)))
+            }
+            Work::CreatePlaceholder { kraft_epoch, controller_epoch_zk_version } => {
+                let created = mirror.create_placeholder(controller_id, kraft_epoch, controller_epoch_zk_version);
+                Reply::ElectionRepeated(self.runtime.block_on(created))
+            }
             Work::CheckUndo { .. } => {
                 let inspected = self.inspect(controller_id);
                 let destination =

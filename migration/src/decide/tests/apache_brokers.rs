@@ -1,18 +1,22 @@
 //! A cluster whose brokers are Apache Kafka in migration mode.
 
 use kedge_metadata_state::{
-    image::BrokerRegistration, metadata_version::METADATA_VERSION_FEATURE, records::MetadataRecord,
+    Uuid, image::BrokerRegistration, metadata_version::METADATA_VERSION_FEATURE, records::MetadataRecord,
 };
-use kedge_metadata_store::ControllerZnode;
+use kedge_metadata_store::{ClaimError, ControllerZnode};
 
-use super::*;
+use super::{world::NOBODY, *};
 use crate::reconcile::tests::{config, partition, topic, topic_id};
 
 fn registration(broker_id: i32) -> Record {
+    registration_of_process(broker_id, 0)
+}
+
+fn registration_of_process(broker_id: i32, incarnation: u128) -> Record {
     let broker = BrokerRegistration {
         broker_id,
         broker_epoch: 1,
-        incarnation_id: Default::default(),
+        incarnation_id: Uuid::from_u128(incarnation),
         listeners: Vec::new(),
         features: [(METADATA_VERSION_FEATURE.to_owned(), (21, 21))].into(),
         rack: None,
@@ -24,12 +28,18 @@ fn registration(broker_id: i32) -> Record {
     MetadataRecord::RegisterBroker(broker.to_record()).into()
 }
 
-/// The ZooKeeper controller had epoch 7, and the claim has 8.
-fn migrated() -> World {
+/// Broker 1 is the ZooKeeper controller.
+fn prepared() -> World {
     let mut world = World::new();
     world.has_apache_brokers = true;
     world.append((1..=3).map(registration).collect());
     world.elect();
+    world
+}
+
+/// The ZooKeeper controller had epoch 7, and the claim has 8.
+fn migrated() -> World {
+    let mut world = prepared();
     world.start();
     world
 }
@@ -137,4 +147,152 @@ fn a_topic_that_zookeeper_has_stored_does_not_make_a_new_leader_wait() {
     world.zookeeper_is_down = true;
     world.fail_over();
     assert_eq!(push_epochs(&world), [1008, 1009]);
+}
+
+/// The problems of the status, once the quorum has seen who holds `/controller`.
+fn problems(world: &mut World) -> Vec<String> {
+    let controller = world.controller.broker_id().map(|broker_id| (broker_id, world.zk_controller_epoch));
+    world.change_fleet(|fleet| fleet.zookeeper_controller = controller);
+    world.driver.status().blocked.iter().map(ToString::to_string).collect()
+}
+
+const RESTART_BROKER_1: &str = "KM622 the ZooKeeper controller needs a restart (1): broker 1";
+
+#[test]
+fn the_deposed_process_does_not_stay_the_controller_whenever_the_leader_fails_over() {
+    let migrate_and_roll_back = |crash_at| {
+        let mut world = prepared();
+        world.crash_at = crash_at;
+        world.election_winners = [1, NOBODY, NOBODY, 1, 3].into();
+        // A crash may take a command along.
+        for _ in 0..2 {
+            world.start();
+        }
+        for _ in 0..2 {
+            world.rollback();
+        }
+        let end = (world.driver.state(), world.controller.controller_id);
+        assert_eq!(end, (DriverState::Prepared, Some(3)), "{}", world.transcript);
+        assert_eq!(problems(&mut world), [""; 0]);
+        world.works_done
+    };
+    for work_number in 1..=migrate_and_roll_back(None) {
+        migrate_and_roll_back(Some((work_number, true)));
+        migrate_and_roll_back(Some((work_number, false)));
+    }
+}
+
+#[test]
+fn a_pending_deletion_is_not_handed_back_to_the_process_that_was_interrupted_in_it() {
+    let mut world = prepared();
+    world.command_until(start(), DriverState::Seizing);
+    world.findings.uncarried.deletions = 1;
+    world.election_winners = [1, 2].into();
+    world.run();
+    assert_eq!((world.word().as_str(), world.controller.controller_id), ("blocked(KM406)", Some(2)));
+
+    // Both are avoided after the next attempt.
+    world.findings.uncarried.deletions = 0;
+    world.run_after(Event::Tick);
+    world.election_winners = [2, 1, 3].into();
+    world.rollback();
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Prepared, Some(3)));
+}
+
+#[test]
+fn a_deposed_process_that_wins_every_election_is_reported_until_it_restarts() {
+    let mut world = migrated();
+    world.election_winners = [1; 5].into();
+    world.rollback();
+    assert_eq!((world.driver.state(), world.election_winners.len()), (DriverState::Prepared, 1));
+    assert_eq!(problems(&mut world), [RESTART_BROKER_1]);
+    assert_eq!(world.word(), "prepared");
+
+    world.change_fleet(|fleet| fleet.brokers.get_mut(&1).unwrap().kind = BrokerKind::ApacheZooKeeper);
+    assert_eq!(problems(&mut world), [""; 0]);
+}
+
+#[test]
+fn the_election_is_not_repeated_if_no_other_broker_can_win() {
+    let mut world = migrated();
+    world.change_fleet(|fleet| {
+        fleet.brokers.remove(&2);
+        fleet.brokers.get_mut(&3).unwrap().unreachable = Some("it is down".to_owned());
+    });
+    world.election_winners = [1].into();
+    world.rollback();
+    assert_eq!(problems(&mut world), [RESTART_BROKER_1]);
+}
+
+#[test]
+fn a_broker_that_has_restarted_since_the_claim_stays_the_controller() {
+    let mut world = migrated();
+    world.commit(vec![registration_of_process(1, 1)]);
+    world.election_winners = [1].into();
+    world.rollback();
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Prepared, Some(1)));
+    assert_eq!(problems(&mut world), [""; 0]);
+}
+
+#[test]
+fn a_new_leader_looks_at_the_brokers_before_it_accepts_a_deposed_process() {
+    let mut world = migrated();
+    world.election_winners = [1].into();
+    world.command_until(rollback(), DriverState::Transferring);
+    world.elect();
+    let fleet = world.driver.fleet.clone();
+    world.work();
+    world.work();
+    world.change_fleet(|fleet| fleet.brokers.values_mut().for_each(|broker| broker.has_ephemeral = false));
+    world.work();
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Transferring, Some(1)));
+    world.run_after(Event::Fleet(fleet));
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Prepared, Some(2)));
+}
+
+#[test]
+fn a_rollback_after_a_refused_claim_leaves_the_controller_alone() {
+    let mut world = prepared();
+    world.command_until(start(), DriverState::Seizing);
+    while !matches!(world.works.front(), Some((_, Work::Seize { .. }))) {
+        world.work();
+    }
+    world.reply_to_next(Reply::Claimed(Err(ClaimError::Refused("not authorized".to_owned()))), "the claim");
+    world.rollback();
+    assert_eq!((world.driver.state(), world.zk_controller_epoch), (DriverState::Prepared, 7));
+    assert_eq!(problems(&mut world), [""; 0]);
+}
+
+#[test]
+fn a_placeholder_ends_with_the_term_of_its_leader() {
+    let mut world = migrated();
+    world.election_winners = [NOBODY].into();
+    world.command(rollback());
+    while !world.transcript.contains("create a placeholder") {
+        if world.works.is_empty() {
+            world.now = world.driver.wake_at().unwrap();
+            world.tell(Event::Tick);
+        }
+        world.work();
+    }
+    world.work();
+    world.tell(Event::Deposed);
+    assert!(world.transcript.contains("close the mirror"), "{}", world.transcript);
+}
+
+#[test]
+fn an_outdated_view_of_the_first_winner_neither_warns_nor_completes_the_rollback() {
+    let mut world = migrated();
+    world.election_winners = [1, 2].into();
+    world.rollback();
+    let first_epoch = world.zk_controller_epoch - 1;
+    world.change_fleet(|fleet| {
+        fleet.zookeeper_controller = Some((1, first_epoch));
+        fleet.brokers.values_mut().for_each(|broker| broker.zk_controller_epoch = Some(first_epoch));
+    });
+    let status = world.driver.status();
+    assert_eq!(
+        (status.blocked, status.rollback_pending),
+        (vec![], vec!["no broker is known to be the controller yet".to_owned()])
+    );
 }

@@ -20,6 +20,9 @@ use crate::{
 
 const BROKERS: std::ops::RangeInclusive<BrokerId> = 1..=3;
 
+/// Every broker misses the deletion of `/controller`.
+pub(super) const NOBODY: BrokerId = -1;
+
 /// One quorum, one tree, one driver at a time.
 pub(super) struct World {
     pub(super) driver: Driver,
@@ -51,6 +54,8 @@ pub(super) struct World {
     pub(super) has_apache_brokers: bool,
     /// Those of them that have accepted every push.
     pub(super) up_to_date_brokers: BTreeSet<BrokerId>,
+    /// The brokers that win the next elections, or [`NOBODY`]. Broker 2 wins all later ones.
+    pub(super) election_winners: VecDeque<BrokerId>,
 }
 
 fn holds_everything(_: &Record) -> bool {
@@ -108,6 +113,7 @@ impl World {
             foreign_writes: Vec::new(),
             has_apache_brokers: false,
             up_to_date_brokers: BROKERS.collect(),
+            election_winners: VecDeque::new(),
         };
         world.append(vec![zk_migration_state(ZkMigrationState::PreMigration)]);
         world
@@ -420,11 +426,23 @@ impl World {
             Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers.clone()),
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 assert_eq!(*controller_epoch_zk_version, self.zk_controller_epoch);
-                // Broker 2 wins the election at once.
-                self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp.unwrap_or(0)) + 1;
-                self.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
+                self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp.unwrap_or(0));
                 self.migration = MigrationZnode::Absent;
+                self.elect_broker();
                 Reply::Released(Ok(()))
+            }
+            Work::CreatePlaceholder { kraft_epoch, controller_epoch_zk_version } => {
+                assert_eq!(
+                    (self.controller.controller_id, *controller_epoch_zk_version),
+                    (None, self.zk_controller_epoch)
+                );
+                self.controller = ControllerZnode { controller_id: Some(100), kraft_controller_epoch: kraft_epoch.0 };
+                Reply::ElectionRepeated(Ok(()))
+            }
+            Work::RepeatElection { controller_id } => {
+                assert_eq!(self.controller.broker_id(), Some(*controller_id));
+                self.elect_broker();
+                Reply::ElectionRepeated(Ok(()))
             }
             Work::Transfer { successor, highest_stamp, controller_epoch_zk_version } => {
                 assert_eq!(*controller_epoch_zk_version, Some(self.zk_controller_epoch));
@@ -438,6 +456,12 @@ impl World {
                 })
             }
         }
+    }
+
+    fn elect_broker(&mut self) {
+        let winner = Some(self.election_winners.pop_front().unwrap_or(2)).filter(|winner| *winner != NOBODY);
+        self.zk_controller_epoch += i32::from(winner.is_some());
+        self.controller = ControllerZnode { controller_id: winner, kraft_controller_epoch: -1 };
     }
 
     fn inspection(&self) -> Inspection {
@@ -508,6 +532,8 @@ fn show(work: &Work) -> String {
         Work::Pad { pads, .. } => format!("pad {} partitions", pads.len()),
         Work::Transfer { successor, .. } => format!("hand over to {successor}"),
         Work::Release { .. } => "release the claim".to_owned(),
+        Work::RepeatElection { controller_id } => format!("repeat the election that {controller_id} has won"),
+        Work::CreatePlaceholder { .. } => "create a placeholder".to_owned(),
         Work::ListPushes => "list the pushes".to_owned(),
         Work::CheckUndo { zookeeper_connect } => format!("check the nodes and {zookeeper_connect}"),
         Work::Initialize(claimant) => format!("initialize with epoch {}", claimant.zk_controller_epoch),

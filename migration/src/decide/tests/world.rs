@@ -424,6 +424,16 @@ impl World {
                 Reply::Verified(self.verdict, why.into_iter().collect())
             }
             Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers.clone()),
+            Work::Release { .. }
+            | Work::CreatePlaceholder { .. }
+            | Work::RepeatElection { .. }
+            | Work::Transfer { .. } => self.hand_over(work),
+        }
+    }
+
+    /// The works that give the controller role to a broker.
+    fn hand_over(&mut self, work: &Work) -> Reply {
+        match work {
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 assert_eq!(*controller_epoch_zk_version, self.zk_controller_epoch);
                 self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp.unwrap_or(0));
@@ -455,6 +465,7 @@ impl World {
                     false => Ok(()),
                 })
             }
+            _ => unreachable!("{work:?} hands nothing over"),
         }
     }
 

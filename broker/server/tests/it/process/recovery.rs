@@ -63,7 +63,7 @@ fn a_dynamic_quorum_is_recovered_only_once() {
     cluster.start_node(2);
     cluster.assert_has_all_records();
     // A leader that is slow to answer must not be taken for one that is down.
-    cluster.nodes[&2].signal(Signal::STOP);
+    cluster.nodes[&2].pause();
     cluster.spawn(1);
     cluster.wait_for(1, "to say whether it leads a quorum");
     cluster.nodes[&2].signal(Signal::CONT);

@@ -2,19 +2,30 @@
 
 use std::ops::Range;
 
-use kedge_log::{LogError, PartitionLog};
+use kedge_log::LogError;
 use kedge_protocol::batch::patch;
 
 use super::scrub::{Replica, change, content, files, read, repair, second_segment, start, written};
 use super::{Bench, START_MS, TOPIC_ID, orders};
 use crate::support::{CreateWithDefaults, batch, scrub};
 
+/// Damages the second segment of a new log. A scrub must find exactly these offsets, and a repair must restore the bytes of `intact`.
 #[track_caller]
-fn assert_found_and_repaired(replica: &Replica, offsets: Range<i64>, source: &PartitionLog, case: &str) {
+fn assert_found_and_repaired(
+    intact: (&Bench, &Replica),
+    offsets: Range<i64>,
+    case: &str,
+    damage: impl FnOnce(&mut Vec<u8>),
+) {
+    let (other, source) = intact;
+    let bench = written();
+    let replica = start(&bench);
+    change(&second_segment(&bench).0, damage);
     scrub(&replica.log);
     let damaged = Vec::from_iter(replica.log.damage().into_iter().map(|part| part.offsets));
     assert_eq!(damaged, [offsets], "{case}");
-    repair(replica, source).unwrap();
+    repair(&replica, &source.log).unwrap();
+    assert!(content(&bench) == content(other), "{case}");
 }
 
 #[test]
@@ -24,21 +35,13 @@ fn a_raised_offset_before_a_damaged_batch_is_repaired_with_it() {
     let (_, batches) = second_segment(&other);
     for pair in batches.windows(2) {
         for raise in [1, 2, 4] {
-            let bench = written();
-            let replica = start(&bench);
             let raised = pair[0].header.base_offset + raise;
-            change(&files(&bench, "log")[1], |bytes| {
+            let case = format!("raised to {raised}");
+            let offsets = pair[0].header.base_offset..pair[1].header.next_offset();
+            assert_found_and_repaired((&other, &source), offsets, &case, |bytes| {
                 bytes[pair[0].position..][..8].copy_from_slice(&raised.to_be_bytes());
                 bytes[pair[1].position + 8..][..40].fill(0);
             });
-            let case = format!("raised to {raised}");
-            assert_found_and_repaired(
-                &replica,
-                pair[0].header.base_offset..pair[1].header.next_offset(),
-                &source.log,
-                &case,
-            );
-            assert!(content(&bench) == content(&other), "{case}");
         }
     }
 }
@@ -51,22 +54,14 @@ fn two_neighbours_with_damaged_offsets_are_repaired_together() {
     for pair in batches.windows(2) {
         // In each case, only one of the two is out of order.
         for shifts in [[1 << 40, -1], [1, -16]] {
-            let bench = written();
-            let replica = start(&bench);
-            change(&files(&bench, "log")[1], |bytes| {
+            let case = format!("{shifts:?}");
+            let offsets = pair[0].header.base_offset..pair[1].header.next_offset();
+            assert_found_and_repaired((&other, &source), offsets, &case, |bytes| {
                 for (batch, shift) in pair.iter().zip(shifts) {
                     bytes[batch.position..][..8]
                         .copy_from_slice(&(batch.header.base_offset + shift).max(0).to_be_bytes());
                 }
             });
-            let case = format!("{shifts:?}");
-            assert_found_and_repaired(
-                &replica,
-                pair[0].header.base_offset..pair[1].header.next_offset(),
-                &source.log,
-                &case,
-            );
-            assert!(content(&bench) == content(&other), "{case}");
         }
     }
 }
@@ -78,10 +73,10 @@ fn a_lowered_offset_after_damage_of_unknown_extent_is_repaired_with_it() {
     let (_, batches) = second_segment(&other);
     for (row, lowered_by) in batches.windows(3).flat_map(|row| [(row, 1), (row, 2)]) {
         for has_header in [true, false] {
-            let bench = written();
-            let replica = start(&bench);
             let lowered = row[2].header.base_offset - lowered_by;
-            change(&second_segment(&bench).0, |bytes| {
+            let case = format!("offset {} lowered to {lowered}, header: {has_header}", row[2].header.base_offset);
+            let offsets = row[0].header.base_offset..row[2].header.next_offset();
+            assert_found_and_repaired((&other, &source), offsets, &case, |bytes| {
                 bytes[row[0].position + 30] ^= 1;
                 bytes[row[1].position + 30] ^= 1;
                 if !has_header {
@@ -89,14 +84,6 @@ fn a_lowered_offset_after_damage_of_unknown_extent_is_repaired_with_it() {
                 }
                 bytes[row[2].position..][..8].copy_from_slice(&lowered.to_be_bytes());
             });
-            let case = format!("offset {} lowered to {lowered}, header: {has_header}", row[2].header.base_offset);
-            assert_found_and_repaired(
-                &replica,
-                row[0].header.base_offset..row[2].header.next_offset(),
-                &source.log,
-                &case,
-            );
-            assert!(content(&bench) == content(&other), "{case}");
         }
     }
 }

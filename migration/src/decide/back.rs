@@ -316,7 +316,7 @@ impl Driver {
     fn ask_successor(&mut self, controller_epoch_zk_version: Option<i32>) {
         let named = self.facts().successor;
         let failed = named.filter(|_| self.rollback.successor_failed);
-        // They need not answer: each of them campaigns whenever it finds no controller.
+        // They need not answer: they campaign when they see `/controller` being deleted.
         let has_apache_brokers = self.has_apache_brokers_on_zookeeper();
         match rollback::successor(&self.fleet, named, failed) {
             None => match controller_epoch_zk_version.filter(|_| has_apache_brokers) {

@@ -7,9 +7,12 @@ use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use rustix::param::clock_ticks_per_second;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::{PartsError, TestSite, eventually, spawner};
+
+/// A thread stops only after its current write or fsync has finished.
+const PAUSE_DEADLINE: Duration = Duration::from_secs(60);
 
 /// A place in a process's log, to wait for what comes after it. See [`ManagedProcess::log_mark`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -220,9 +223,24 @@ impl ManagedProcess {
         self.signal(Signal::INT);
     }
 
-    /// Sends SIGSTOP: it keeps its memory, connections and sessions, and answers nobody.
+    /// Sends SIGSTOP and waits until every thread has stopped: it keeps its memory, connections and sessions, and answers nobody.
+    ///
+    /// # Panics
+    /// If the process does not stop, for example because it is writing to a frozen file system.
     pub fn pause(&mut self) {
         self.signal(Signal::STOP);
+        let what = format!("pause of {}", self.name);
+        eventually(PAUSE_DEADLINE, what, || self.has_stopped_or_ended()).expect("SIGSTOP stops a process");
+    }
+
+    fn has_stopped_or_ended(&mut self) -> bool {
+        if self.exit_status().is_some() {
+            return true;
+        }
+        // NOWAIT leaves the status in place, for a second `pause` or for `exit_status`.
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
+        let child = WaitId::Pid(Pid::from_child(&self.child));
+        waitid(child, options).expect("a child can be waited for").is_some()
     }
 
     /// Sends SIGCONT after [`Self::pause`].
@@ -373,7 +391,9 @@ mod tests {
         process.pause();
         let state =
             |process: &ManagedProcess| process.read_proc("stat").unwrap().rsplit_once(") ").unwrap().1[..1].to_owned();
-        eventually(SOON, "stopped state", || state(&process) == "T").unwrap();
+        assert_eq!(state(&process), "T");
+        // Pausing it again must not wait for a second stop.
+        process.pause();
         process.resume();
         eventually(SOON, "sleeping state", || state(&process) == "S").unwrap();
         process.pause();

@@ -454,16 +454,6 @@
     - TransactionsTest#testFencingOnTransactionExpiration
 
 - kind: not-run
-  reason: The Java consumer's first onPartitionsAssigned call is empty if the assignment arrives before the metadata. The test assumes it never is.
-  tests:
-    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignOnPartitionsRevoked[4]
-    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignmentOnPartitionsAssigned[4]
-    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerAssignmentOnPartitionsRevoked[4]
-    - PlaintextConsumerCallbackTest#testConsumerRebalanceListenerBeginningOffsetsOnPartitionsRevoked[4]
-    - PlaintextConsumerCallbackTest#testGetPositionOfNewlyAssignedPartitionOnPartitionsAssignedCallback[4]
-    - PlaintextConsumerCallbackTest#testSeekPositionAndPauseNewlyAssignedPartitionOnPartitionsAssignedCallback[4]
-
-- kind: not-run
   reason: The Java producer's thread can still send a batch while close(Duration.ZERO) runs. The test then finds its records, also on Apache Kafka.
   tests:
     - PlaintextProducerSendTest#testCloseWithZeroTimeoutFromCallerThread

@@ -32,6 +32,8 @@ public final class Patcher {
         Patcher patcher = new Patcher(arguments[0]);
         patcher.isolateTests();
         patcher.sendCallsBeforeClose();
+        patcher.resolveTopicsBeforeFirstAssignment();
+        patcher.copyActiveTasks();
         if (arguments[1].equals("kedge")) {
             patcher.replaceServers();
         }
@@ -89,6 +91,31 @@ public final class Patcher {
         CtClass thread = pool.get("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable");
         thread.getDeclaredMethod("threadShouldExit").insertBefore("drainNewCalls();");
         thread.writeFile(output);
+    }
+
+    /**
+     * With the consumer protocol, an assignment can arrive before the metadata that gives the names of its topics. The consumer then calls
+     * {@code onPartitionsAssigned} without partitions first, also on Apache Kafka, and tests that count or inspect these calls fail. The
+     * patched consumer waits until it knows at least one of the topics. An assignment that is really empty still reaches the listener.
+     */
+    private void resolveTopicsBeforeFirstAssignment() throws CannotCompileException, IOException, NotFoundException {
+        CtClass membership = pool.get("org.apache.kafka.clients.consumer.internals.MembershipManagerImpl");
+        membership.getDeclaredMethod("maybeReconcile").insertBefore("""
+                if (currentAssignment.isNone()
+                        && !currentTargetAssignment.partitions.isEmpty()
+                        && findResolvableAssignmentAndTriggerMetadataUpdate().isEmpty()) {
+                    return;
+                }""");
+        membership.writeFile(output);
+    }
+
+    /**
+     * The processing threads of Kafka Streams iterate over the active tasks after the lock is released. If the stream thread adds or removes
+     * a task meanwhile, they die of a {@code ConcurrentModificationException}.
+     */
+    private void copyActiveTasks() throws CannotCompileException, IOException, NotFoundException {
+        String copy = "return new java.util.ArrayList(activeTasksPerId.values());";
+        replaceBody("org.apache.kafka.streams.processor.internals.Tasks", "activeTasks", copy);
     }
 
     private void replaceBody(String className, String method, String body)

@@ -308,7 +308,8 @@ impl Observer {
             return Ok(Step::Backoff(format!("fetch: no records at offset {asked_offset}, below the high watermark")));
         }
         self.high_watermark = self.high_watermark.max(partition.high_watermark.min(self.fetch_offset));
-        self.release(is_at_end).map(Step::Deliver)
+        // A leader that has committed nothing in its epoch reports -1, and does not know where the committed log ends.
+        self.release(is_at_end && partition.high_watermark >= 0).map(Step::Deliver)
     }
 
     /// Follows the leader and epoch an answer names, if they are newer than ours.
@@ -586,6 +587,12 @@ mod tests {
             let Ok(Step::Deliver(events)) = observer.on_fetch(batches(base_offset, &[5], 3)) else { panic!("records") };
             assert_eq!(matches!(events.last(), Some(SourceEvent::CaughtUp { .. })), expected);
         }
+    }
+
+    #[test]
+    fn an_observer_has_not_caught_up_with_a_leader_that_reports_no_high_watermark() {
+        let Ok(Step::Deliver(events)) = observer_of(&[5], 1).on_fetch(batches(1, &[], -1)) else { panic!("records") };
+        assert!(events.is_empty(), "{events:?}");
     }
 
     /// The CRC covers neither.

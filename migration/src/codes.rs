@@ -212,7 +212,8 @@ codes! {
         "The checks of settings and connections cover only nodes that answer. For example, an unchecked controller \
          could later become active without an authorizer.",
         "Start these nodes or make them reachable from the active controller, then run kedge migrate preflight \
-         again. To migrate without a node, compare its properties file with the others before it returns.";
+         again. An Apache Kafka broker is listed until it runs in migration mode and has reached the controllers \
+         in its controller.quorum.voters. To migrate without a node, compare its properties file with the others before it returns.";
     pub UNSUPPORTED_SETTINGS 420 Block, "broker settings that a Kedge controller does not support",
         "A Kedge controller cannot load Java classes, so it would not apply a custom authorizer, policy or \
          principal builder to the requests that brokers forward. It does not support a control plane listener \

@@ -153,6 +153,7 @@ impl Quorum for Own {
     fn read_snapshot(
         &self,
         _: i32,
+        _: i32,
         _: OffsetAndEpoch,
         _: i64,
         _: usize,

@@ -9,10 +9,8 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::{MetadataLogId, split_mix::Random};
-use kedge_metadata_store::{
-    FetchVerdict,
-    handover::{Candidacy, VoterRequest, VoterResponse},
-};
+use kedge_metadata_store::{FetchVerdict, handover::VoterRequest};
+use kedge_protocol::ErrorCode;
 use parking_lot::Mutex;
 
 use crate::{
@@ -23,10 +21,8 @@ use crate::{
 /// A voter that speaks Kafka's Raft protocol: a Kedge voter, or a test's model of Apache Kafka.
 #[async_trait]
 pub trait KafkaVoter: Send + Sync {
-    /// Answers Fetch and FetchSnapshot, and BeginQuorumEpoch and EndQuorumEpoch.
+    /// Answers a request of another voter.
     async fn answer(&self, from: i32, request: KafkaRequest) -> KafkaResponse;
-    /// Answers Vote.
-    async fn vote(&self, candidacy: Candidacy) -> VoterResponse;
 }
 
 #[async_trait]
@@ -35,39 +31,36 @@ impl KafkaVoter for RaftNode {
         let log = self.metadata_log();
         let request = match request {
             KafkaRequest::Fetch(ask) => {
-                if log.fetch_verdict(ask).0 == FetchVerdict::Records {
-                    log.on_observer_fetch(from, ask.fetch_offset);
+                let unreadable =
+                    |_| (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), log.fetch_state());
+                let fetch = || log.fetch(from, ask, CHUNK_SIZE_BYTES).unwrap_or_else(unreadable);
+                if matches!(fetch(), (FetchVerdict::Records, records, _) if records.is_empty()) {
                     log.wait_for_growth(ask.fetch_offset, Duration::from_millis(ask.max_wait_ms as u64)).await;
                 }
-                let (verdict, state) = log.fetch_verdict(ask);
+                let (verdict, records, state) = fetch();
                 let body = match verdict {
                     FetchVerdict::Error(error) => KafkaBody::Code(error),
                     FetchVerdict::Snapshot(id) => KafkaBody::Snapshot(id),
                     FetchVerdict::Diverging(end) => KafkaBody::Diverging(end),
-                    FetchVerdict::Records => {
-                        let records = log.read(ask.fetch_offset, CHUNK_SIZE_BYTES).expect("the log is readable");
-                        KafkaBody::Records { records, high_watermark: state.high_watermark }
-                    }
+                    FetchVerdict::Records => KafkaBody::Records { records, high_watermark: state.high_watermark },
                 };
                 return KafkaResponse { leader: state.leader, body };
             }
             KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
-                let (chunk, state) =
-                    log.read_snapshot(epoch, snapshot_id, position, CHUNK_SIZE_BYTES).expect("it is readable");
+                let read = log.read_snapshot(from, epoch, snapshot_id, position, CHUNK_SIZE_BYTES);
+                let (chunk, state) = read.unwrap_or_else(|_| (Err(ErrorCode::SNAPSHOT_NOT_FOUND), log.fetch_state()));
                 return KafkaResponse {
                     leader: state.leader,
                     body: chunk.map_or_else(KafkaBody::Code, KafkaBody::SnapshotChunk),
                 };
             }
+            KafkaRequest::Vote(candidacy) => VoterRequest::Vote(candidacy),
             KafkaRequest::BeginEpoch { epoch } => VoterRequest::BeginEpoch { leader_id: from, epoch },
             KafkaRequest::EndEpoch { epoch, .. } => VoterRequest::EndEpoch { leader_id: from, epoch },
         };
         let response = self.answer_voter(request).await;
-        KafkaResponse { leader: response.leader, body: KafkaBody::Code(response.error) }
-    }
-
-    async fn vote(&self, candidacy: Candidacy) -> VoterResponse {
-        self.answer_voter(VoterRequest::Vote(candidacy)).await
+        let body = if response.is_granted { KafkaBody::VoteGranted } else { KafkaBody::Code(response.error) };
+        KafkaResponse { leader: response.leader, body }
     }
 }
 
@@ -138,17 +131,6 @@ impl InProcessNetwork {
         self.state().nodes.insert(node_id, Plugged::ApacheKafka(voter));
     }
 
-    /// Carries a Vote request, which Kedge never sends.
-    pub async fn ask_for_vote(
-        &self,
-        to: i32,
-        candidacy: Candidacy,
-        timeout: Duration,
-    ) -> Result<VoterResponse, TransportError> {
-        let answer = async move |node: Plugged| node.as_kafka_voter().vote(candidacy).await;
-        self.carry(candidacy.candidate_id, to, 0, timeout, answer).await
-    }
-
     /// Makes a node unreachable for good.
     pub fn unplug(&self, node_id: i32) {
         self.state().nodes.remove(&node_id);
@@ -156,11 +138,15 @@ impl InProcessNetwork {
 
     /// Cuts every link of a node, both ways.
     pub fn isolate(&self, node_id: i32) {
+        self.partition(&[node_id]);
+    }
+
+    /// Cuts the links between these nodes and all others, both ways.
+    pub fn partition(&self, node_ids: &[i32]) {
         let mut state = self.state();
-        let others: Vec<i32> = state.nodes.keys().copied().filter(|other| *other != node_id).collect();
+        let others: Vec<i32> = state.nodes.keys().copied().filter(|other| !node_ids.contains(other)).collect();
         for other in others {
-            state.cut.insert((node_id, other));
-            state.cut.insert((other, node_id));
+            state.cut.extend(node_ids.iter().flat_map(|node_id| [(*node_id, other), (other, *node_id)]));
         }
     }
 

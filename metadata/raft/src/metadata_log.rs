@@ -1,6 +1,6 @@
 //! The metadata log as observers see it: what Fetch, FetchSnapshot and DescribeQuorum handlers need.
 //!
-//! A passive voter shows only the committed part of its log, and serves none of it, because it never leads.
+//! A passive voter shows only the committed part of its log, and serves its log only as a temporary leader.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -141,7 +141,29 @@ impl MetadataLog {
         (verdict::not_leader_error(current_leader_epoch, state.leader.leader_epoch), state)
     }
 
-    /// The answer to an observer's Fetch, and the state to put beside it. Read the records with [`MetadataLog::read`].
+    /// The answer to a Fetch request, with its records and the state to put beside it.
+    pub fn fetch(
+        &self,
+        replica_id: i32,
+        ask: FetchAsk,
+        size_bytes_max: usize,
+    ) -> io::Result<(FetchVerdict, Bytes, FetchState)> {
+        if let Mode::Passive(voter) = self.mode()
+            && let Some(answer) = voter.serve_fetch(replica_id, ask, size_bytes_max)
+        {
+            return answer;
+        }
+        let (verdict, state) = self.fetch_verdict(ask);
+        if verdict != FetchVerdict::Records {
+            return Ok((verdict, Bytes::new(), state));
+        }
+        if replica_id >= 0 {
+            self.on_observer_fetch(replica_id, ask.fetch_offset);
+        }
+        Ok((verdict, self.read(ask.fetch_offset, size_bytes_max)?, state))
+    }
+
+    /// The answer to a Fetch request for the log that openraft has committed. Read the records with [`MetadataLog::read`].
     pub fn fetch_verdict(&self, ask: FetchAsk) -> (FetchVerdict, FetchState) {
         if let Some(voter) = self.openraft() {
             return voter.log.fetch_verdict(ask);
@@ -180,16 +202,23 @@ impl MetadataLog {
     /// A piece of a snapshot from `position` on, or the partition-level error, and the state to put beside either.
     pub fn read_snapshot(
         &self,
+        replica_id: i32,
         current_leader_epoch: i32,
         snapshot_id: OffsetAndEpoch,
         position: i64,
         size_bytes_max: usize,
     ) -> io::Result<(Result<SnapshotChunk, ErrorCode>, FetchState)> {
-        if let Some(voter) = self.openraft() {
-            return voter.log.read_snapshot(current_leader_epoch, snapshot_id, position, size_bytes_max);
+        match self.mode() {
+            Mode::Openraft(voter) => {
+                voter.log.read_snapshot(current_leader_epoch, snapshot_id, position, size_bytes_max)
+            }
+            Mode::Passive(voter) => voter
+                .serve_snapshot(replica_id, current_leader_epoch, snapshot_id, position, size_bytes_max)
+                .unwrap_or_else(|| {
+                    let (error, state) = self.not_leader(current_leader_epoch);
+                    Ok((Err(error), state))
+                }),
         }
-        let (error, state) = self.not_leader(current_leader_epoch);
-        Ok((Err(error), state))
     }
 
     /// Notes that an observer asked, for DescribeQuorum.

@@ -174,8 +174,13 @@ impl RaftNode {
             Mode::Openraft(voter) => voter.vote(),
             Mode::Passive(voter) => {
                 let election = voter.election();
-                let follows = election.leader_id.is_some_and(|id| id != self.node_id());
-                (if follows { "follower" } else { "unattached" }, term_of(election.epoch), election.voted_id)
+                let role = match election.leader_id {
+                    _ if voter.leads() => "leader",
+                    Some(id) if id != self.node_id() => "follower",
+                    None if election.voted_id == Some(self.node_id()) => "candidate",
+                    _ => "unattached",
+                };
+                (role, term_of(election.epoch), election.voted_id)
             }
         }
     }
@@ -320,7 +325,7 @@ impl RaftNode {
         self.change(Change::Take { generation }).await
     }
 
-    /// Answers a voter that runs Apache Kafka. While this one runs openraft, it grants no vote and names its leader.
+    /// Answers a voter that uses Kafka's protocol. While this one runs openraft, it grants no vote and names its leader.
     pub async fn answer_voter(&self, request: VoterRequest) -> VoterResponse {
         if let VoterRequest::BeginEpoch { epoch, .. } = request {
             self.change_if_due(Change::Yield { epoch }).await;

@@ -97,12 +97,12 @@ impl OpenraftLog {
             shutting_down: self.leadership.shutting_down.load(Ordering::Relaxed),
             leader,
             log_start_offset: core.log.start_offset(),
-            high_watermark: core.log.end_offset(),
+            log_end_offset: core.log.end_offset(),
             epochs: core.log.epochs(),
             oldest_snapshot: core.oldest_snapshot_id(),
             latest_snapshot: core.latest_snapshot_id(),
         };
-        let high_watermark = if view.is_leader { view.high_watermark } else { -1 };
+        let high_watermark = if view.is_leader { view.log_end_offset } else { -1 };
         let state = FetchState { leader, high_watermark, log_start_offset: view.log_start_offset };
         (use_view(&view), state)
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::MetadataLogId;
-use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch};
+use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::ErrorCode;
 
 use crate::SnapshotChunk;
@@ -61,6 +61,8 @@ pub enum KafkaRequest {
         /// The first byte to send.
         position: i64,
     },
+    /// Vote, by a passive voter that has to pass its log on.
+    Vote(Candidacy),
     /// BeginQuorumEpoch: the sender leads this epoch.
     BeginEpoch {
         /// The epoch.
@@ -87,8 +89,10 @@ pub struct KafkaResponse {
 /// See [`KafkaResponse`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KafkaBody {
-    /// The partition's error code. BeginQuorumEpoch and EndQuorumEpoch have nothing else.
+    /// The partition's error code. BeginQuorumEpoch, EndQuorumEpoch and a refused Vote have nothing else.
     Code(ErrorCode),
+    /// The voter grants its vote.
+    VoteGranted,
     /// Batches from the fetch offset on. The last one may be incomplete.
     Records {
         /// The batches.

@@ -1,7 +1,7 @@
 //! What a voter answers to an observer's Fetch or FetchSnapshot of `__cluster_metadata-0` (KIP-595, KIP-630). Pure.
 //!
 //! An observer stops its process on an answer that contradicts what it knows (Kafka's `KafkaRaftClient`), so these rules are
-//! Kafka's to the letter. The log holds committed data only: its end is the high watermark.
+//! Kafka's to the letter.
 
 use kedge_metadata_store::{FetchAsk, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch};
 use kedge_protocol::ErrorCode;
@@ -11,7 +11,7 @@ use crate::epochs::EpochTable;
 /// What a verdict depends on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QuorumView<'a> {
-    /// This node leads `leader.leader_epoch`, and its LeaderChange has been applied.
+    /// This node leads `leader.leader_epoch`, and may serve its log.
     pub is_leader: bool,
     /// The node is going down.
     pub shutting_down: bool,
@@ -19,8 +19,8 @@ pub struct QuorumView<'a> {
     pub leader: LeaderAndEpoch,
     /// First offset kept.
     pub log_start_offset: i64,
-    /// End of the log, which is the high watermark.
-    pub high_watermark: i64,
+    /// End of the log. Under openraft, that is also the high watermark.
+    pub log_end_offset: i64,
     /// Leader epochs by offset.
     pub epochs: &'a EpochTable,
     /// The oldest snapshot kept.
@@ -75,10 +75,12 @@ fn needs_snapshot(ask: FetchAsk, log_start_offset: i64, oldest: OffsetAndEpoch) 
 /// knows is answered with the log's end.
 fn end_offset_for(leader_epoch: i32, view: &QuorumView<'_>) -> OffsetAndEpoch {
     let log_end = OffsetAndEpoch {
-        end_offset: view.high_watermark,
+        end_offset: view.log_end_offset,
         leader_epoch: view.epochs.last_epoch().or(view.oldest_snapshot.map(|id| id.leader_epoch)).unwrap_or(0),
     };
-    view.epochs.end_offset_for(leader_epoch, view.high_watermark).unwrap_or(log_end)
+    let Some(end) = view.epochs.end_offset_for(leader_epoch, view.log_end_offset) else { return log_end };
+    // An epoch between the oldest snapshot and the first batch has no record here, so the fetcher must drop its own.
+    view.oldest_snapshot.filter(|id| id.end_offset == end.end_offset && end.leader_epoch == leader_epoch).unwrap_or(end)
 }
 
 /// The epoch rules that Fetch and FetchSnapshot share.
@@ -143,7 +145,7 @@ mod tests {
             shutting_down: false,
             leader: LeaderAndEpoch { leader_id: Some(1), leader_epoch: 7 },
             log_start_offset,
-            high_watermark: 40,
+            log_end_offset: 40,
             epochs,
             oldest_snapshot: snapshots.first().copied(),
             latest_snapshot: snapshots.last().copied(),
@@ -220,6 +222,14 @@ mod tests {
         let epochs = table(&[]);
         let view = leader(&epochs, 40, &[at(40, 7)]);
         insta::assert_snapshot!(render(&view, &[(7, 0, 0), (7, 40, 7), (7, 40, 6), (7, 41, 7), (7, 39, 7)]));
+    }
+
+    #[test]
+    fn an_epoch_between_the_snapshot_and_the_first_batch_diverges_at_the_snapshot() {
+        let epochs = table(&[(5, 15)]);
+        let view = leader(&epochs, 15, &[at(15, 3)]);
+        let ask = FetchAsk { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
+        assert_eq!(fetch_verdict(ask, &view), FetchVerdict::Diverging(at(15, 3)));
     }
 
     #[test]

@@ -7,8 +7,8 @@
 //!            take, with its log · rejoin, without its log
 //! ```
 //!
-//! A *passive* voter votes and fetches in Kafka's protocol, and never becomes a candidate. Its directory is that of an Apache Kafka
-//! follower. A Raft term and a leader epoch are the same number, and a voter keeps that number and its vote across every change.
+//! A *passive* voter votes and fetches in Kafka's protocol, and leads only to pass its log on. Its directory is that of an Apache Kafka
+//! voter. A Raft term and a leader epoch are the same number, and a voter keeps that number and its vote across every change.
 //!
 //! Each `take` numbers the Raft log anew, so the log IDs from before and after it cannot be compared. The *generation* tells them
 //! apart: it is 0 in a quorum that Kedge created, and otherwise an epoch above every batch that the `take` converted. openraft voters
@@ -81,6 +81,14 @@ pub struct VoterResponse {
     pub is_granted: bool,
 }
 
+impl Candidacy {
+    /// Whether the candidate's log is behind a log with this end, whose voter must therefore refuse it.
+    pub fn is_behind(&self, log_end: OffsetAndEpoch) -> bool {
+        let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
+        rank(self.log_end) < rank(log_end)
+    }
+}
+
 impl VoterRequest {
     /// The sender and its epoch.
     pub fn sender(&self) -> (BrokerId, i32) {
@@ -113,6 +121,11 @@ impl Election {
         self
     }
 
+    /// The state of this voter as a candidate for the next epoch. None if there is no next epoch.
+    pub fn stand(self, own_id: BrokerId) -> Option<Election> {
+        Some(Election { epoch: self.epoch.checked_add(1)?, leader_id: None, voted_id: Some(own_id) })
+    }
+
     /// Decides about a candidacy by Kafka's rules. The new state must be on disk before the response is sent.
     ///
     /// `log_end` is the end of this voter's log, or none if it may have lost records that it acknowledged. `hears_leader` says whether it
@@ -120,8 +133,7 @@ impl Election {
     pub fn vote(self, candidacy: Candidacy, log_end: Option<OffsetAndEpoch>, hears_leader: bool) -> (Election, bool) {
         let Candidacy { candidate_id, epoch, .. } = candidacy;
         let election = self.observe(LeaderAndEpoch { leader_id: None, leader_epoch: epoch });
-        let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
-        let is_up_to_date = log_end.is_some_and(|own| rank(candidacy.log_end) >= rank(own));
+        let is_up_to_date = log_end.is_some_and(|own| !candidacy.is_behind(own));
         if epoch < election.epoch || !is_up_to_date {
             return (election, false);
         }
@@ -186,7 +198,7 @@ pub enum Reaction {
 }
 
 impl VoterStatus {
-    /// Whether an openraft voter becomes passive for the leader of this epoch, which runs Apache Kafka or another generation. That
+    /// Whether an openraft voter becomes passive for the leader of this epoch, which uses Kafka's protocol or another generation. That
     /// leader was elected after everything in this voter's log was written, so it has all of it that is committed.
     pub fn yields_to(&self, epoch: i32) -> bool {
         matches!(self.mode, VoterMode::Openraft { generation } if epoch > self.last_epoch && epoch >= generation)

@@ -48,6 +48,7 @@ pub trait Quorum: Send + Sync + Debug {
     /// A piece of a snapshot: the whole size and the bytes at a position, or Kafka's code.
     fn read_snapshot(
         &self,
+        replica_id: BrokerId,
         current_leader_epoch: i32,
         snapshot_id: OffsetAndEpoch,
         position: i64,
@@ -205,7 +206,8 @@ pub(crate) async fn fetch_snapshot(
     let snapshot_id =
         OffsetAndEpoch { end_offset: asked.snapshot_id.end_offset, leader_epoch: asked.snapshot_id.epoch };
     let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(FETCH_MAX_BYTES);
-    let (piece, state) = quorum.read_snapshot(asked.current_leader_epoch, snapshot_id, asked.position, max_bytes);
+    let (piece, state) =
+        quorum.read_snapshot(request.replica_id, asked.current_leader_epoch, snapshot_id, asked.position, max_bytes);
     let mut answer = fetch_snapshot_response::PartitionSnapshot {
         index: 0,
         snapshot_id: fetch_snapshot_response::SnapshotId {

@@ -49,20 +49,10 @@ impl std::fmt::Debug for RaftQuorum {
 #[async_trait]
 impl Quorum for RaftQuorum {
     fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState) {
-        let (verdict, state) = self.log.fetch_verdict(ask);
-        if verdict != FetchVerdict::Records {
-            return (verdict, Bytes::new(), state);
-        }
-        if replica_id >= 0 {
-            self.log.on_observer_fetch(replica_id, ask.fetch_offset);
-        }
-        match self.log.read(ask.fetch_offset, max_bytes) {
-            Ok(records) => (verdict, records, state),
-            Err(error) => {
-                warn!(%error, ask.fetch_offset, "the metadata log cannot be read");
-                (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), state)
-            }
-        }
+        self.log.fetch(replica_id, ask, max_bytes).unwrap_or_else(|error| {
+            warn!(%error, ask.fetch_offset, "the metadata log cannot be read");
+            (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), self.log.fetch_state())
+        })
     }
 
     async fn wait_beyond(&self, offset: i64, time_limit: Duration) {
@@ -71,13 +61,14 @@ impl Quorum for RaftQuorum {
 
     fn read_snapshot(
         &self,
+        replica_id: BrokerId,
         current_leader_epoch: i32,
         snapshot_id: OffsetAndEpoch,
         position: i64,
         max_bytes: usize,
     ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
         // The first chunk reads the whole snapshot, to check it.
-        match may_block(|| self.log.read_snapshot(current_leader_epoch, snapshot_id, position, max_bytes)) {
+        match may_block(|| self.log.read_snapshot(replica_id, current_leader_epoch, snapshot_id, position, max_bytes)) {
             Ok((piece, state)) => (piece.map(|chunk| (chunk.size_bytes, chunk.bytes)), state),
             Err(error) => {
                 warn!(%error, ?snapshot_id, "a metadata snapshot cannot be read");

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "long")]
 mod long;
+mod temporary_leader;
 
 use std::fs;
 

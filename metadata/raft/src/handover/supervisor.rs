@@ -32,7 +32,7 @@ pub(crate) enum Change {
     Release,
     /// The seal of this generation is committed.
     Sealed { generation: i32 },
-    /// An Apache Kafka voter leads this epoch.
+    /// A voter leads this epoch in Kafka's protocol.
     Yield { epoch: i32 },
     /// A Kedge voter leads another generation in this term.
     LeaveGeneration { generation: i32, term: i32 },

@@ -50,10 +50,10 @@ impl PassiveVoter {
         }
     }
 
-    async fn call(&self, target: i32, request: KafkaRequest) -> Option<KafkaResponse> {
+    pub(super) async fn call(&self, target: i32, request: KafkaRequest) -> Option<KafkaResponse> {
         let environment = &self.environment;
         let timeout = environment.config.timeouts.silence;
-        let failed = |error: &TransportError| tracing::debug!(%error, "cannot fetch the metadata log");
+        let failed = |error: &TransportError| tracing::debug!(%error, "a request to another voter failed");
         // Kafka's protocol has no place for the ID, and another log would truncate this one.
         if let Some(id) = self.log_id()
             && environment.transport.lacks_log(target, &id, timeout).await.inspect_err(failed).ok()?
@@ -109,7 +109,7 @@ impl PassiveVoter {
             }
             KafkaBody::Diverging(on_leader) => state.log.truncate(on_leader)?,
             KafkaBody::Snapshot(snapshot_id) => return Ok(Next::FetchSnapshot(snapshot_id)),
-            KafkaBody::Code(_) | KafkaBody::SnapshotChunk(_) => return Ok(Next::FindLeader),
+            KafkaBody::Code(_) | KafkaBody::SnapshotChunk(_) | KafkaBody::VoteGranted => return Ok(Next::FindLeader),
         }
         Ok(Next::Fetch)
     }

@@ -20,6 +20,7 @@ use crate::{
     crash_points::{CrashPoints, PASSIVE_APPENDED},
     derived::DerivedLog,
     files,
+    limits::FETCH_SIZE_BYTES_MAX,
     snapshot::{self, Point},
 };
 
@@ -197,6 +198,22 @@ impl PassiveLog {
     pub(crate) fn end(&self) -> OffsetAndEpoch {
         let leader_epoch = self.segments.epochs().last_epoch().unwrap_or(self.committed().point.leader_epoch);
         OffsetAndEpoch { end_offset: self.segments.end_offset(), leader_epoch }
+    }
+
+    /// The size of each snapshot in bytes.
+    pub(crate) fn snapshots(&self) -> &BTreeMap<OffsetAndEpoch, u64> {
+        &self.snapshots
+    }
+
+    /// Whole batches from this offset on, committed or not. Empty at the end of the log.
+    pub(crate) fn read_batches(&self, offset: i64, size_bytes_max: usize) -> io::Result<Bytes> {
+        let slice = self.segments.locate(offset, size_bytes_max.min(FETCH_SIZE_BYTES_MAX))?;
+        slice.map_or(Ok(Bytes::new()), |slice| slice.read())
+    }
+
+    /// The file stays readable if the snapshot is deleted meanwhile.
+    pub(crate) fn open_snapshot(&self, id: OffsetAndEpoch) -> io::Result<fs::File> {
+        fs::File::open(snapshot::checkpoint_path(&self.dir, id))
     }
 
     /// Appends and syncs what the leader of `epoch` sent. The inner error says why it stopped at a batch, which is then fetched again.

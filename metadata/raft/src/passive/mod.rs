@@ -1,12 +1,15 @@
-//! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and never becomes a candidate.
+//! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and writes no record of its own.
 //!
 //! Every vote and every acknowledged record is in Kafka's own files before another voter hears of it. Apache Kafka can therefore start on
 //! its directory at any moment, unless the voter is a newcomer. The rules for votes are in [`kedge_metadata_store::handover`].
 //!
 //! - [`log`]: its log and snapshots.
-//! - `follower`: its tasks.
+//! - `follower`: its tasks as a follower.
+//! - `candidate` and `leader`: how it passes its log on to a candidate that is behind.
 
+mod candidate;
 mod follower;
+mod leader;
 pub(crate) mod log;
 
 use std::{io, sync::Arc};
@@ -14,13 +17,16 @@ use std::{io, sync::Arc};
 use kedge_metadata_state::{MetadataLogId, SidecarRecord};
 use kedge_metadata_store::{
     LeaderAndEpoch,
-    handover::{Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
+    handover::{Candidacy, Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
 };
 use kedge_protocol::ErrorCode;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, time::Instant};
 
-use self::log::{Committed, PassiveLog};
+use self::{
+    leader::Successor,
+    log::{Committed, PassiveLog},
+};
 use crate::{
     config::Environment,
     files, newcomer,
@@ -58,6 +64,10 @@ struct State {
     election: Election,
     /// When a fetch from the leader of the current epoch last succeeded.
     fetched_at: Option<Instant>,
+    /// The last candidate that was refused because its log is behind.
+    lagging_candidate: Option<Candidacy>,
+    /// Set while this voter is the temporary leader.
+    successor: Option<Successor>,
     log: PassiveLog,
     is_newcomer: bool,
     failure: Option<String>,
@@ -79,12 +89,21 @@ impl PassiveVoter {
         let log_id_at_start = log.image_at_end()?.features.metadata_log_id;
         let election = election.observe(LeaderAndEpoch { leader_id: None, leader_epoch: log.end().leader_epoch });
         let is_newcomer = newcomer::path(&config.dir()).try_exists()?;
-        let state = State { election, fetched_at: None, log, is_newcomer, failure: None, is_stopped: false };
+        let state = State {
+            election,
+            fetched_at: None,
+            lagging_candidate: None,
+            successor: None,
+            log,
+            is_newcomer,
+            failure: None,
+            is_stopped: false,
+        };
         QuorumState::write(config, election, state.access())?;
         tracing::info!(
             epoch = election.epoch,
             log_end_offset = state.log.end().end_offset,
-            "this voter is passive: it votes and fetches in Apache Kafka's Raft protocol, and does not become the leader"
+            "this voter is passive: it votes and fetches in Apache Kafka's Raft protocol, and does not become the active controller"
         );
         let voter = Arc::new(PassiveVoter {
             environment: environment.clone(),
@@ -99,6 +118,7 @@ impl PassiveVoter {
         voter.tasks.spawn(voter.clone().fetch_for_ever());
         voter.tasks.spawn(voter.clone().take_snapshots());
         voter.tasks.spawn(voter.clone().announce_seal());
+        voter.tasks.spawn(voter.clone().help_lagging_candidates());
         Ok(voter)
     }
 
@@ -139,6 +159,7 @@ impl PassiveVoter {
         );
         state.election = election;
         state.fetched_at = None;
+        state.successor = None;
         Ok(())
     }
 
@@ -153,13 +174,13 @@ impl PassiveVoter {
         Ok(())
     }
 
-    /// The leader, if a fetch from it has succeeded within the fetch timeout.
+    /// The leader, if it is this voter or a fetch from it has succeeded within the fetch timeout.
     fn heard_leader(&self, state: &State) -> Option<i32> {
         let is_recent = state.fetched_at.is_some_and(|at| at.elapsed() < self.environment.config.timeouts.silence);
-        state.election.leader_id.filter(|_| is_recent)
+        state.election.leader_id.filter(|_| is_recent || state.leads())
     }
 
-    /// Answers an Apache Kafka voter. None if this voter has stopped.
+    /// Answers a voter that uses Kafka's protocol. None if this voter has stopped.
     pub(crate) fn answer(&self, request: VoterRequest) -> Option<VoterResponse> {
         self.update(|state| {
             let (sender_id, epoch) = request.sender();
@@ -168,6 +189,9 @@ impl PassiveVoter {
             let (election, is_granted) = match request {
                 VoterRequest::Vote(candidacy) => {
                     let log_end = (!state.is_newcomer).then(|| state.log.end());
+                    if !is_fenced && log_end.is_some_and(|own| candidacy.is_behind(own)) {
+                        state.lagging_candidate = Some(candidacy);
+                    }
                     state.election.vote(candidacy, log_end, self.heard_leader(state).is_some())
                 }
                 VoterRequest::BeginEpoch { .. } | VoterRequest::EndEpoch { .. } => (as_leader, false),
@@ -186,6 +210,11 @@ impl PassiveVoter {
 
     pub(crate) fn election(&self) -> Election {
         self.state().election
+    }
+
+    /// Whether this voter is the temporary leader.
+    pub(crate) fn leads(&self) -> bool {
+        self.state().leads()
     }
 
     pub(crate) fn committed(&self) -> Committed {
@@ -239,9 +268,9 @@ impl PassiveVoter {
 
     /// Completes when the committed log ends past `offset`, or the leader changes.
     pub(crate) async fn wait_for_growth(&self, offset: i64) {
-        let leader = self.leader_and_epoch();
-        self.until(|| (self.committed().point.end_offset > offset || self.leader_and_epoch() != leader).then_some(()))
-            .await;
+        let leader = || (self.leader_and_epoch(), self.leads());
+        let before = leader();
+        self.until(|| (self.committed().point.end_offset > offset || leader() != before).then_some(())).await;
     }
 
     /// It neither votes nor writes after this.

@@ -401,7 +401,7 @@ async fn observers_fetch_snapshots_in_pieces() {
     let epoch = term.controller_epoch;
     let mut bytes = Vec::new();
     loop {
-        let (chunk, _) = log.read_snapshot(epoch, id, bytes.len() as i64, 1_000).unwrap();
+        let (chunk, _) = log.read_snapshot(-1, epoch, id, bytes.len() as i64, 1_000).unwrap();
         let chunk = chunk.unwrap();
         bytes.extend_from_slice(&chunk.bytes);
         if bytes.len() as u64 == chunk.size_bytes {
@@ -423,7 +423,7 @@ async fn observers_fetch_snapshots_in_pieces() {
         (0, -1, id),
         (0, 1, id),
     ] {
-        let (refused, _) = log.read_snapshot(epoch + epoch_off, id, position, 1_000).unwrap();
+        let (refused, _) = log.read_snapshot(-1, epoch + epoch_off, id, position, 1_000).unwrap();
         assert!(refused.is_err(), "{position} {epoch_off} {id:?}");
     }
     let ask = FetchAsk { current_leader_epoch: epoch, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };

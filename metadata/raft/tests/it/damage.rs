@@ -30,7 +30,7 @@ fn flip_bit(path: &Path, position: usize) {
 /// None if the voter does not serve it.
 fn read_snapshot(node: &RaftNode, id: OffsetAndEpoch) -> Option<Bytes> {
     let log = node.metadata_log();
-    let (chunk, _) = log.read_snapshot(log.leader_and_epoch().leader_epoch, id, 0, usize::MAX).ok()?;
+    let (chunk, _) = log.read_snapshot(-1, log.leader_and_epoch().leader_epoch, id, 0, usize::MAX).ok()?;
     Some(chunk.ok()?.bytes)
 }
 

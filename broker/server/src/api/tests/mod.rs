@@ -323,6 +323,7 @@ impl Quorum for OneVoter {
     fn read_snapshot(
         &self,
         _: i32,
+        _: i32,
         _: OffsetAndEpoch,
         _: i64,
         _: usize,

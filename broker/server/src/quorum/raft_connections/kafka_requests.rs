@@ -1,20 +1,21 @@
 //! The wire form of the requests that a Kedge voter sends in Kafka's Raft protocol.
 //!
-//! They use the versions from before KIP-853. Static voters need no directory IDs and no endpoints, and Apache Kafka 4 still serves them.
+//! Except for a pre-vote, they use the versions from before KIP-853. Static voters need no directory IDs and no endpoints, and
+//! Apache Kafka 4 still serves them.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch};
+use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
 use kedge_net::client::{ClientError, NodeConnection};
 use kedge_protocol::{
     ErrorCode, Uuid,
     messages::{
         BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest,
-        FetchSnapshotResponse, begin_quorum_epoch_request, end_quorum_epoch_request, fetch_request,
-        fetch_snapshot_request,
+        FetchSnapshotResponse, VoteRequest, VoteResponse, begin_quorum_epoch_request, end_quorum_epoch_request,
+        fetch_request, fetch_snapshot_request, vote_request,
     },
     wire::Records,
 };
@@ -22,6 +23,8 @@ use kedge_raft::{KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, limits::
 
 /// The first version with `ReplicaState`.
 const FETCH_VERSION: i16 = 15;
+/// The first version of Vote with `PreVote`.
+const PRE_VOTE_VERSION: i16 = 2;
 
 /// The identity of the voter that sends the requests.
 pub(super) struct Sender {
@@ -75,6 +78,15 @@ fn fetched_snapshot(fetched: FetchSnapshotResponse) -> Result<KafkaResponse, Cli
     Ok(response(partition.current_leader.leader_id, partition.current_leader.leader_epoch, body))
 }
 
+fn voted(voted: VoteResponse) -> Result<KafkaResponse, ClientError> {
+    let partition = only(voted.error_code, voted.topics.into_iter().flat_map(|topic| topic.partitions))?;
+    let body = match ErrorCode(partition.error_code) {
+        ErrorCode::NONE if partition.vote_granted => KafkaBody::VoteGranted,
+        error => KafkaBody::Code(error),
+    };
+    Ok(response(partition.leader_id, partition.leader_epoch, body))
+}
+
 impl Sender {
     pub(super) async fn send(
         &self,
@@ -86,6 +98,10 @@ impl Sender {
             KafkaRequest::Fetch(ask) => fetched(connection.call(FETCH_VERSION, &self.fetch(ask), timeout).await?),
             KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
                 fetched_snapshot(connection.call(0, &self.fetch_snapshot(epoch, snapshot_id, position), timeout).await?)
+            }
+            KafkaRequest::Vote(candidacy) => {
+                let version = if candidacy.is_pre_vote { PRE_VOTE_VERSION } else { 0 };
+                voted(connection.call(version, &self.vote(candidacy), timeout).await?)
             }
             KafkaRequest::BeginEpoch { epoch } => {
                 let begun = connection.call(0, &self.begin_epoch(epoch), timeout).await?;
@@ -145,6 +161,19 @@ impl Sender {
                 partitions: vec![partition],
             }],
         }
+    }
+
+    fn vote(&self, candidacy: Candidacy) -> VoteRequest {
+        let partition = vote_request::PartitionData {
+            candidate_epoch: candidacy.epoch,
+            candidate_id: candidacy.candidate_id,
+            last_offset_epoch: candidacy.log_end.leader_epoch,
+            last_offset: candidacy.log_end.end_offset,
+            pre_vote: candidacy.is_pre_vote,
+            ..Default::default()
+        };
+        let topic = vote_request::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
+        VoteRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
     }
 
     fn begin_epoch(&self, leader_epoch: i32) -> BeginQuorumEpochRequest {

@@ -293,25 +293,42 @@ fn voters_lose_power_in_each_mode() {
     journey.end();
 }
 
-#[test]
-fn kedge_takes_a_quorum_that_apache_kafka_formatted() {
+fn formatted_by_apache_kafka(version: ClassPath) -> Journey {
     let site = TestSite::new("apache_4").unwrap();
     let controllers = KafkaConfig::kraft_controllers(&site, &[3000, 3001, 3002]).unwrap();
     let brokers = [1, 2].map(|id| KafkaConfig::kraft_broker(&site, id, controllers[0].voters()).unwrap());
     let brokers = brokers.map(|config| with_all(config, &broker_properties(2).merged(&default_sessions())));
     let mut apache = Vec::new();
     for config in controllers {
-        let config = config.with_version(NEWEST);
+        let config = config.with_version(version);
         let file = config.write().unwrap().display().to_string();
         let format = ["format", "-t", TEST_CLUSTER_ID, "-c", &file, "--release-version", "3.9"];
-        JavaTool::storage(&site).of_version(NEWEST).args(format).run().unwrap().success().unwrap();
+        JavaTool::storage(&site).of_version(version).args(format).run().unwrap().success().unwrap();
         apache.push(config.start_without_waiting().unwrap());
     }
     apache.iter_mut().for_each(|node| node.wait_until_started().unwrap());
     let brokers = Kedge::start_all(&site, brokers);
     let nodes = apache.into_iter().map(Node::Apache).chain(brokers.into_iter().map(Node::Kedge));
     let mut journey = of_nodes(&site, nodes.collect(), &json!({}));
+    journey.handover.version = version;
+    journey
+}
 
+/// Apache Kafka 3 has no pre-vote.
+#[test]
+fn a_lagging_apache_kafka_3_voter_gets_the_log_from_kedge() {
+    let mut journey = formatted_by_apache_kafka(ClassPath::Kafka3_9_2);
+    let [follower_id, passive_id, leader_id] = journey.handover.followers_first("apache-kafka")[..] else {
+        unreachable!()
+    };
+    journey.replace_with_kedge(passive_id);
+    journey.fail_over_to_lagging_voter([leader_id, follower_id, passive_id], |_| ());
+    journey.end();
+}
+
+#[test]
+fn kedge_takes_a_quorum_that_apache_kafka_formatted() {
+    let mut journey = formatted_by_apache_kafka(NEWEST);
     let ids = journey.handover.followers_first("apache-kafka");
     journey.replace_with_kedge(ids[0]);
     assert!(journey.handover.execute("take", &[]).stdout.contains("KM823"));
@@ -433,12 +450,13 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
     let (apache_id, watched) = journey.handover.hand_quorum_over();
     journey.record(watched);
     assert_acls_hold();
-    let passive_id = journey.handover.followers_first("apache-kafka")[0];
-    journey.replace_with_apache(passive_id);
-    journey.replace_with_kedge(passive_id);
+    let [second_id, passive_id, _] = journey.handover.followers_first("apache-kafka")[..] else { unreachable!() };
+    journey.replace_with_apache(second_id);
+    journey.fail_over_to_lagging_voter([apache_id, second_id, passive_id], |_| ());
+    journey.replace_with_kedge(apache_id);
     journey.handover.wait_until_led_by("apache-kafka");
     journey.record(journey.handover.change_leader("take"));
-    journey.replace_with_kedge(apache_id);
+    journey.replace_with_kedge(second_id);
     journey.handover.wait_until_led_by("kedge");
     journey.replace_with_kedge(2);
     assert_acls_hold();

@@ -11,10 +11,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::{MetadataVersion, Record, split_mix::mix};
-use kedge_metadata_store::{
-    FetchAsk, LeaderAndEpoch, OffsetAndEpoch,
-    handover::{Candidacy, VoterResponse},
-};
+use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchHeader, BatchIter},
@@ -62,7 +59,7 @@ struct State {
     is_stopped: bool,
 }
 
-fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
+pub(super) fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
     let mut paths: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|own| own == extension));
     paths.sort();
@@ -284,10 +281,18 @@ impl ApacheKafka {
                 tokio::select! {
                     biased;
                     () = has_changed => {}
-                    () = sleep_until(deadline) => {}
+                    () = self.until_deadline() => {}
                     () = self.fetch(leader), if leader.leader_id.is_some_and(|id| id != self.id) => {}
                 }
             }
+        }
+    }
+
+    /// Each piece of a snapshot postpones the deadline.
+    async fn until_deadline(&self) {
+        let deadline = || self.state().deadline;
+        while Instant::now() < deadline() {
+            sleep_until(deadline()).await;
         }
     }
 
@@ -321,18 +326,20 @@ impl ApacheKafka {
         let candidacy = Candidacy { candidate_id: self.id, epoch: leader.leader_epoch, log_end, is_pre_vote };
         let mut calls = JoinSet::new();
         for to in self.others() {
-            let network = self.network.clone();
-            calls.spawn(async move { (to, network.ask_for_vote(to, candidacy, timeouts().election).await) });
+            let transport = self.network.transport(self.id);
+            let request = KafkaRequest::Vote(candidacy);
+            calls.spawn(async move { (to, transport.call_kafka(to, request, timeouts().election).await) });
         }
         let mut votes = 1;
         while votes <= self.voter_ids.len() / 2 {
             let Some(answered) = calls.join_next().await else { return false };
             let (from, Ok(response)) = answered.unwrap() else { continue };
             self.update(|state| state.observe(self.id, response.leader));
-            if response.is_granted && !is_pre_vote {
+            let is_granted = response.body == KafkaBody::VoteGranted;
+            if is_granted && !is_pre_vote {
                 self.history.voted(from, candidacy.epoch, self.id);
             }
-            votes += usize::from(response.is_granted);
+            votes += usize::from(is_granted);
         }
         self.state().leader() == leader
     }
@@ -382,6 +389,7 @@ impl ApacheKafka {
             match self.call(leader_id, request).await.map(|response| response.body) {
                 Some(KafkaBody::SnapshotChunk(chunk)) => {
                     checkpoint.extend_from_slice(&chunk.bytes);
+                    self.state().deadline = Instant::now() + timeouts().silence;
                     if checkpoint.len() as u64 == chunk.size_bytes {
                         break;
                     }
@@ -410,6 +418,21 @@ impl ApacheKafka {
             }
             (state.has_fetched, state.deadline) = (true, Instant::now() + timeouts().silence);
         });
+    }
+
+    fn vote(&self, state: &mut State, candidacy: Candidacy) -> KafkaBody {
+        state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: candidacy.epoch });
+        let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
+        let is_free = match candidacy.is_pre_vote {
+            true => state.followers.is_none() && !state.has_fetched,
+            false => state.leader_id.is_none() && state.voted_id.is_none_or(|id| id == candidacy.candidate_id),
+        };
+        let is_granted = is_free && candidacy.epoch == state.epoch && rank(candidacy.log_end) >= rank(state.end());
+        if is_granted && !candidacy.is_pre_vote {
+            state.voted_id = Some(candidacy.candidate_id);
+            self.history.voted(self.id, state.epoch, candidacy.candidate_id);
+        }
+        if is_granted { KafkaBody::VoteGranted } else { KafkaBody::Code(ErrorCode::NONE) }
     }
 
     fn serve_fetch(&self, state: &mut State, from: i32, ask: FetchAsk) -> KafkaBody {
@@ -461,6 +484,7 @@ impl KafkaVoter for ApacheKafka {
                     }
                     _ => KafkaBody::Code(ErrorCode::SNAPSHOT_NOT_FOUND),
                 },
+                KafkaRequest::Vote(candidacy) => self.vote(state, candidacy),
                 KafkaRequest::BeginEpoch { epoch } | KafkaRequest::EndEpoch { epoch, .. } => {
                     self.history.elected(epoch, from);
                     state.observe(self.id, LeaderAndEpoch { leader_id: Some(from), leader_epoch: epoch });
@@ -471,29 +495,6 @@ impl KafkaVoter for ApacheKafka {
                 }
             };
             KafkaResponse { leader: state.leader(), body }
-        })
-    }
-
-    async fn vote(&self, candidacy: Candidacy) -> VoterResponse {
-        self.update(|state| {
-            if state.is_stopped {
-                return VoterResponse {
-                    error: ErrorCode::BROKER_NOT_AVAILABLE,
-                    leader: state.leader(),
-                    is_granted: false,
-                };
-            }
-            state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: candidacy.epoch });
-            let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
-            let is_free = match candidacy.is_pre_vote {
-                true => state.followers.is_none() && !state.has_fetched,
-                false => state.leader_id.is_none() && state.voted_id.is_none_or(|id| id == candidacy.candidate_id),
-            };
-            let is_granted = is_free && candidacy.epoch == state.epoch && rank(candidacy.log_end) >= rank(state.end());
-            if is_granted && !candidacy.is_pre_vote {
-                state.voted_id = Some(candidacy.candidate_id);
-            }
-            VoterResponse { error: ErrorCode::NONE, leader: state.leader(), is_granted }
         })
     }
 }

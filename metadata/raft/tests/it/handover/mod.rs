@@ -3,6 +3,7 @@
 //! - `apache_kafka`: a model of Apache Kafka's voter, which shares no code with Kedge's passive voter.
 //! - `mixed`: a quorum of real Kedge voters and such models, with the checks that every test makes.
 //! - `scenarios`: one test for each step and each crash.
+//! - `temporary_leader`: the election of a passive voter whose log is ahead of Apache Kafka's.
 //! - `simulation`: seeded runs of random steps and faults.
 //! - `model_check`: every order of steps, on an abstract quorum that uses the real rules.
 
@@ -11,3 +12,4 @@ mod mixed;
 mod model_check;
 mod scenarios;
 mod simulation;
+mod temporary_leader;

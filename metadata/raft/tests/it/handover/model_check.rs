@@ -275,6 +275,10 @@ impl Check {
             Step::Write if voter.is_idle_leader() && !voter.log.is_sealed() => {
                 voter.log = voter.log.with(epoch, Kind::Batch)
             }
+            // Apache Kafka writes a batch when it is elected, and Kedge as a temporary leader writes none.
+            Step::Write if voter.is_passive() && voter.role == (Role::Leader { committed: 0 }) => {
+                voter.log = voter.log.with(epoch, Kind::Batch)
+            }
             Step::Seal if voter.is_established() && has_successor => {
                 voter.log = voter.log.with(epoch, Kind::Seal);
                 world.planned_take = 0;
@@ -359,7 +363,9 @@ impl Check {
         }
         candidate.election = Election { epoch, leader_id: Some(id as i32), voted_id: None };
         candidate.role = Role::Leader { committed: 0 };
-        candidate.log = candidate.log.with(epoch, if candidate.is_passive() { Kind::Batch } else { Kind::Blank });
+        if !candidate.is_passive() {
+            candidate.log = candidate.log.with(epoch, Kind::Blank);
+        }
         Ok(())
     }
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use kedge_metadata_state::split_mix::Random;
-use kedge_raft::crash_points::HANDOVER_NAMES;
+use kedge_raft::{RaftNode, crash_points::HANDOVER_NAMES};
 use tokio::time::{sleep, timeout};
 
 use super::mixed::{Mixed, is_passive};
@@ -63,7 +63,8 @@ impl Run {
                 let name = HANDOVER_NAMES[self.below(HANDOVER_NAMES.len())];
                 self.mixed.cluster.crash_points[&id].arm(name, 0);
             }
-            (20..=22, _) => self.repair(&ids).await,
+            (20..=21, _) => self.repair(&ids).await,
+            (22, _) => self.fail_over(&ids).await,
             _ => network.disturb(self.below(30) as u64, self.below(5) as u64),
         }
     }
@@ -79,6 +80,28 @@ impl Run {
                 self.count("take", self.mixed.cluster.node(id).take(generation).await.is_ok());
             }
         }
+    }
+
+    /// Kills an Apache Kafka leader. A leader must be elected if a majority still uses Kafka's protocol, and one of them runs Apache Kafka.
+    async fn fail_over(&mut self, ids: &[i32]) {
+        let Some(leader_id) = self.mixed.apache.iter().find(|(_, voter)| voter.leads()).map(|(id, _)| *id) else {
+            return self.repair(ids).await;
+        };
+        self.mixed.kill(leader_id).await;
+        self.repair_links_and_crash_points(ids);
+        let can_vote = |node: &RaftNode| is_passive(node) && !node.status().is_newcomer && node.stopped().is_none();
+        let passive_count = self.mixed.cluster.running().into_iter().filter(can_vote).count();
+        let apache_count = self.mixed.apache.len();
+        if apache_count > 0 && apache_count + passive_count > ids.len() / 2 {
+            self.mixed.write(1).await;
+            self.count("failover", true);
+        }
+    }
+
+    fn repair_links_and_crash_points(&self, ids: &[i32]) {
+        self.mixed.cluster.network.heal();
+        let crash_points = ids.iter().map(|id| &self.mixed.cluster.crash_points[id]);
+        crash_points.filter(|points| !points.crashed()).for_each(|points| points.reset());
     }
 
     async fn repair(&mut self, ids: &[i32]) {
@@ -109,7 +132,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
-    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "write"], run);
+    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "failover", "write"], run);
 }
 
 #[test]

@@ -53,7 +53,7 @@ pub(crate) enum Quorum {
 pub(crate) enum Program {
     /// Kedge, with its own Raft protocol.
     Kedge,
-    /// Kedge, released or passive. It votes in Apache Kafka's protocol, and never leads.
+    /// Kedge, released or passive. It votes in Apache Kafka's protocol, and never becomes the active controller.
     PassiveKedge,
     ApacheKafka,
 }
@@ -205,8 +205,8 @@ impl Facts {
                 if remaining > 0 && programs.as_ref().is_some_and(|it| !counted.iter().any(|id| it.can_lead(*id))) {
                     verdict.is_safe = false;
                     verdict.reasons.push(
-                        "They are all passive Kedge voters, which cannot become the leader. Replace one of them with \
-                         Apache Kafka first, or run kedge handover take."
+                        "They are all passive Kedge voters, which cannot become the active controller. Replace one of \
+                         them with Apache Kafka first, or run kedge handover take."
                             .to_owned(),
                     );
                 }

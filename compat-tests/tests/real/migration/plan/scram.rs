@@ -46,6 +46,13 @@ fn start(site: &TestSite, credentials: &Credentials, n_brokers: i32) -> Stage {
             .with("super.users", "User:broker;User:admin")
             .with("zookeeper.set.acl", true)
     });
+    // Apache Kafka logs its start before the controller has told it of the brokers.
+    wait_for("every broker to know all brokers", || {
+        stage.configs.values().all(|config| {
+            let listed = credentials.tool_with(&config.bootstrap(), &credentials.client(ADMIN), "broker-api-versions");
+            listed.stdout.matches("(id: ").count() == stage.configs.len()
+        })
+    });
     for line in [
         &format!("topics --create --topic orders --partitions 4 --replication-factor {n_brokers}"),
         "acls --add --allow-principal User:app --operation All --topic orders --group *",

@@ -34,6 +34,7 @@ use crate::{
     sealed,
     snapshot::{self, Loaded, POINT_FORMATS, Point, Received, StoredSnapshot},
     types::{Entry, LogId, StoredMembership},
+    verdict,
 };
 
 /// Bounds on what is kept on disk.
@@ -522,9 +523,9 @@ impl Core {
         self.snapshots.last().map(StoredSnapshot::id).filter(|id| id.end_offset > 0)
     }
 
-    /// The oldest one.
+    /// The oldest one from which the log continues.
     pub(crate) fn oldest_snapshot_id(&self) -> Option<OffsetAndEpoch> {
-        self.snapshots.iter().map(StoredSnapshot::id).find(|id| id.end_offset > 0)
+        verdict::oldest_snapshot(self.snapshots.iter().map(StoredSnapshot::id), self.log.start_offset())
     }
 }
 

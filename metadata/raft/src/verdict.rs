@@ -23,10 +23,21 @@ pub struct QuorumView<'a> {
     pub log_end_offset: i64,
     /// Leader epochs by offset.
     pub epochs: &'a EpochTable,
-    /// The oldest snapshot kept.
+    /// The oldest snapshot that does not end before the log start.
     pub oldest_snapshot: Option<OffsetAndEpoch>,
-    /// The newest one.
+    /// The newest snapshot.
     pub latest_snapshot: Option<OffsetAndEpoch>,
+}
+
+/// The first of these ascending snapshots from which the log continues without a gap.
+///
+/// The log start moves before older snapshots are deleted, so a crash can leave some. Their epochs say nothing about the records just
+/// before the log start, and a verdict that relied on them would accept a diverged log. Kafka deletes such snapshots at startup.
+pub(crate) fn oldest_snapshot(
+    snapshots: impl IntoIterator<Item = OffsetAndEpoch>,
+    log_start_offset: i64,
+) -> Option<OffsetAndEpoch> {
+    snapshots.into_iter().find(|id| id.end_offset > 0 && id.end_offset >= log_start_offset)
 }
 
 /// The answer to a Fetch whose shape, topic id and cluster id were found right.
@@ -124,6 +135,8 @@ pub fn fetch_snapshot_error(
 
 #[cfg(test)]
 mod tests {
+    use kedge_metadata_store::truncation_offset;
+
     use super::*;
 
     fn table(starts: &[(i32, i64)]) -> EpochTable {
@@ -147,7 +160,7 @@ mod tests {
             log_start_offset,
             log_end_offset: 40,
             epochs,
-            oldest_snapshot: snapshots.first().copied(),
+            oldest_snapshot: oldest_snapshot(snapshots.iter().copied(), log_start_offset),
             latest_snapshot: snapshots.last().copied(),
         }
     }
@@ -230,6 +243,65 @@ mod tests {
         let view = leader(&epochs, 15, &[at(15, 3)]);
         let ask = FetchAsk { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
         assert_eq!(fetch_verdict(ask, &view), FetchVerdict::Diverging(at(15, 3)));
+    }
+
+    /// Every log of this length, as the epoch of each record.
+    fn logs(length: usize, epochs: &[i32]) -> Vec<Vec<i32>> {
+        let extend = |log: Vec<i32>| {
+            let last = log.last().copied();
+            epochs.iter().filter(move |epoch| Some(**epoch) >= last).map(move |epoch| [&log[..], &[*epoch]].concat())
+        };
+        (0..length).fold(vec![Vec::new()], |shorter, _| shorter.into_iter().flat_map(extend).collect())
+    }
+
+    fn table_of(log: &[i32], start_offset: usize) -> EpochTable {
+        table(&log.iter().copied().zip(0..).skip(start_offset).collect::<Vec<_>>())
+    }
+
+    fn check_verdict(own: &[i32], fetcher: &[i32], view: &QuorumView<'_>) {
+        let shared = own.iter().zip(fetcher).take_while(|(a, b)| a == b).count();
+        // An epoch has one leader, so two logs that both have the epoch are equal up to its first record.
+        let start_of = |log: &[i32], epoch: &i32| log.iter().position(|other| other == epoch);
+        if fetcher.iter().any(|epoch| own.contains(epoch) && start_of(fetcher, epoch) >= Some(shared)) {
+            return;
+        }
+        let fetch_offset = fetcher.len() as i64;
+        let last_fetched_epoch = fetcher[fetcher.len() - 1];
+        let ask = FetchAsk { current_leader_epoch: 7, fetch_offset, last_fetched_epoch, max_wait_ms: 0 };
+        let verdict = fetch_verdict(ask, view);
+        let is_right = match verdict {
+            FetchVerdict::Records => shared == fetcher.len() && fetch_offset >= view.log_start_offset,
+            FetchVerdict::Diverging(end) => {
+                let kept = truncation_offset(end, table_of(fetcher, 0).starts(), fetch_offset, shared as i64);
+                kept.is_ok_and(|end_offset| end_offset < fetch_offset)
+            }
+            FetchVerdict::Snapshot(id) => id.end_offset > shared as i64,
+            FetchVerdict::Error(_) => false,
+        };
+        assert!(is_right, "{verdict:?} for {fetcher:?} from {own:?} with {view:?}");
+    }
+
+    /// A fetcher gets records only if its log has not diverged, truncates only what has, and gets a snapshot only if it lacks some of it.
+    #[test]
+    fn verdicts_are_right_for_every_small_log_whichever_snapshots_are_left() {
+        const LENGTH: usize = 4;
+        let fetchers: Vec<_> = (1..=LENGTH + 1).flat_map(|length| logs(length, &[1, 2, 3, 4, 5, 6, 7])).collect();
+        for own in logs(LENGTH, &[2, 4, 6]) {
+            for (start_offset, chosen) in (0..=LENGTH).flat_map(|start| (0..1 << LENGTH).map(move |bits| (start, bits)))
+            {
+                let ends = (1..=LENGTH).filter(|end| chosen & (1 << (end - 1)) != 0);
+                let snapshots: Vec<_> = ends.map(|end| at(end as i64, own[end - 1])).collect();
+                let log_start_offset = start_offset as i64;
+                if snapshots.last().map_or(0, |id| id.end_offset) < log_start_offset {
+                    // A voter does not start without a snapshot that reaches its log.
+                    continue;
+                }
+                let epochs = table_of(&own, start_offset);
+                let view =
+                    QuorumView { log_end_offset: LENGTH as i64, ..leader(&epochs, log_start_offset, &snapshots) };
+                fetchers.iter().for_each(|fetcher| check_verdict(&own, fetcher, &view));
+            }
+        }
     }
 
     #[test]

@@ -101,14 +101,15 @@ impl PassiveVoter {
 
     fn view<'a>(&self, state: &'a State) -> QuorumView<'a> {
         let snapshots = state.log.snapshots();
+        let log_start_offset = state.log.segments.start_offset();
         QuorumView {
             is_leader: true,
             shutting_down: false,
             leader: LeaderAndEpoch { leader_id: state.election.leader_id, leader_epoch: state.election.epoch },
-            log_start_offset: state.log.segments.start_offset(),
+            log_start_offset,
             log_end_offset: state.log.end().end_offset,
             epochs: state.log.segments.epochs(),
-            oldest_snapshot: snapshots.keys().next().copied(),
+            oldest_snapshot: verdict::oldest_snapshot(snapshots.keys().copied(), log_start_offset),
             latest_snapshot: snapshots.keys().next_back().copied(),
         }
     }

@@ -84,6 +84,38 @@ async fn a_candidate_with_a_longer_log_of_an_earlier_epoch_truncates_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diverged_log() {
+    let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
+    mixed.replace_with_apache(ids[1]).await.unwrap();
+    mixed.write(60).await;
+    mixed.caught_up().await;
+    let old_path = files(&mixed.dir(ids[2]), "checkpoint").pop().unwrap();
+    let old_snapshot = fs::read(&old_path).unwrap();
+    mixed.cluster.network.isolate(ids[0]);
+    // With one record in each batch, this log can be truncated to exactly the temporary leader's log start offset.
+    for number in 9_000..10_000 {
+        mixed.apache[&ids[0]].append(&topic_unit(number).records[..1]).unwrap();
+    }
+    let diverged_end_offset = mixed.apache[&ids[0]].end_offset();
+    mixed.kill(ids[0]).await;
+    mixed.cluster.network.heal();
+    mixed.write(400).await;
+    mixed.caught_up().await;
+    mixed.kill(ids[1]).await;
+
+    // The log start moves before the older snapshot is deleted.
+    mixed.kill(ids[2]).await;
+    assert!(!old_path.exists());
+    fs::write(old_path, old_snapshot).unwrap();
+    let node = mixed.replace_with_kedge(ids[2]).await;
+    assert!(node.metadata_log().log_start_offset() < diverged_end_offset);
+    mixed.replace_with_apache(ids[0]).await.unwrap();
+    mixed.write(3).await;
+    mixed.caught_up().await;
+    mixed.return_to_kedge_and_check().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_temporary_leader_commits_nothing_and_resigns_when_the_candidate_fails() {
     let (mut mixed, ids) = with_lagging_candidate(3, 60).await;
     let node = wait_for_temporary_leader(&mixed, ids[2]).await;

@@ -1,9 +1,11 @@
 //! Every crash point of applying and of snapshots: the node stops there, comes back, and holds the same bytes as the others.
 
-use kedge_metadata_store::{Fence, MetadataStore};
-use kedge_raft::crash_points::NAMES;
+use std::fs;
 
-use crate::support::{Cluster, commit, eventually, topic_unit};
+use kedge_metadata_store::{Fence, FetchAsk, FetchVerdict, MetadataStore, OffsetAndEpoch};
+use kedge_raft::{config::METADATA_LOG_DIR, crash_points::NAMES};
+
+use crate::support::{Cluster, commit, eventually, topic_unit, until};
 
 /// A follower is stopped at each point of apply and of snapshots, more than once, and catches up each time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -65,6 +67,50 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
     }
 }
 
+/// Commits a topic in the current epoch of a single voter, and takes a snapshot.
+async fn commit_and_take_snapshot(cluster: &Cluster, topic_number: u64) -> OffsetAndEpoch {
+    cluster.crown_and_commit(topic_number).await;
+    let node = cluster.node(1);
+    let log = node.metadata_log();
+    node.trigger_snapshot().await.unwrap();
+    let id =
+        until("the snapshot", || log.latest_snapshot_id().filter(|id| id.end_offset == log.high_watermark())).await;
+    cluster.purge(&node).await;
+    id
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diverged_log() {
+    let cluster = Cluster::start_with(&[1], |config| config.retention.retention_size_bytes_max = 0).await;
+    let older = commit_and_take_snapshot(&cluster, 0).await;
+    cluster.kill(1).await;
+    let stem = format!("{:020}-{:010}", older.end_offset, older.leader_epoch);
+    let path = cluster.node_dir(1).join(METADATA_LOG_DIR).join(stem);
+    let older_files = ["checkpoint", "kedge"].map(|extension| path.with_extension(extension));
+    let older_contents = older_files.clone().map(|path| fs::read(path).unwrap());
+    cluster.start_node(1).await;
+    let newer = commit_and_take_snapshot(&cluster, 1).await;
+    cluster.kill(1).await;
+
+    // The log start moves before the older snapshot is deleted.
+    for (path, content) in older_files.iter().zip(older_contents) {
+        assert!(!path.exists());
+        fs::write(path, content).unwrap();
+    }
+    cluster.start_node(1).await;
+    let (_, _, term) = cluster.crown().await;
+    let node = cluster.node(1);
+    let log = node.metadata_log();
+    assert_eq!(log.log_start_offset(), newer.end_offset);
+    let diverged = FetchAsk {
+        current_leader_epoch: term.controller_epoch,
+        fetch_offset: newer.end_offset,
+        last_fetched_epoch: older.leader_epoch,
+        max_wait_ms: 0,
+    };
+    assert_eq!(log.fetch_verdict(diverged).0, FetchVerdict::Snapshot(newer));
+}
+
 /// Whatever happens to the derived log or to `kedge-applied` while the node is down, the Raft log brings the same bytes again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_to_what_is_derived_heals() {
@@ -87,14 +133,14 @@ async fn damage_to_what_is_derived_heals() {
             cluster.shutdown(victim).await
         }
         let dir = cluster.node_dir(victim).join("__cluster_metadata-0");
-        let mut logs: Vec<_> = std::fs::read_dir(&dir)
+        let mut logs: Vec<_> = fs::read_dir(&dir)
             .unwrap()
             .map(|file| file.unwrap().path())
             .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
             .collect();
         logs.sort();
         let path = if round % 3 == 2 { dir.join("kedge-applied") } else { logs.pop().unwrap() };
-        if let Ok(mut bytes) = std::fs::read(&path)
+        if let Ok(mut bytes) = fs::read(&path)
             && !bytes.is_empty()
         {
             let at = draw(bytes.len());
@@ -104,7 +150,7 @@ async fn damage_to_what_is_derived_heals() {
                 // Inside the CRC of whichever batch it hits, unless it is the offset, which is checked too.
                 _ => bytes[at] ^= 0x40,
             }
-            std::fs::write(&path, bytes).unwrap();
+            fs::write(&path, bytes).unwrap();
         }
         cluster.start_node(victim).await;
         cluster.assert_recovers(victim, &store, &format!("round {round}")).await;

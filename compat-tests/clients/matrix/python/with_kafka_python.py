@@ -21,6 +21,9 @@ def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_m
 
 def consume(order: Order, topic: str, group: str) -> None:
     with closing(kafka.KafkaConsumer(topic, bootstrap_servers=BOOTSTRAP.split(","), **member_settings(group))) as consumer:
+        if IS_3:
+            # A member that joins without the topic's metadata joins again, and stalls if poll() times out during that second join.
+            consumer.partitions_for_topic(topic)
         while not order.stopped.is_set():
             for batch in consumer.poll(timeout_ms=500).values():
                 for message in batch:

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use kedge_protocol::Request;
+use kedge_protocol::{Request, messages::MetadataRequest};
 use kedge_real_parts::{KafkaConfig, PartsError, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
 use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wait_for, wire};
@@ -173,6 +173,17 @@ pub fn wait_for_controller(zookeeper: &ZooKeeperEnsemble, broker_id: i32) {
         Some(now) if now == broker_id => Ok(()),
         now => Err(format!("{now:?} rules")),
     });
+}
+
+/// Waits until each of these brokers lists all of them. Apache Kafka logs its start before the controller has announced it.
+pub fn wait_until_brokers_know_each_other(bootstrap: &str) {
+    let request = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
+    let broker_count = bootstrap.split(',').count();
+    for broker in bootstrap.split(',') {
+        wait_for(format!("{broker_count} brokers in the metadata of {broker}"), || {
+            wire::call(broker, 4, &request, ASK_TIMEOUT).is_ok_and(|response| response.brokers.len() == broker_count)
+        });
+    }
 }
 
 /// Waits until a znode exists under the cluster's chroot, and returns its data.

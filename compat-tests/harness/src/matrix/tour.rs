@@ -24,7 +24,7 @@ use super::{
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{Cluster, Mode, Shape, wait_for_controller},
+    cluster::{Cluster, Mode, Shape, wait_for_controller, wait_until_brokers_know_each_other},
     handover::Handover,
     migration::{MigrationCluster, unarmed},
     node::Node,
@@ -159,6 +159,8 @@ impl Walk<'_> {
     }
 
     fn arrive(&self, site: &TestSite, bootstrap: &str) -> Guests {
+        // The probe only ever uses the brokers that it finds now.
+        wait_until_brokers_know_each_other(bootstrap);
         let probe = Probe::of(bootstrap).unwrap();
         let drivers = side_by_side(AT_ONCE, self.built.iter(), |(client, program)| {
             let mut driver = Driver::start(site, client, program, &probe.bootstrap, self.tour.peer.unwrap_or(NEWEST));

@@ -56,8 +56,9 @@ use kedge_harness::{
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
+    requests,
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
-    wait_for,
+    wait_for, wire,
 };
 
 const fn case(way: Way, place: &'static str, deed: Deed, needs: Needs) -> Case {
@@ -297,7 +298,7 @@ impl Walk {
         }
         let went = self.conductor.go(way, &mut trap);
         if needs == Change {
-            self.change();
+            self.change(&mut trap);
         }
         // Some crash points come after the state has changed. The node that died there has to restart.
         self.conductor.wait_for(&mut trap);
@@ -352,10 +353,24 @@ impl Walk {
         self.conductor.wait_until_equal();
     }
 
-    fn change(&mut self) {
+    fn change(&mut self, trap: &mut Option<Trap>) {
         self.changes += 1;
+        if !self.has_separate_controllers() {
+            self.let_the_voter_die(trap);
+        }
         let value = (604_800_000 + self.changes).to_string();
         set_broker_config(&self.site, &self.bootstrap, "log.retention.ms", &value);
+    }
+
+    /// Makes a change that the active controller must write to ZooKeeper, and waits until that node has died and recovered. It is also a
+    /// broker, so a client that needs all brokers has to wait for its restart.
+    fn let_the_voter_die(&mut self, trap: &mut Option<Trap>) {
+        let broker = self.conductor.subject.cluster.brokers[0].bootstrap();
+        let request = requests::create_topic(&format!("change-{}", self.changes));
+        // This broker may be the node that dies. If the request has no effect and no node dies, the wait fails.
+        let _ = wire::call(&broker, 4, &request, SOON);
+        self.conductor.wait_for(trap);
+        self.conductor.go(Forward, trap);
     }
 
     /// Orders the start, and compares the tree at the moment of death with the tree before: the claim's nodes are all that

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use kedge_metadata_store::{Fence, FetchAsk, FetchVerdict, MetadataStore, OffsetAndEpoch};
+use kedge_metadata_store::{Fence, FetchAsk, FetchVerdict, MetadataStore};
 use kedge_raft::{config::METADATA_LOG_DIR, crash_points::NAMES};
 
 use crate::support::{Cluster, commit, eventually, topic_unit, until};
@@ -49,12 +49,7 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
             number += 1;
             commit(&store, &term, vec![topic_unit(number)]).await;
         }
-        let node = cluster.node(leader);
-        let before = node.metadata_log().latest_snapshot_id();
-        node.trigger_snapshot().await.unwrap();
-        eventually("a newer snapshot", async || (node.metadata_log().latest_snapshot_id() > before).then_some(()))
-            .await;
-        cluster.purge(&node).await;
+        cluster.take_snapshot(leader).await;
         commit(&store, &term, vec![topic_unit(10_000 + number)]).await;
 
         cluster.crash_points[&victim].arm(name, 0);
@@ -67,29 +62,19 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
     }
 }
 
-/// Commits a topic in the current epoch of a single voter, and takes a snapshot.
-async fn commit_and_take_snapshot(cluster: &Cluster, topic_number: u64) -> OffsetAndEpoch {
-    cluster.crown_and_commit(topic_number).await;
-    let node = cluster.node(1);
-    let log = node.metadata_log();
-    node.trigger_snapshot().await.unwrap();
-    let id =
-        until("the snapshot", || log.latest_snapshot_id().filter(|id| id.end_offset == log.high_watermark())).await;
-    cluster.purge(&node).await;
-    id
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diverged_log() {
     let cluster = Cluster::start_with(&[1], |config| config.retention.retention_size_bytes_max = 0).await;
-    let older = commit_and_take_snapshot(&cluster, 0).await;
+    cluster.crown_and_commit(0).await;
+    let older = cluster.take_snapshot(1).await;
     cluster.kill(1).await;
     let stem = format!("{:020}-{:010}", older.end_offset, older.leader_epoch);
     let path = cluster.node_dir(1).join(METADATA_LOG_DIR).join(stem);
     let older_files = ["checkpoint", "kedge"].map(|extension| path.with_extension(extension));
     let older_contents = older_files.clone().map(|path| fs::read(path).unwrap());
     cluster.start_node(1).await;
-    let newer = commit_and_take_snapshot(&cluster, 1).await;
+    cluster.crown_and_commit(1).await;
+    let newer = cluster.take_snapshot(1).await;
     cluster.kill(1).await;
 
     // The log start moves before the older snapshot is deleted.

@@ -34,11 +34,6 @@ fn read_snapshot(node: &RaftNode, id: OffsetAndEpoch) -> Option<Bytes> {
     Some(chunk.ok()?.bytes)
 }
 
-async fn take_snapshot(node: &RaftNode) -> OffsetAndEpoch {
-    node.trigger_snapshot().await.unwrap();
-    until("the snapshot", || node.metadata_log().latest_snapshot_id()).await
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
     // The base offset, the length, the leader epoch, the magic, the last offset delta and a record. The CRC covers only the last two.
@@ -80,10 +75,8 @@ async fn a_damaged_snapshot_is_not_served_and_is_written_again() {
     let cluster = Cluster::start(&[1]).await;
     cluster.crown_and_commit(0).await;
     let node = cluster.node(1);
-    let id = take_snapshot(&node).await;
+    let id = cluster.take_snapshot(1).await;
     let intact = read_snapshot(&node, id).unwrap();
-    // The snapshot is listed before its writer has read it back.
-    cluster.purge(&node).await;
     flip_bit(&file(&cluster, 1, "checkpoint"), intact.len() / 2);
     assert_eq!(read_snapshot(&node, id), None);
     assert_eq!(until("the repair", || read_snapshot(&node, id)).await, intact);
@@ -99,8 +92,7 @@ async fn a_voter_that_needs_a_damaged_snapshot_gets_a_new_one() {
     cluster.kill(lagging).await;
     commit(&store, &term, vec![topic_unit(0)]).await;
     let leader = cluster.node(leader_id);
-    take_snapshot(&leader).await;
-    cluster.purge(&leader).await;
+    cluster.take_snapshot(leader_id).await;
     flip_bit(&file(&cluster, leader_id, "checkpoint"), 100);
     cluster.start_node(lagging).await;
     cluster.converge().await;

@@ -6,7 +6,7 @@ pub mod simulation;
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Image, Record, records::*};
-use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
+use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, OffsetAndEpoch, Outcome, Position, Unit};
 use kedge_protocol::Uuid;
 use kedge_raft::{
     Clock, RaftNode, RaftNodeConfig, RaftStore, StartError, Timeouts, crash_points::CrashPoints,
@@ -142,6 +142,17 @@ impl Cluster {
             (node.purged_index() >= Some(snapshot)).then_some(())
         })
         .await;
+    }
+
+    /// Takes a snapshot of a node's whole log. The purge shows that it is finished: a snapshot is listed before its writer has read it back.
+    pub async fn take_snapshot(&self, node_id: i32) -> OffsetAndEpoch {
+        let node = self.node(node_id);
+        let log = node.metadata_log();
+        node.trigger_snapshot().await.unwrap();
+        let id =
+            until("the snapshot", || log.latest_snapshot_id().filter(|id| id.end_offset == log.high_watermark())).await;
+        self.purge(&node).await;
+        id
     }
 
     /// The node that leads in the highest epoch among those that are not in `but`.

@@ -4,7 +4,7 @@ use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEn
 
 use super::{
     Kedge,
-    cluster::{Shape, node_id},
+    cluster::{Shape, node_id, wait_until_broker_lists},
     migration::{MigrationCluster, unarmed},
     node::{Node, Program},
     topics::all_in_sync,
@@ -97,8 +97,7 @@ impl ApacheMove {
     /// Waits until this broker lists all brokers, and shows every replica in its ISR.
     pub fn wait_until_in_sync(&self, id: i32) {
         let address = self.config(id).bootstrap();
-        let lists_all = || super::shares::all_topics(&address).is_ok_and(|all| all.brokers.len() == self.configs.len());
-        wait_for(format!("metadata on broker {id}"), lists_all);
+        wait_until_broker_lists(&address, self.configs.len());
         all_in_sync(&address);
     }
 

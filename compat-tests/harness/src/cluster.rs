@@ -177,13 +177,17 @@ pub fn wait_for_controller(zookeeper: &ZooKeeperEnsemble, broker_id: i32) {
 
 /// Waits until each of these brokers lists all of them. Apache Kafka logs its start before the controller has announced it.
 pub fn wait_until_brokers_know_each_other(bootstrap: &str) {
-    let request = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
     let broker_count = bootstrap.split(',').count();
-    for broker in bootstrap.split(',') {
-        wait_for(format!("{broker_count} brokers in the metadata of {broker}"), || {
-            wire::call(broker, 4, &request, ASK_TIMEOUT).is_ok_and(|response| response.brokers.len() == broker_count)
-        });
-    }
+    bootstrap.split(',').for_each(|broker| wait_until_broker_lists(broker, broker_count));
+}
+
+/// Waits until the broker at this address lists so many brokers.
+pub(crate) fn wait_until_broker_lists(address: &str, broker_count: usize) {
+    let request = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
+    wait_for(format!("{broker_count} brokers in the metadata of {address}"), || {
+        // Apache Kafka 0.11 supports no later version.
+        wire::call(address, 4, &request, ASK_TIMEOUT).is_ok_and(|response| response.brokers.len() == broker_count)
+    });
 }
 
 /// Waits until a znode exists under the cluster's chroot, and returns its data.

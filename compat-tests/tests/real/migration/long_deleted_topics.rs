@@ -5,7 +5,7 @@ use std::{thread::sleep, time::Duration};
 
 use kedge_harness::{
     SOON,
-    cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
+    cluster::{CHROOT, Cluster, Mode, Shape, controller_id, wait_until_brokers_know_each_other},
     conductor::{Deed, Trap},
     migration::MigrationCluster,
     recovery::{assert_equal_replicas, produce, segment},
@@ -21,7 +21,7 @@ const TOPIC: &str = "reused";
 /// Creates the topic with broker 2 as its leader, and checks that it holds exactly what is then written.
 fn create_and_use(cluster: &Cluster) {
     let bootstrap = cluster.bootstrap();
-    wait_for("three live brokers", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 3));
+    wait_until_brokers_know_each_other(&bootstrap);
     create_on_brokers(&bootstrap, TOPIC, &[2, 1, 3], &[]);
     wait_for_full_isr(&bootstrap, TOPIC, SOON);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);

@@ -3,10 +3,9 @@
 use std::fs;
 
 use kedge_harness::{
-    cluster::CHROOT,
+    cluster::{CHROOT, wait_until_brokers_know_each_other},
     hooked::{Hooked, write_script},
     topics::create_in_sync,
-    wait_for,
 };
 use kedge_real_parts::{ClassPath, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
@@ -40,7 +39,7 @@ pub(super) fn start(
         write_script(&cluster.path(&format!("nodes/{id}.sh")), &command);
         cluster.hook("start", id);
     }
-    wait_for("all brokers", || cluster.tool("broker-api-versions").stdout.matches("(id: ").count() == configs.len());
+    wait_until_brokers_know_each_other(&bootstrap);
     create_in_sync(&bootstrap, "orders", (4, n_brokers as i16), &[]);
     cluster.plan(&connect, voter_ids.iter().map(|id| (*id, format!("127.0.0.1:{}", site.next_port()))), plan_options);
     (cluster, zookeeper)

@@ -246,6 +246,8 @@ impl DerivedLog {
         while self.segments.len() > 1 && self.segments.last().is_some_and(|last| last.base_offset >= end_offset) {
             let last = self.segments.pop().expect("more than one");
             fs::remove_file(&last.path)?;
+            // Otherwise a power loss could keep this segment but shorten an earlier one, which leaves a gap.
+            files::sync_dir(&self.dir)?;
         }
         if let Some(active) = self.segments.last_mut() {
             active.truncate_to(end_offset)?;

@@ -108,6 +108,10 @@ impl PassiveVoter {
                 }
             }
             KafkaBody::Diverging(on_leader) => state.log.truncate(on_leader)?,
+            // Such a log counts as newer than the snapshot, so it must be truncated before the snapshot can replace it.
+            KafkaBody::Snapshot(snapshot_id) if state.log.diverges_from(snapshot_id) => {
+                state.log.truncate(snapshot_id)?;
+            }
             KafkaBody::Snapshot(snapshot_id) => return Ok(Next::FetchSnapshot(snapshot_id)),
             KafkaBody::Code(_) | KafkaBody::SnapshotChunk(_) | KafkaBody::VoteGranted => return Ok(Next::FindLeader),
         }

@@ -162,13 +162,10 @@ impl PassiveLog {
         })
     }
 
-    /// A crash came between the download of a snapshot and the deletion of the segments that it replaces.
+    /// Kedge or Apache Kafka stopped between the download of a snapshot and the deletion of the segments that it replaces.
     fn is_behind_snapshot(&self) -> bool {
-        let Some(leader_epoch) = self.segments.epochs().last_epoch() else {
-            return self.segments.end_offset() < self.replay.stable.point.end_offset;
-        };
-        let end = OffsetAndEpoch { end_offset: self.segments.end_offset(), leader_epoch };
-        rank(end) < rank(self.replay.stable.point.snapshot_id())
+        let snapshot_id = self.committed().point.snapshot_id();
+        rank(self.end()) < rank(snapshot_id) || self.diverges_from(snapshot_id)
     }
 
     /// The metadata if the whole log were committed. It fails on anything that Kedge does not support.
@@ -267,6 +264,12 @@ impl PassiveLog {
         tracing::info!(end_offset, "truncating uncommitted records of the metadata log that the leader does not have");
         self.segments.truncate_to(end_offset)?;
         self.segments.sync()
+    }
+
+    /// Whether the last record is of a later epoch than a snapshot that covers its offset. That record can never be committed.
+    pub(crate) fn diverges_from(&self, snapshot_id: OffsetAndEpoch) -> bool {
+        let end = self.end();
+        end.end_offset <= snapshot_id.end_offset && end.leader_epoch > snapshot_id.leader_epoch
     }
 
     /// Replaces the log with a snapshot from the leader, unless the log has got as far.

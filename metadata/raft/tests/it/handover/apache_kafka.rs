@@ -235,6 +235,10 @@ impl ApacheKafka {
         self.state().epoch
     }
 
+    pub(super) fn log_start(&self) -> OffsetAndEpoch {
+        self.state().start()
+    }
+
     pub(super) fn end_offset(&self) -> i64 {
         self.state().end().end_offset
     }
@@ -361,10 +365,15 @@ impl ApacheKafka {
             state.voted_id = Some(self.id);
             self.history.voted(self.id, state.epoch, self.id);
         });
-        if !self.ask_for_votes(false).await {
-            return;
+        if self.ask_for_votes(false).await {
+            self.become_leader(self.epoch());
         }
+    }
+
+    /// What follows a won election. The first record of the epoch is not yet replicated.
+    pub(super) fn become_leader(&self, epoch: i32) {
         self.update(|state| {
+            state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: epoch });
             self.history.elected(state.epoch, self.id);
             state.leader_id = Some(self.id);
             state.followers = Some(self.others().map(|id| (id, (-1, Instant::now()))).collect());

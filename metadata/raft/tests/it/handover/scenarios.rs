@@ -14,7 +14,7 @@ use kedge_raft::{
 use tokio::time::{Instant, sleep};
 
 use super::{
-    apache_kafka::read_log,
+    apache_kafka::{files, read_log},
     mixed::{Mixed, is_passive},
 };
 use crate::{
@@ -313,6 +313,45 @@ async fn a_passive_voter_takes_snapshots_and_one_without_a_log_installs_the_lead
     mixed.replace_with_apache(ids[2]).await.unwrap();
     mixed.write(3).await;
     mixed.return_to_kedge_and_check().await;
+}
+
+/// A leader commits the records of earlier epochs, and Apache Kafka can take a snapshot among them. A voter that led in between, and
+/// replicated nothing, then has a log that ends in a later epoch than that snapshot. The model takes no snapshots, so this test builds the
+/// same logs in another order, and skips that voter's election.
+#[tokio::test(start_paused = true)]
+async fn a_passive_voter_installs_a_snapshot_of_an_earlier_epoch_than_its_diverged_log() {
+    for has_downloaded_it in [false, true] {
+        let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
+        mixed.kill(ids[2]).await;
+        mixed.write(150).await;
+        mixed.replace_with_kedge(ids[0]).await;
+        // The new leader's log starts at a snapshot. Its restart leaves an epoch without a leader.
+        for _ in 0..2 {
+            mixed.replace_with_apache(ids[1]).await.unwrap();
+            mixed.write(1).await;
+        }
+        let snapshot_id = mixed.apache[&ids[1]].log_start();
+        let unused_epoch = mixed.apache[&ids[1]].epoch() - 1;
+        mixed.cluster.network.isolate(ids[2]);
+        mixed.replace_with_apache(ids[2]).await.unwrap();
+        mixed.apache[&ids[2]].become_leader(unused_epoch);
+        assert!(mixed.apache[&ids[2]].end_offset() < snapshot_id.end_offset && unused_epoch > snapshot_id.leader_epoch);
+        mixed.kill(ids[2]).await;
+        if has_downloaded_it {
+            // Apache Kafka stores the snapshot, and exits because it does not replace the log.
+            let snapshot = files(&mixed.dir(ids[1]), "checkpoint").pop().unwrap();
+            fs::copy(&snapshot, mixed.dir(ids[2]).join(snapshot.file_name().unwrap())).unwrap();
+        }
+        mixed.replace_with_kedge(ids[2]).await;
+        mixed.cluster.network.heal();
+        // Without a delay, a voter that repeats its requests would stop the paused clock.
+        mixed.cluster.network.disturb(5, 0);
+
+        // No change can be committed without this voter.
+        mixed.kill(ids[0]).await;
+        mixed.write(3).await;
+        mixed.return_to_kedge_and_check().await;
+    }
 }
 
 /// The logs have three lengths, and the longer ones end inside a transaction. The third voter joins late.

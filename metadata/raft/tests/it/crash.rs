@@ -5,7 +5,7 @@ use std::fs;
 use kedge_metadata_store::{Fence, FetchAsk, FetchVerdict, MetadataStore};
 use kedge_raft::{config::METADATA_LOG_DIR, crash_points::NAMES};
 
-use crate::support::{Cluster, commit, eventually, topic_unit, until};
+use crate::support::{Cluster, commit, eventually, topic_unit};
 
 /// A follower is stopped at each point of apply and of snapshots, more than once, and catches up each time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

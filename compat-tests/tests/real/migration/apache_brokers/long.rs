@@ -126,6 +126,15 @@ fn the_page_does_what_it_says() {
     journey.end();
 }
 
+/// The last digest in a controller's Raft log of the topics that ZooKeeper is known to hold. No command shows it.
+fn stored_topics_digest(controller: &Kedge) -> Option<String> {
+    let path = controller.config.log_dir().join("__cluster_metadata-0/kedge-raft/00000000000000000001.wal");
+    let log = fs::read(path).unwrap();
+    let text = String::from_utf8_lossy(&log);
+    let (_, rest) = text.rsplit_once(r#""stored_topics_digest":""#)?;
+    rest.split_once('"').map(|(digest, _)| digest.to_owned())
+}
+
 #[test]
 fn the_active_controller_dies_between_a_commit_and_its_push() {
     let sessions = short_sessions().with("zookeeper.session.timeout.ms", 30_000);
@@ -146,11 +155,19 @@ fn the_active_controller_dies_between_a_commit_and_its_push() {
     journey.subject.active_controller();
     journey.load.wait_for_more(200, SOON);
     assert!(journey.subject.configs.iter().all(|config| segment(config, "small", 0).is_none()), "it is still withheld");
+    let digest_without_it = stored_topics_digest(journey.subject.active_controller()).unwrap();
     journey.subject.zookeeper().server_process(0).unwrap().resume();
     wait_for("the new controller's push", || describe(&address, "small"));
     journey.wait_for_large_record("small", false);
     journey.tool(2, "configs --alter --topic small --delete-config max.message.bytes");
     journey.wait_for_large_record("small", true);
+
+    // A new controller pushes without ZooKeeper only if the quorum has recorded that ZooKeeper holds every topic.
+    for controller in &journey.subject.operator.cluster.controllers {
+        wait_for("a digest that includes the new topic", || {
+            stored_topics_digest(controller).is_some_and(|digest| digest != digest_without_it)
+        });
+    }
 
     // Without ZooKeeper, the Raft epoch and the epoch of the pushes get far ahead of its controller epoch.
     journey.subject.zookeeper().stop_all().unwrap();

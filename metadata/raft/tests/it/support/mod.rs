@@ -144,13 +144,14 @@ impl Cluster {
         .await;
     }
 
-    /// Takes a snapshot of a node's whole log. The purge shows that it is finished: a snapshot is listed before its writer has read it back.
+    /// Takes a snapshot of a node's whole log, and purges the Raft log.
     pub async fn take_snapshot(&self, node_id: i32) -> OffsetAndEpoch {
         let node = self.node(node_id);
         let log = node.metadata_log();
         node.trigger_snapshot().await.unwrap();
         let id =
             until("the snapshot", || log.latest_snapshot_id().filter(|id| id.end_offset == log.high_watermark())).await;
+        // The snapshot is listed before its writer has read it back. The purge waits for that.
         self.purge(&node).await;
         id
     }

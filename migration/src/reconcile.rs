@@ -5,7 +5,7 @@
 
 mod security;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use kedge_metadata_state::{
     BrokerId, Image, MetadataVersion, PartitionId, Record, SidecarRecord, TopicId, Uuid,
@@ -381,12 +381,6 @@ pub fn pads(raft: &Image, tree: &Image) -> Vec<PartitionPad> {
             partition_epoch: partition.partition_epoch,
         })
         .collect()
-}
-
-/// Every broker that some partition is assigned to.
-pub fn assigned_brokers(image: &Image) -> BTreeSet<i32> {
-    let partitions = image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
-    partitions.flat_map(|partition| partition.replicas.iter().copied()).collect()
 }
 
 #[cfg(test)]

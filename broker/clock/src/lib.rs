@@ -1,4 +1,4 @@
-//! The clock that a log, and the server around it, is given.
+//! The clock that every part of a node is given. It is a crate of its own, so that the network does not depend on the log.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};

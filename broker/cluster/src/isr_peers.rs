@@ -27,16 +27,16 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 /// The brokers that share an ISR with this one.
-pub(crate) struct IsrPeers<'a> {
-    pub(crate) broker_id: BrokerId,
-    pub(crate) image: &'a ImageCell,
-    pub(crate) connector: &'a SharedConnector,
-    pub(crate) listener_name: &'a str,
+pub struct IsrPeers<'a> {
+    pub broker_id: BrokerId,
+    pub image: &'a ImageCell,
+    pub connector: &'a SharedConnector,
+    pub listener_name: &'a str,
 }
 
 impl IsrPeers<'_> {
     /// Waits until each of them has answered or was removed by the controller. Returns false if that takes longer than `limit`.
-    pub(crate) async fn await_alive_or_removed(&self, limit: Duration) -> bool {
+    pub async fn await_alive_or_removed(&self, limit: Duration) -> bool {
         let rounds = async {
             // After a wait, the first answers are out of date.
             if self.ask_all().await > SHORT_WAIT {

@@ -91,7 +91,7 @@ impl Lifecycle {
     }
 
     /// The same over one link, even if the broker's metadata source changes meanwhile.
-    pub(crate) async fn register_with(
+    pub async fn register_with(
         &self,
         authority: Authority,
         link: &dyn ControllerLink,
@@ -104,7 +104,7 @@ impl Lifecycle {
     }
 
     /// Repeats one step of a registration until it succeeds, is refused for good, or times out.
-    pub(crate) async fn retry_registration<T, F: Future<Output = Result<T, LinkError>>>(
+    pub async fn retry_registration<T, F: Future<Output = Result<T, LinkError>>>(
         &self,
         attempt: impl Fn() -> F,
     ) -> Result<T, LifecycleError> {

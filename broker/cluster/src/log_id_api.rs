@@ -13,13 +13,13 @@ use kedge_net::{
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct LogIdResponse {
+pub struct LogIdResponse {
     /// None until the controller has applied the record with the ID.
-    pub(crate) metadata_log_id: Option<MetadataLogId>,
+    pub metadata_log_id: Option<MetadataLogId>,
 }
 
 /// It needs the same right as a fetch of the log.
-pub(crate) fn serve(apis: &mut ApiTable, log_id: impl Fn() -> Option<MetadataLogId> + Send + Sync + 'static) {
+pub fn serve(apis: &mut ApiTable, log_id: impl Fn() -> Option<MetadataLogId> + Send + Sync + 'static) {
     apis.serve_private(METADATA_LOG_ID_API, Operation::ClusterAction, move |_, _| {
         let response = LogIdResponse { metadata_log_id: log_id() };
         ready(Ok(serde_json::to_vec(&response).expect("the response has string keys only").into()))
@@ -27,10 +27,7 @@ pub(crate) fn serve(apis: &mut ApiTable, log_id: impl Fn() -> Option<MetadataLog
 }
 
 /// None if the controller runs Apache Kafka or an earlier version of Kedge.
-pub(crate) async fn ask(
-    connection: &mut NodeConnection,
-    timeout: Duration,
-) -> Result<Option<LogIdResponse>, ClientError> {
+pub async fn ask(connection: &mut NodeConnection, timeout: Duration) -> Result<Option<LogIdResponse>, ClientError> {
     let api_version = match connection.agree(METADATA_LOG_ID_API, 0..=0, timeout).await {
         Err(ClientError::NotServed { .. }) => return Ok(None),
         agreed => agreed?,

@@ -38,7 +38,7 @@ const FILE_NAME: &str = "kedge-predecessor";
 
 /// The Apache Kafka of before 3.7 that has had the log directories last.
 #[derive(Clone, Debug)]
-pub(crate) struct Predecessor {
+pub struct Predecessor {
     /// What it can have been, by what it left there.
     releases: RangeInclusive<Release>,
     files: Vec<PathBuf>,
@@ -46,7 +46,7 @@ pub(crate) struct Predecessor {
 
 impl Predecessor {
     /// None for Kedge, a new broker, and 3.7 or later.
-    pub(crate) fn find(logs: &LogManager) -> Option<Predecessor> {
+    pub fn find(logs: &LogManager) -> Option<Predecessor> {
         let dirs = logs.dirs();
         let files: Vec<PathBuf> = dirs.iter().map(|dir| dir.path.join(FILE_NAME)).collect();
         let mut identities = dirs.into_iter().filter_map(|dir| dir.meta_properties);
@@ -77,21 +77,21 @@ impl Predecessor {
 }
 
 /// Who looks.
-pub(crate) struct Peers {
-    pub(crate) broker_id: BrokerId,
-    pub(crate) predecessor: Option<Predecessor>,
-    pub(crate) image: Arc<ImageCell>,
-    pub(crate) member: Arc<dyn Member>,
-    pub(crate) inlet: RpcInlet,
-    pub(crate) connector: SharedConnector,
+pub struct Peers {
+    pub broker_id: BrokerId,
+    pub predecessor: Option<Predecessor>,
+    pub image: Arc<ImageCell>,
+    pub member: Arc<dyn Member>,
+    pub inlet: RpcInlet,
+    pub connector: SharedConnector,
     /// `inter.broker.listener.name`.
-    pub(crate) listener_name: String,
-    pub(crate) clock: SharedClock,
+    pub listener_name: String,
+    pub clock: SharedClock,
 }
 
 impl Peers {
     /// Asks each broker that comes while ZooKeeper rules. `is_ready` is set when metadata is `loaded` and the oldest peer version is in force.
-    pub(crate) async fn run(mut self, mut loaded: watch::Receiver<bool>, is_ready: watch::Sender<bool>) {
+    pub async fn run(mut self, mut loaded: watch::Receiver<bool>, is_ready: watch::Sender<bool>) {
         let _ = loaded.wait_for(|loaded| *loaded).await;
         while self.image.load().image.dialect.authority == Authority::ZooKeeper && !self.read_notes().await {
             sleep(PAUSE).await;

@@ -1,5 +1,10 @@
 //! What only a broker in ZooKeeper mode serves: pushes of its controller, and what brokers ask of it while it is the controller.
 
+mod controlled_shutdown;
+mod leader_and_isr;
+mod stop_replica;
+mod update_metadata;
+
 use std::sync::Arc;
 
 use kedge_controller_shell::{
@@ -19,7 +24,6 @@ use kedge_protocol::{
 };
 use kedge_replica::ReplicaManager;
 
-use super::{controlled_shutdown, leader_and_isr, stop_replica, update_metadata};
 use crate::metadata_source::rpc::{HostedReplicas, RpcInlet, StoppedReplica};
 
 /// What is served before the controller has told this broker of the cluster: what tells it, and what brokers ask of it as a controller.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_log::LogConfig;
+use kedge_config_schema::log_config::LogConfig;
 
 use super::{
     Effect, KafkaConfig, KeySpec, ListenerConfig, keys,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use kedge_log::LogConfig;
+use kedge_config_schema::log_config::LogConfig;
 use kedge_security::Secret;
 
 use super::{

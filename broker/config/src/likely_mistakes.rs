@@ -3,8 +3,6 @@
 //! It also finds values that Kedge accepts and Apache Kafka rejects. The result is a warning; the value is not changed. Begin with
 //! `of_entry`, which checks one line of a file.
 
-use kedge_controller::kafka_definitions;
-
 use super::{
     Entry, Kind,
     directories::escaped,
@@ -12,6 +10,7 @@ use super::{
     keys::{effect, key_spec, keys},
     properties::trim,
 };
+use kedge_config_schema::kafka_definitions;
 
 /// The one `replica.selector.class` that is built in.
 pub const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";

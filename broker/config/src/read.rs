@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use kedge_controller::config_schema::{Conversion, TOPIC_CONFIGS, topic_config};
-use kedge_log::{LogConfig, LogError};
+use kedge_config_schema::log_config::{InvalidValue, LogConfig};
+use kedge_config_schema::{Conversion, TOPIC_CONFIGS, topic_config};
 
 use super::{
     AdminListen, ConfigError, FirstStart, JudgedLine, KafkaConfig, ListenerConfig, Properties, Roles, SecurityProtocol,
@@ -411,7 +411,7 @@ fn log_config(values: &Values) -> Result<LogConfig, ConfigError> {
         log.segment_ms = segment_ms;
     }
     if let Some(retention_ms) = duration_ms(values, "retention.ms", ANY)? {
-        if !kedge_controller::config_schema::is_valid_broker_retention(retention_ms) {
+        if !kedge_config_schema::is_valid_broker_retention(retention_ms) {
             return Err(ConfigError::new("log.retention.ms", "it must be -1 for no limit, or at least 1"));
         }
         log.retention_ms = retention_ms.max(-1);
@@ -433,11 +433,8 @@ fn duration_ms(values: &Values, topic_key: &str, bounds: Bounds) -> Result<Optio
     Ok(None)
 }
 
-fn log_error(broker_key: &str, error: LogError) -> ConfigError {
-    match error {
-        LogError::InvalidConfig { value, what, .. } => ConfigError::new(broker_key, format!("{value:?}: {what}")),
-        other => ConfigError::new(broker_key, other),
-    }
+fn log_error(broker_key: &str, error: InvalidValue) -> ConfigError {
+    ConfigError::new(broker_key, format!("{:?}: {}", error.value, error.what))
 }
 
 fn admin_listen(values: &Values) -> Result<Option<AdminListen>, ConfigError> {

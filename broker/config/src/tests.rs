@@ -254,7 +254,7 @@ fn times_of_logs_follow_the_finest_unit() {
     assert_eq!(log("log.roll.hours=2\nlog.roll.ms=5").segment_ms, 5);
     assert_eq!(log("log.flush.scheduler.interval.ms=9").flush_ms, 9);
     assert_eq!(log("message.max.bytes=77").max_message_bytes, 77);
-    assert_eq!(read(ZOOKEEPER).unwrap().0.log, kedge_log::LogConfig::default());
+    assert_eq!(read(ZOOKEEPER).unwrap().0.log, kedge_config_schema::log_config::LogConfig::default());
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn a_node_without_a_file_formats_itself() {
 /// The names of the table that Apache's own class has.
 #[test]
 fn every_broker_key_of_apache_3_9_is_known() {
-    let rows = include_str!("../../../metadata/controller/src/kafka-3.9.2-broker-configs.txt").lines();
+    let rows = include_str!("../../../metadata/config-schema/src/kafka-3.9.2-broker-configs.txt").lines();
     let names = rows.filter_map(|row| row.split('\t').next());
     let unknown: Vec<&str> = names.filter(|name| keys::effect(name).is_none()).collect();
     assert_eq!(unknown, [""; 0]);
@@ -310,7 +310,7 @@ fn every_broker_key_of_apache_3_9_is_known() {
 /// What a running broker of Apache lets be set, as its own classes list it. Kedge's own keys are not there.
 #[test]
 fn dynamic_keys_are_apaches() {
-    let file = include_str!("../../../metadata/controller/src/kafka-3.9.2-dynamic-broker-configs.txt");
+    let file = include_str!("../../../metadata/config-schema/src/kafka-3.9.2-dynamic-broker-configs.txt");
     let rows: Vec<Vec<&str>> = file.lines().map(|row| row.split('\t').collect()).collect();
     for spec in keys().filter(|spec| !spec.name.starts_with("kedge.")) {
         let row = rows.iter().find(|row| row[0] == spec.name);

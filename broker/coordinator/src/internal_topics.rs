@@ -2,17 +2,10 @@
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
+pub use kedge_protocol::internal_topics::{
+    OFFSETS_TOPIC as GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, is_internal,
+};
 use kedge_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-
-/// Committed offsets and group metadata.
-pub const GROUP_METADATA_TOPIC: &str = kedge_log::OFFSETS_TOPIC;
-/// The state of transactional ids.
-pub const TRANSACTION_STATE_TOPIC: &str = kedge_log::TRANSACTION_STATE_TOPIC;
-
-/// Whether clients see the topic as internal.
-pub fn is_internal(topic_name: &str) -> bool {
-    topic_name == GROUP_METADATA_TOPIC || topic_name == TRANSACTION_STATE_TOPIC
-}
 
 /// How a topic is created that this broker asks for (Kafka's `AutoTopicCreationManager.creatableTopic`): by this broker's own file, an
 /// internal one by the `offsets.topic.*` or `transaction.state.log.*` keys.

@@ -174,15 +174,8 @@ pub enum LogError {
         partition: String,
     },
     /// A config value of the wrong form.
-    #[error("invalid value {value:?} for {key}: {what}")]
-    InvalidConfig {
-        /// The config key.
-        key: String,
-        /// The value.
-        value: String,
-        /// What would be right.
-        what: &'static str,
-    },
+    #[error(transparent)]
+    InvalidConfig(#[from] kedge_config_schema::log_config::InvalidValue),
 }
 
 impl LogError {

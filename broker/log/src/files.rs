@@ -18,7 +18,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use crate::clock::Clock;
+use crate::Clock;
 use crate::deletions::Deletions;
 use crate::error::{LogError, Result};
 use crate::reserve::DiskSpace;

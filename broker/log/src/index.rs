@@ -355,7 +355,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::clock::ManualClock;
+    use crate::ManualClock;
     use crate::files::{DirPath, FileCache, OsFileSystem};
 
     fn index(directory: &std::path::Path) -> Index<OffsetEntry> {

@@ -39,8 +39,6 @@
 
 pub mod checkpoint;
 mod cleaner;
-mod clock;
-mod config;
 mod damage;
 mod deletions;
 mod disk_watch;
@@ -61,18 +59,19 @@ mod scan;
 mod scrub;
 mod segment;
 mod stored_log;
+mod topic_config;
 mod transaction_index;
 mod truncated;
 mod verifications;
 mod volume;
 
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
-pub use clock::{Clock, ManualClock, SystemClock};
-pub use config::LogConfig;
 pub use damage::Damage;
 pub use disk_watch::{DiskLimits, DiskState, DiskWatch};
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
+pub use kedge_clock::{Clock, ManualClock, SystemClock};
+pub use kedge_config_schema::log_config::LogConfig;
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
 pub use lock::{is_log_dir_locked, lock_log_dir};
 pub use manager::{

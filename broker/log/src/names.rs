@@ -3,11 +3,8 @@
 use std::fmt;
 
 use kedge_protocol::Uuid;
-
-/// The topic of the group coordinator.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// The topic of the transaction coordinator.
-pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
+use kedge_protocol::internal_topics::is_internal;
+pub use kedge_protocol::internal_topics::{OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
 
 /// A topic's name and a partition's index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -26,7 +23,7 @@ impl TopicPartition {
 
     /// Whether a coordinator writes it.
     pub(crate) fn is_internal(&self) -> bool {
-        [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC].contains(&self.topic.as_str())
+        is_internal(&self.topic)
     }
 
     /// Whether its name can be that of one directory, which the next start reads as this partition.

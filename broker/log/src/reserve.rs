@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use kedge_config_schema::log_config::InvalidValue;
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 
 use crate::error::{LogError, Result};
@@ -84,11 +85,11 @@ impl Reserve {
         };
         let reserve_bytes = configured_bytes.unwrap_or(DEFAULT_BYTES.min(space.total_bytes / 10));
         if space.total_bytes > 0 && reserve_bytes >= space.total_bytes {
-            return Err(LogError::InvalidConfig {
+            return Err(LogError::InvalidConfig(InvalidValue {
                 key: "kedge.log.dir.reserve.bytes".to_owned(),
                 value: reserve_bytes.to_string(),
                 what: "it must be less than the size of each log directory's file system",
-            });
+            }));
         }
         Ok((reserve_bytes > 0 && space.total_bytes > 0).then(|| Reserve {
             log_dir,

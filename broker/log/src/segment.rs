@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use kedge_protocol::batch::BatchHeader;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use crate::config::LogConfig;
+use crate::LogConfig;
 use crate::damage::Damage;
 use crate::error::{LogError, Result, misplaced};
 use crate::files::{DirPath, FileCache, LogFile, RawFile};

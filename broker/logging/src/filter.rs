@@ -1,36 +1,14 @@
 //! Parses `--log-level`: a level, or a comma-separated list of a default level and `logger=level` pairs.
 
+use std::collections::BTreeMap;
+
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{EnvFilter, filter::ParseError};
 
 use super::{
     levels::{Levels, LogLevel},
-    names::ROOT,
+    names::{ROOT, of_target},
 };
-
-/// Logger names of released versions, and the names that these loggers have now. A name includes the loggers below it.
-const RENAMED_LOGGERS: &[(&str, &str)] = &[
-    ("kedge_controller_shell::lookout", "kedge_controller_shell::crash_detector"),
-    ("kedge_log::manager::rivals", "kedge_log::manager::duplicates"),
-    ("kedge_log::manager::together", "kedge_log::manager::bulk"),
-    ("kedge_replica::floor", "kedge_replica::oldest_peer_version"),
-    ("kedge_server::startup::announcements", "kedge_server::migration::announcements"),
-    ("kedge_server::startup::authorizer", "kedge_server::security::authorizer"),
-    ("kedge_server::startup::broker", "kedge_server::roles::broker"),
-    ("kedge_server::startup::controller", "kedge_server::roles::controller"),
-    ("kedge_server::startup::crash_detectors", "kedge_server::roles::crash_detectors"),
-    ("kedge_server::startup::log_dirs", "kedge_server::node::log_dirs"),
-    ("kedge_server::startup::lookouts", "kedge_server::roles::crash_detectors"),
-    ("kedge_server::startup::migration", "kedge_server::migration"),
-    ("kedge_server::startup::new_metadata_log", "kedge_server::quorum::new_metadata_log"),
-    ("kedge_server::startup::raft_quorum", "kedge_server::quorum::raft_quorum"),
-    ("kedge_server::startup::registration", "kedge_server::quorum::registration"),
-    ("kedge_server::startup::renewal", "kedge_server::security::renewal"),
-    ("kedge_server::startup::threads", "kedge_server::node::threads"),
-    ("kedge_server::startup::voters", "kedge_server::quorum::voters"),
-    ("kedge_server::startup::zookeeper::role_orders", "kedge_server::zookeeper_mode::role_commands"),
-    ("kedge_server::startup::zookeeper", "kedge_server::zookeeper_mode"),
-];
 
 /// The loggers whose name is one plain word. A logger without a level logs everything.
 const ONE_WORD_LOGGERS: [&str; 6] = ["hyper", "kafka", "kedge", "openraft", "rustls", "zookeeper"];
@@ -68,11 +46,10 @@ fn with_quiet_raft(filter: &str) -> String {
 }
 
 pub(super) fn parse(filter: &str) -> Result<Levels, LogFilterError> {
-    let mut named = Vec::new();
-    let mut inherited = Vec::new();
+    let mut named = BTreeMap::new();
     for directive in with_quiet_raft(filter).split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
         if let Ok(level) = directive.parse::<LevelFilter>() {
-            named.push((ROOT.to_owned(), LogLevel::from(level)));
+            named.insert(ROOT.to_owned(), LogLevel::from(level));
             continue;
         }
         // A mistyped level would be taken for the only logger to enable, and nothing would be logged.
@@ -80,31 +57,10 @@ pub(super) fn parse(filter: &str) -> Result<Levels, LogFilterError> {
             return Err(LogFilterError::UnknownLevel(directive.to_owned()));
         }
         let level = EnvFilter::try_new(directive)?.max_level_hint().map_or(LogLevel::Trace, LogLevel::from);
-        let module = directive.split_once('=').map_or(directive, |(logger, _)| logger).replace('.', "::");
-        inherited.extend(moved_out_of(&module).map(|new| (new.to_owned(), level)));
-        named.push((present_name(module), level));
+        let logger = directive.split_once('=').map_or(directive, |(logger, _)| logger);
+        named.insert(of_target(logger), level);
     }
-    // Of two levels for one logger the later wins, so a level that is only inherited comes first.
-    let levels = inherited.into_iter().chain(named).map(|(module, level)| (module.replace("::", "."), level));
-    Ok(Levels::new(levels.collect()))
-}
-
-/// The rest of `module` after `parent`, if it is that logger or one below it.
-fn below<'a>(module: &'a str, parent: &str) -> Option<&'a str> {
-    module.strip_prefix(parent).filter(|rest| rest.is_empty() || rest.starts_with("::"))
-}
-
-fn present_name(module: String) -> String {
-    let renamed = RENAMED_LOGGERS.iter().find_map(|(old, new)| Some(format!("{new}{}", below(&module, old)?)));
-    renamed.unwrap_or(module)
-}
-
-/// The present names of the loggers that were below `module` in a released version, and no longer are.
-fn moved_out_of(module: &str) -> impl Iterator<Item = &'static str> {
-    let has_left = move |(old, new): &&(&str, &str)| {
-        below(old, module).is_some_and(|rest| !rest.is_empty()) && below(new, module).is_none()
-    };
-    RENAMED_LOGGERS.iter().filter(has_left).map(|(_, new)| *new)
+    Ok(Levels::new(named))
 }
 
 #[cfg(test)]
@@ -112,7 +68,7 @@ mod tests {
     use tracing::{debug, error, info, warn};
 
     use super::*;
-    use crate::logging::tests::passing;
+    use crate::tests::passing;
 
     /// The messages that pass the filter, of one debug line from each of three loggers.
     fn logged(filter: &str) -> Vec<String> {
@@ -129,22 +85,6 @@ mod tests {
         assert_eq!(logged("info, kedge_net::listener=debug"), ["listener"]);
         assert_eq!(logged("INFO,kafka.authorizer.logger=DEBUG"), ["authorizer"]);
         assert_eq!(logged("kedge"), ["listener", "bulk"]);
-    }
-
-    #[test]
-    fn the_logger_names_of_released_versions_still_work() {
-        assert_eq!(logged("info,kedge_log::manager::together=debug"), ["bulk"]);
-        assert_eq!(logged("debug,kedge_log.manager.together=off"), ["listener", "authorizer"]);
-    }
-
-    #[test]
-    fn a_logger_that_has_moved_follows_the_levels_of_its_former_parents() {
-        let is_on = |filter: &str| parse(filter).unwrap().of("kedge_server.zookeeper_mode.boot") == LogLevel::Debug;
-        assert!(is_on("info,kedge_server.startup=debug"));
-        assert!(is_on("info,kedge_server.startup.zookeeper=debug"));
-        assert!(is_on("info,kedge_server.startup.zookeeper.boot=debug"));
-        assert!(!is_on("info,kedge_server.startup.zookeeper.session=debug"));
-        assert!(!is_on("kedge_server.startup.zookeeper=warn,kedge_server.startup=debug"));
     }
 
     #[test]

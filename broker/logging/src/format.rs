@@ -141,7 +141,7 @@ mod tests {
     use tracing::{error, info, warn};
 
     use super::*;
-    use crate::logging::tests::logged;
+    use crate::tests::logged;
 
     fn lines(format: LogFormat, events: impl FnOnce()) -> String {
         logged(format, "info", |_| events())

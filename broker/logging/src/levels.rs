@@ -27,14 +27,13 @@ pub enum LogLevel {
 
 impl LogLevel {
     /// The levels that a request can set, in the order of Kafka's error message.
-    pub(crate) const SETTABLE: [LogLevel; 6] =
-        [Self::Debug, Self::Error, Self::Fatal, Self::Info, Self::Trace, Self::Warn];
+    pub const SETTABLE: [LogLevel; 6] = [Self::Debug, Self::Error, Self::Fatal, Self::Info, Self::Trace, Self::Warn];
 
-    pub(crate) fn from_name(name: &str) -> Option<LogLevel> {
+    pub fn from_name(name: &str) -> Option<LogLevel> {
         Self::SETTABLE.into_iter().find(|level| level.name() == name)
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Off => "OFF",
             Self::Fatal => "FATAL",
@@ -66,7 +65,7 @@ impl From<LevelFilter> for LogLevel {
 
 /// The levels that have been set, at startup or later.
 #[derive(Debug)]
-pub(crate) struct Levels {
+pub struct Levels {
     by_logger: BTreeMap<String, LogLevel>,
     /// The authorizer's level while it has none of its own.
     audit_level: LogLevel,
@@ -83,7 +82,7 @@ impl Levels {
     }
 
     /// Sets a logger's own level, or removes it.
-    pub(crate) fn set(&mut self, logger: &str, level: Option<LogLevel>) {
+    pub fn set(&mut self, logger: &str, level: Option<LogLevel>) {
         match level {
             Some(level) => self.by_logger.insert(logger.to_owned(), level),
             None => self.by_logger.remove(logger),

@@ -27,7 +27,7 @@ use kedge_net::clock::SharedClock;
 use tracing::{Subscriber, error, subscriber::SetGlobalDefaultError};
 use tracing_subscriber::layer::SubscriberExt as _;
 
-pub(crate) use self::names::{AUTHORIZER, ROOT};
+pub use self::names::{AUTHORIZER, ROOT};
 pub use self::{filter::LogFilterError, format::LogFormat, levels::LogLevel, output::LogFiles};
 use self::{
     levels::Levels,
@@ -36,7 +36,7 @@ use self::{
 };
 
 /// The levels belong to the process, so the broker and the controller of a combined node share them, as in Kafka.
-pub(crate) static LOGGERS: LazyLock<Loggers> =
+pub static LOGGERS: LazyLock<Loggers> =
     LazyLock::new(|| Loggers::new(Levels::new([(ROOT.to_owned(), LogLevel::Info)].into())));
 static OUTPUT: OnceLock<Arc<Output>> = OnceLock::new();
 

@@ -17,7 +17,7 @@ use super::{
 };
 
 #[derive(Clone, Debug)]
-pub(crate) struct Loggers(Arc<Shared>);
+pub struct Loggers(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -38,7 +38,7 @@ impl Loggers {
     }
 
     /// Every logger, with the level that is in effect for it.
-    pub(crate) fn list(&self) -> BTreeMap<String, LogLevel> {
+    pub fn list(&self) -> BTreeMap<String, LogLevel> {
         let mut known: Vec<String> = self.0.used_targets.lock().iter().copied().map(names::of_target).collect();
         known.extend(names::predefined().map(str::to_owned));
         let levels = self.0.levels.read();
@@ -46,7 +46,7 @@ impl Loggers {
         all.chain(levels.loggers()).map(|name| (name.to_owned(), levels.of(name))).collect()
     }
 
-    pub(crate) fn change(&self, change: impl FnOnce(&mut Levels)) {
+    pub fn change(&self, change: impl FnOnce(&mut Levels)) {
         let _changing = self.0.changing.lock();
         change(&mut self.0.levels.write());
         tracing::callsite::rebuild_interest_cache();

@@ -4,12 +4,13 @@
 
 use tracing::Metadata;
 
-pub(crate) const ROOT: &str = "root";
-pub(crate) const AUTHORIZER: &str = "kafka.authorizer.logger";
+pub const ROOT: &str = "root";
+pub const AUTHORIZER: &str = "kafka.authorizer.logger";
 pub(super) const REQUESTS: &str = "kafka.request.logger";
 pub(super) const STATE_CHANGES: &str = "state.change.logger";
 pub(super) const CONTROLLER: &str = "kafka.controller";
 pub(super) const CLEANER: &str = "kafka.log.LogCleaner";
+const SERVER: &[&str] = &["kafka.server.KafkaServer", "kafka.server.BrokerServer"];
 
 /// The libraries whose log statements have been checked for secrets and records. `Cargo.toml` pins their versions, and a new version
 /// needs a new check. `zookeeper_async` must not be added: it logs the password of its session at INFO.
@@ -17,6 +18,12 @@ const AUDITED_LIBRARIES: [&str; 2] = ["openraft", "zookeeper_client"];
 
 /// Modules, each with the loggers of Kafka that cover the same subject. The longest module that contains a logger applies.
 const KAFKA_NAMES: &[(&str, &[&str])] = &[
+    ("kedge_api", &["kafka.server.KafkaApis"]),
+    ("kedge_cluster", SERVER),
+    ("kedge_cluster.lifecycle", &["kafka.server.BrokerLifecycleManager"]),
+    ("kedge_cluster.metadata_source", &["kafka.server.metadata"]),
+    ("kedge_cluster.metadata_source.rpc", &[STATE_CHANGES]),
+    ("kedge_cluster.zookeeper_apis", &["kafka.server.KafkaApis"]),
     ("kedge_controller_shell", &["kafka.controller.KafkaController", "org.apache.kafka.controller.QuorumController"]),
     ("kedge_controller_shell.push", &[STATE_CHANGES]),
     ("kedge_controller_shell.runtime.state_changes", &[STATE_CHANGES]),
@@ -26,12 +33,17 @@ const KAFKA_NAMES: &[(&str, &[&str])] = &[
     ("kedge_log", &["kafka.log.UnifiedLog", "org.apache.kafka.storage"]),
     ("kedge_log.cleaner", &[CLEANER]),
     ("kedge_log.manager", &["kafka.log.LogManager"]),
+    ("kedge_logging", SERVER),
     ("kedge_migration", &["org.apache.kafka.metadata.migration"]),
     (
         "kedge_net",
         &["kafka.network.SocketServer", "kafka.network.Processor", "org.apache.kafka.common.network.Selector"],
     ),
     ("kedge_net.quotas", &["kafka.server.ClientQuotaManager"]),
+    ("kedge_node", SERVER),
+    ("kedge_node.migration", &["org.apache.kafka.metadata.migration"]),
+    ("kedge_node.quorum", &["kafka.server.ControllerServer"]),
+    ("kedge_node.roles.controller", &["kafka.server.ControllerServer"]),
     ("kedge_raft", &["kafka.raft", "org.apache.kafka.raft.KafkaRaftClient"]),
     ("kedge_replica", &["kafka.server.ReplicaManager"]),
     ("kedge_replica.cleaner", &[CLEANER]),
@@ -41,14 +53,7 @@ const KAFKA_NAMES: &[(&str, &[&str])] = &[
     ("kedge_replica.partition.role_changes", &[STATE_CHANGES]),
     ("kedge_replica.roles", &[STATE_CHANGES]),
     ("kedge_security", &["org.apache.kafka.common.security"]),
-    ("kedge_server", &["kafka.server.KafkaServer", "kafka.server.BrokerServer"]),
-    ("kedge_server.api", &["kafka.server.KafkaApis"]),
-    ("kedge_server.lifecycle", &["kafka.server.BrokerLifecycleManager"]),
-    ("kedge_server.metadata_source", &["kafka.server.metadata"]),
-    ("kedge_server.metadata_source.rpc", &[STATE_CHANGES]),
-    ("kedge_server.migration", &["org.apache.kafka.metadata.migration"]),
-    ("kedge_server.quorum", &["kafka.server.ControllerServer"]),
-    ("kedge_server.roles.controller", &["kafka.server.ControllerServer"]),
+    ("kedge_server", SERVER),
     ("kedge_zookeeper", &["kafka.zk.KafkaZkClient", "kafka.zookeeper.ZooKeeperClient"]),
     ("zookeeper_client", &["org.apache.zookeeper"]),
 ];

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use kedge_log::ManualClock;
+use kedge_clock::ManualClock;
 use tracing::{debug, info, level_filters::LevelFilter, trace, warn};
 
 use super::{names::REQUESTS, *};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-pub use kedge_log::{Clock, SystemClock};
+pub use kedge_clock::{Clock, SystemClock};
 
 /// A clock shared by every part of a node.
 pub type SharedClock = Arc<dyn Clock>;

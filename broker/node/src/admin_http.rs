@@ -17,7 +17,7 @@ use tracing::{info, warn};
 
 /// What is served.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Page {
+pub enum Page {
     Metrics,
     Health,
     /// What may take a node's place before the next one is stopped.
@@ -31,7 +31,7 @@ pub(crate) enum Page {
 }
 
 /// Every path.
-pub(crate) const ROUTES: [(&str, Page); 7] = [
+pub const ROUTES: [(&str, Page); 7] = [
     ("/metrics", Page::Metrics),
     ("/healthz", Page::Health),
     ("/readyz", Page::Serving),

@@ -3,6 +3,8 @@
 use std::{fs::File, future::Future, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use kedge_api::{descriptors::Descriptors, services::Broker, settings};
+use kedge_cluster::{lifecycle::BrokerState, metadata_source::SourceFault};
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
 use kedge_net::connection::FrameBudget;
@@ -14,9 +16,6 @@ use tokio::{
 use tracing::{error, info, warn};
 
 use crate::{
-    descriptors::Descriptors,
-    lifecycle::BrokerState,
-    metadata_source::SourceFault,
     monitoring::{admin, canary},
     node::{
         Common, ControllerThreads, Ending, Environment,
@@ -32,8 +31,6 @@ use crate::{
         controller::{self, CurrentController, RunningController, VoterIdentity},
     },
     security::{self, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
-    services::Broker,
-    settings,
     startup_error::StartupError,
     zookeeper_mode::{self, ZooKeeperParts},
 };

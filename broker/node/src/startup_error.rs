@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use kedge_cluster::{lifecycle::LifecycleError, metadata_source::SourceFault};
 use kedge_config::ConfigError;
 use kedge_log::LogError;
 
-use crate::{bootstrap::BootstrapError, lifecycle::LifecycleError, metadata_source::SourceFault};
+use crate::bootstrap::BootstrapError;
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]

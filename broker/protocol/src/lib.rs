@@ -14,6 +14,7 @@ pub mod error;
 pub mod generated;
 pub mod group_records;
 pub mod header;
+pub mod internal_topics;
 pub mod json;
 pub mod metadata_records;
 pub mod monotonic;

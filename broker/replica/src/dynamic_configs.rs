@@ -4,10 +4,8 @@
 use std::collections::BTreeSet;
 
 use kedge_config::{Effect, effect, key_spec};
-use kedge_controller::{
-    config_schema::{self, ConfigKey, TOPIC_CONFIGS, is_of_store},
-    configs,
-};
+use kedge_config_schema::{self as config_schema, ConfigKey, TOPIC_CONFIGS, is_of_store};
+use kedge_controller::configs;
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
     BrokerId, Image,

@@ -7,6 +7,13 @@ use std::{
     time::Duration,
 };
 
+use kedge_api::{handlers::broker_apis, services::Broker, settings};
+use kedge_cluster::{
+    controller_link::kraft::KRaftLink,
+    lifecycle::{BrokerState, Lifecycle},
+    membership::SharedMembership,
+    metadata_publisher::Publisher,
+};
 use kedge_config::KafkaConfig;
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogError, LogManager, MetaProperties, OsFileSystem};
@@ -17,15 +24,6 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{Registration, membership::Membership};
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
-use kedge_server::{
-    api::broker_apis,
-    controller_link::kraft::KRaftLink,
-    lifecycle::{BrokerState, Lifecycle},
-    membership::SharedMembership,
-    metadata_publisher::Publisher,
-    services::Broker,
-    settings,
-};
 use tokio::sync::watch;
 
 use crate::{

@@ -1,4 +1,4 @@
-//! A whole cluster as `kedge_server::startup` puts it together: three ZooKeeper-mode brokers, and three controllers with the real Raft
+//! A whole cluster as `kedge_node::startup` puts it together: three ZooKeeper-mode brokers, and three controllers with the real Raft
 //! log and the real migration. Only the network, the clock, ZooKeeper and the second reader are models.
 //!
 //! Every run migrates to `dual` and then follows a [`Scenario`]. The quorum and the pushes have Kafka's default

@@ -1,7 +1,7 @@
 //! A simulator for the data path. It runs three brokers, two controllers and their clients on one thread with a
 //! simulated clock, and injects faults that are chosen from a seed.
 //!
-//! The production code under test is the request handlers of `kedge-server`, request dispatch, connections, replicas,
+//! The production code under test is the request handlers of `kedge-api`, request dispatch, connections, replicas,
 //! coordinators, controllers, and `kedge-log` on real files. The network
 //! ([`MemoryNetwork`](kedge_net::connector::memory::MemoryNetwork)), the controllers' metadata store (`MemoryCluster`)
 //! and the clients are models.

@@ -12,6 +12,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use kedge_cluster::metadata_source::{MetadataSource, SourceEvent};
 use kedge_config::KafkaConfig;
 use kedge_controller::{Random, Settings};
 use kedge_controller_shell::{
@@ -31,7 +32,6 @@ use kedge_metadata_store::{
 };
 use kedge_protocol::ErrorCode;
 use kedge_replica::SourceStamp;
-use kedge_server::metadata_source::{MetadataSource, SourceEvent};
 use tokio::sync::watch;
 
 use crate::{

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use kedge_api::settings;
 use kedge_config::{KafkaConfig, Properties};
 use kedge_controller::Random;
 use kedge_log::{
@@ -27,7 +28,6 @@ use kedge_net::{
     listener::{self, ListenerShared, RunningListener},
 };
 use kedge_protocol::{Uuid, split_mix::mix};
-use kedge_server::settings;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 

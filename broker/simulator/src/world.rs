@@ -16,12 +16,12 @@ use std::{
     time::Duration,
 };
 
+use kedge_api::services::Broker;
 use kedge_controller::Random;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::with_bug;
 use kedge_protocol::batch::BatchIter;
-use kedge_server::services::Broker;
 use tracing::{
     Dispatch,
     subscriber::{DefaultGuard, NoSubscriber},

@@ -1,4 +1,4 @@
-//! ZooKeeper mode: the model of an ensemble, and brokers that `kedge_server::startup` itself puts together on it. One of them is the
+//! ZooKeeper mode: the model of an ensemble, and brokers that `kedge_node::startup` itself puts together on it. One of them is the
 //! controller and sends the others its requests over the network.
 //!
 //! A broker reaches the ensemble unless it is cut off from the addresses at which the controllers of a quorum would be.
@@ -17,12 +17,12 @@ use std::{
 
 use kedge_controller::Random;
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_raft::WriteThread;
-use kedge_rehearsal::ModelReader;
-use kedge_server::{
+use kedge_node::{
     node::{ControllerThreads, Ending, Environment},
     startup,
 };
+use kedge_raft::WriteThread;
+use kedge_rehearsal::ModelReader;
 use kedge_zookeeper::{
     model_client::ModelCluster,
     tree::{read_controller, read_image},

@@ -3,11 +3,12 @@
 //!
 //! Topic keys are complete: an unknown one is refused, as by Kafka. Broker keys are those that Kafka lets change at run time, but for
 //! JAAS text and listeners. A broker config that Kafka does not define is a plugin's: its name and value are stored as they are.
+//!
+//! [`log_config`] has the values that a log obeys, and [`kafka_definitions`] the keys of a broker's properties file. This crate is pure.
+//! The controller, the log and the properties file share it, so that none of them depends on another.
 
-use kedge_metadata_state::ErrorCode;
-
-use crate::kafka_definitions;
-use crate::{ApiError, ApiResult};
+pub mod kafka_definitions;
+pub mod log_config;
 
 /// A config value's type (Kafka's `ConfigDef.Type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -329,9 +330,9 @@ fn of_listener(name: &str) -> Option<&str> {
 }
 
 /// Checks one topic config.
-pub fn validate_topic_config(name: &str, value: &str) -> ApiResult<()> {
+pub fn validate_topic_config(name: &str, value: &str) -> Result<(), String> {
     let key = topic_config(name).ok_or_else(|| format!("Unknown topic config name: {name}"));
-    key.and_then(|key| validate(name, key, value)).map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))
+    key.and_then(|key| validate(name, key, value))
 }
 
 /// Whether a broker can run with this `log.retention.ms`. A topic may have a retention of 0, but no broker starts with it.
@@ -340,7 +341,7 @@ pub fn is_valid_broker_retention(retention_ms: i64) -> bool {
 }
 
 /// Checks one dynamic broker config, of one broker or of all.
-pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -> Result<(), String> {
+pub fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -> Result<(), String> {
     if STORE_CONFIGS.contains(&name) {
         return Err(format!("{name} needs a listener prefix to be set at run time: listener.name.NAME.{name}"));
     }
@@ -377,7 +378,7 @@ pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -
 }
 
 /// Checks a step of one of [`THREAD_COUNTS`], where both ends are known. The words are Apache's.
-pub(crate) fn validate_thread_count(name: &str, before: Option<String>, after: Option<String>) -> Result<(), String> {
+pub fn validate_thread_count(name: &str, before: Option<String>, after: Option<String>) -> Result<(), String> {
     let number = |value: Option<String>| value?.trim().parse::<i64>().ok();
     let (Some(before), Some(after)) = (number(before), number(after)) else { return Ok(()) };
     let bound = if after < before / 2 {
@@ -392,7 +393,7 @@ pub(crate) fn validate_thread_count(name: &str, before: Option<String>, after: O
 }
 
 /// Checks what depends on two topic configs; `value` gives the override of a key, if there is one.
-pub(crate) fn validate_topic_configs_together<'a>(value: &dyn Fn(&str) -> Option<&'a str>) -> Result<(), String> {
+pub fn validate_topic_configs_together<'a>(value: &dyn Fn(&str) -> Option<&'a str>) -> Result<(), String> {
     let number = |name: &str| {
         let default = topic_config(name).map_or("0", |key| key.default);
         value(name).unwrap_or(default).trim().parse::<i64>().unwrap_or(0)
@@ -405,7 +406,7 @@ pub(crate) fn validate_topic_configs_together<'a>(value: &dyn Fn(&str) -> Option
 }
 
 /// A list's parts, trimmed; an empty text is an empty list.
-pub(crate) fn list_parts(value: &str) -> impl Iterator<Item = &str> {
+pub fn list_parts(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim).filter(|part| !part.is_empty())
 }
 

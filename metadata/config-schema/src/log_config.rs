@@ -1,19 +1,22 @@
 //! The configs of a topic that a log obeys, under the names of Kafka's `TopicConfig`.
 
 use std::str::FromStr;
-use std::sync::Arc;
 
 use kedge_protocol::batch::{Compression, TimestampType};
 
-use crate::error::{LogError, Result};
-
-/// What a log knows about its topic's configs.
-pub(crate) enum TopicConfig {
-    /// Metadata has not provided them. The broker's defaults are no substitute: they may delete records that the topic keeps.
-    Unknown,
-    /// The topic's overrides, if it has any, applied to the broker's defaults.
-    Known(Arc<LogConfig>),
+/// A config value of the wrong form.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid value {value:?} for {key}: {what}")]
+pub struct InvalidValue {
+    /// The config key.
+    pub key: String,
+    /// The value.
+    pub value: String,
+    /// What would be right.
+    pub what: &'static str,
 }
+
+type Result<T> = std::result::Result<T, InvalidValue>;
 
 /// Topic configs with their defaults; a broker overrides the defaults with its `log.*` keys before topics override them.
 #[derive(Debug, Clone, PartialEq)]
@@ -93,7 +96,7 @@ impl Default for LogConfig {
 impl LogConfig {
     /// The longest time between the first record of a segment and its last: records that must be cleaned in time may not stay in the
     /// active segment for longer.
-    pub(crate) fn roll_ms(&self) -> i64 {
+    pub fn roll_ms(&self) -> i64 {
         if self.cleanup_compact { self.segment_ms.min(self.max_compaction_lag_ms) } else { self.segment_ms }
     }
 
@@ -149,8 +152,8 @@ impl ConfigValue<'_> {
         self.value.to_ascii_lowercase().parse().map_err(|_| self.invalid("expected true or false"))
     }
 
-    fn invalid(&self, what: &'static str) -> LogError {
-        LogError::InvalidConfig { key: self.key.to_owned(), value: self.value.to_owned(), what }
+    fn invalid(&self, what: &'static str) -> InvalidValue {
+        InvalidValue { key: self.key.to_owned(), value: self.value.to_owned(), what }
     }
 
     fn at_least<T: FromStr + PartialOrd>(&self, bound: T) -> Result<T> {

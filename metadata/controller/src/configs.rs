@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_config_schema::{
+    self as config_schema, ConfigKey, ConfigType, TOPIC_CONFIGS, broker_config, list_parts, topic_config,
+};
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
     image::{ConfigResource, ConfigResourceType, is_true},
@@ -11,7 +14,6 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject,
-    config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS, broker_config, list_parts, topic_config},
     group_configs::{self, GROUP_CONFIGS},
     limits, tiered_storage, topic_name, zookeeper_limits,
 };
@@ -315,7 +317,7 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         return Err(invalid(why));
     }
     if is_topic {
-        config_schema::validate_topic_config(&change.name, &value)?;
+        config_schema::validate_topic_config(&change.name, &value).map_err(invalid)?;
     } else if resource.resource_type == ConfigResourceType::Group {
         if !GROUP_CONFIGS.contains(&change.name.as_str()) {
             return Err(invalid(format!("Unknown group config name: {}", change.name)));

@@ -2,14 +2,13 @@
 //!
 //! Only Apache Kafka brokers can serve such a topic. The controller's whole part in tiered storage is to validate these configs.
 
+use kedge_config_schema::list_parts;
 use kedge_metadata_state::{
     Authority, Image,
     apache_4::is_apache_kafka,
     image::{ConfigMap, ConfigResourceType},
     undo,
 };
-
-use crate::config_schema::list_parts;
 
 const ENABLE: &str = "remote.storage.enable";
 const COPY_DISABLE: &str = "remote.log.copy.disable";

@@ -5,6 +5,7 @@ use std::{
     ops::Bound::{Included, Unbounded},
 };
 
+use kedge_config_schema as config_schema;
 use kedge_metadata_state::{
     BrokerId, ErrorCode, Image, PartitionId, TopicId, apache_4,
     image::{ConfigResource, ConfigResourceType},
@@ -15,7 +16,6 @@ use kedge_metadata_state::{
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Subject,
     assignment::{StoppedBrokers, new_partition, placed, validate_manual},
-    config_schema,
     configs::{EffectiveConfig, effective_topic_configs},
     limits, random, topic_name, zookeeper_limits,
 };
@@ -186,7 +186,7 @@ fn validate_configs(image: &Image, topic: &CreatableTopic) -> ApiResult<BTreeMap
     let mut configs = BTreeMap::new();
     for (key, value) in &topic.configs {
         let value = value.as_ref().ok_or_else(|| invalid(format!("{key} has no value")))?;
-        config_schema::validate_topic_config(key, value)?;
+        config_schema::validate_topic_config(key, value).map_err(invalid)?;
         apache_4::check_config(image, key, value).map_err(|why| invalid(why.to_string()))?;
         if configs.insert(key.clone(), value.clone()).is_some() {
             return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("config {key} is named twice")));

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use kedge_config_schema as config_schema;
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, PartitionId, TopicId,
     acl::{Operation, Permission},
@@ -19,7 +20,7 @@ use kedge_metadata_state::{
 };
 
 use crate::{
-    ApiError, ApiResult, acls, config_schema,
+    ApiError, ApiResult, acls,
     limits::{ZNODE_CONTENT_BYTES_MAX, ZNODE_NAME_BYTES_MAX},
 };
 

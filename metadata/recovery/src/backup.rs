@@ -8,39 +8,38 @@
 //! ```
 
 use bytes::Bytes;
+use kedge_metadata_state::Fingerprint;
 use kedge_metadata_state::{BrokerId, Image, MetadataLogId, PartitionId, Record, SidecarRecord, TimestampMs, TopicId};
 use kedge_raft::{CodecError, initial_log, recovery::StoredMetadata};
 use serde::{Deserialize, Serialize};
-
-use crate::metadata_source::Fingerprint;
 
 const NAME: &str = "kedge-metadata-backup ";
 const FORMAT: &str = "1";
 
 /// What a controller or a broker knows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Backup {
-    pub(crate) cluster_id: String,
-    pub(crate) node_id: BrokerId,
-    pub(crate) created_ms: TimestampMs,
-    pub(crate) metadata: Option<Metadata>,
-    pub(crate) broker: Option<BrokerState>,
+pub struct Backup {
+    pub cluster_id: String,
+    pub node_id: BrokerId,
+    pub created_ms: TimestampMs,
+    pub metadata: Option<Metadata>,
+    pub broker: Option<BrokerState>,
     /// The node was running, and its quorum had a leader.
-    pub(crate) has_leader: bool,
+    pub has_leader: bool,
 }
 
 /// The metadata at one offset. A recovery compares many of these, and decodes few.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Metadata {
-    pub(crate) log_id: Option<MetadataLogId>,
-    pub(crate) end_offset: i64,
-    pub(crate) leader_epoch: i32,
+pub struct Metadata {
+    pub log_id: Option<MetadataLogId>,
+    pub end_offset: i64,
+    pub leader_epoch: i32,
     /// See [`StoredMetadata::leader_epochs`].
-    pub(crate) leader_epochs: Vec<(i32, i64)>,
-    pub(crate) is_dynamic: bool,
-    pub(crate) topics_count: usize,
-    pub(crate) fingerprint: Fingerprint,
-    pub(crate) sidecar: Vec<SidecarRecord>,
+    pub leader_epochs: Vec<(i32, i64)>,
+    pub is_dynamic: bool,
+    pub topics_count: usize,
+    pub fingerprint: Fingerprint,
+    pub sidecar: Vec<SidecarRecord>,
     snapshot_size_bytes: usize,
     #[serde(skip)]
     snapshot: Bytes,
@@ -48,38 +47,38 @@ pub(crate) struct Metadata {
 
 /// What a broker has besides its metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct BrokerState {
-    pub(crate) is_running: bool,
+pub struct BrokerState {
+    pub is_running: bool,
     /// It takes its metadata from a ZooKeeper controller.
-    pub(crate) is_on_zookeeper: bool,
+    pub is_on_zookeeper: bool,
     /// The listener on which it was asked.
-    pub(crate) listener_name: Option<String>,
-    pub(crate) replicas: Vec<Replica>,
+    pub listener_name: Option<String>,
+    pub replicas: Vec<Replica>,
 }
 
 /// A partition's log on one broker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Replica {
-    pub(crate) topic: String,
+pub struct Replica {
+    pub topic: String,
     /// As Kafka prints it.
-    pub(crate) topic_id: Option<String>,
-    pub(crate) partition: PartitionId,
+    pub topic_id: Option<String>,
+    pub partition: PartitionId,
     /// The latest leader epoch, or -1.
-    pub(crate) last_epoch: i32,
-    pub(crate) end_offset: i64,
+    pub last_epoch: i32,
+    pub end_offset: i64,
     /// Its topic may have been created after the broker's metadata was stored.
-    pub(crate) may_be_new: bool,
+    pub may_be_new: bool,
 }
 
 impl Replica {
-    pub(crate) fn topic_id(&self) -> Option<TopicId> {
+    pub fn topic_id(&self) -> Option<TopicId> {
         self.topic_id.as_ref()?.parse().ok()
     }
 }
 
 /// Why bytes are no usable backup.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum BackupError {
+pub enum BackupError {
     #[error("this is not a metadata backup. If it is compressed, unpack it first")]
     NoBackup,
     #[error("the backup has a format that this version of Kedge does not know")]
@@ -93,7 +92,7 @@ fn damaged(problem: impl ToString) -> BackupError {
 }
 
 impl Metadata {
-    pub(crate) fn new(stored: &StoredMetadata) -> Result<Metadata, CodecError> {
+    pub fn new(stored: &StoredMetadata) -> Result<Metadata, CodecError> {
         let snapshot = initial_log::encode(&stored.image, stored.end.leader_epoch, 0)?;
         Ok(Metadata {
             log_id: stored.image.features.metadata_log_id.clone(),
@@ -109,32 +108,32 @@ impl Metadata {
         })
     }
 
-    pub(crate) fn image(&self) -> Result<Image, BackupError> {
+    pub fn image(&self) -> Result<Image, BackupError> {
         let sidecar = self.sidecar.iter().cloned().map(Record::Sidecar);
         initial_log::decode(&self.snapshot).map_err(damaged)?.with_records(sidecar).map_err(damaged)
     }
 
     /// Orders the states of a log and its successors, as an election does.
-    pub(crate) fn position(&self) -> (i32, i64) {
+    pub fn position(&self) -> (i32, i64) {
         (self.leader_epoch, self.end_offset)
     }
 
     /// See [`MetadataLogId::origin`].
-    pub(crate) fn origin(&self) -> Option<&str> {
+    pub fn origin(&self) -> Option<&str> {
         self.log_id.as_ref().map(MetadataLogId::origin)
     }
 
     /// Whether it can come from the log with this origin. A log without an ID can be any.
-    pub(crate) fn may_have_origin(&self, origin: Option<&str>) -> bool {
+    pub fn may_have_origin(&self, origin: Option<&str>) -> bool {
         self.origin().zip(origin).is_none_or(|(own, other)| own == other)
     }
 
-    pub(crate) fn is_just_recovered(&self) -> bool {
+    pub fn is_just_recovered(&self) -> bool {
         self.log_id.as_ref().is_some_and(|id| id.is_just_recovered(self.end_offset))
     }
 
     /// False if this is known to lack records of `earlier`.
-    pub(crate) fn may_include(&self, earlier: &Metadata) -> bool {
+    pub fn may_include(&self, earlier: &Metadata) -> bool {
         let recovery = self.log_id.as_ref().filter(|_| self.log_id != earlier.log_id).and_then(MetadataLogId::recovery);
         let shared_end = recovery.map_or(self.end_offset, |recovery| recovery.recovered_offset);
         let epoch_there = self.leader_epochs.iter().rfind(|(_, start_offset)| *start_offset < earlier.end_offset);
@@ -144,7 +143,7 @@ impl Metadata {
     }
 }
 
-pub(crate) fn encode(backups: &[Backup]) -> Vec<u8> {
+pub fn encode(backups: &[Backup]) -> Vec<u8> {
     let mut body = serde_json::to_vec(backups).expect("a backup has string keys only");
     body.push(b'\n');
     for metadata in backups.iter().filter_map(|backup| backup.metadata.as_ref()) {
@@ -158,11 +157,11 @@ fn checksum(body: &[u8]) -> String {
 }
 
 /// Checks the first bytes of a file, which may be anything and of any size.
-pub(crate) fn check_start(bytes: &[u8]) -> Result<(), BackupError> {
+pub fn check_start(bytes: &[u8]) -> Result<(), BackupError> {
     if bytes.starts_with(NAME.as_bytes()) { Ok(()) } else { Err(BackupError::NoBackup) }
 }
 
-pub(crate) fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
+pub fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
     check_start(&bytes)?;
     match &take_line(&mut bytes)?[NAME.len()..] {
         [.., b'\r'] => return Err(damaged("its line endings were converted; copy it as a binary file")),

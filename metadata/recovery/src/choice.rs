@@ -10,7 +10,6 @@ use kedge_metadata_state::{
     image::{TopicImage, ZkMigrationState},
     sidecar::MigrationFacts,
 };
-use kedge_migration::reconcile::assigned_brokers;
 
 use super::backup::{Backup, BackupError, BrokerState, Metadata};
 
@@ -19,20 +18,20 @@ const BROKER_FILE_AGE_MS_MAX: i64 = 3_600_000;
 
 /// How a backup was obtained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub enum Place {
     File,
     ThisNode,
     RunningNode,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Source {
+pub struct Source {
     /// For messages.
-    pub(crate) name: String,
-    pub(crate) place: Place,
+    pub name: String,
+    pub place: Place,
     /// False for the file of a running broker that does not answer. It may be waiting for the quorum, or have crashed since.
-    pub(crate) is_current: bool,
-    pub(crate) backup: Backup,
+    pub is_current: bool,
+    pub backup: Backup,
 }
 
 impl Source {
@@ -47,7 +46,7 @@ impl Source {
 
 /// Why a recovery is refused.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error("{name} belongs to cluster {found}, but this controller belongs to cluster {expected}")]
     OtherCluster { name: String, found: String, expected: String },
     #[error(
@@ -98,33 +97,33 @@ pub(crate) enum Refusal {
 
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Request {
-    pub(crate) cluster_id: String,
-    pub(crate) without_brokers: BTreeSet<BrokerId>,
-    pub(crate) keeps_retention: bool,
+pub struct Request {
+    pub cluster_id: String,
+    pub without_brokers: BTreeSet<BrokerId>,
+    pub keeps_retention: bool,
     /// The `zookeeper.connect` of the controller.
-    pub(crate) zookeeper_connect: Option<String>,
-    pub(crate) now_ms: TimestampMs,
+    pub zookeeper_connect: Option<String>,
+    pub now_ms: TimestampMs,
 }
 
 /// What a recovery starts from.
 #[derive(Debug)]
-pub(crate) struct Choice<'a> {
-    pub(crate) source: &'a Source,
-    pub(crate) metadata: &'a Metadata,
-    pub(crate) image: Image,
+pub struct Choice<'a> {
+    pub source: &'a Source,
+    pub metadata: &'a Metadata,
+    pub image: Image,
     /// These are newer, but lack something that the brokers have.
-    pub(crate) passed_over: Vec<&'a Source>,
+    pub passed_over: Vec<&'a Source>,
     /// From the newest source that has them. A broker has none.
-    pub(crate) migration: Option<&'a MigrationFacts>,
+    pub migration: Option<&'a MigrationFacts>,
     /// The brokers that were heard from.
-    pub(crate) brokers: BTreeMap<BrokerId, &'a BrokerState>,
+    pub brokers: BTreeMap<BrokerId, &'a BrokerState>,
     /// The brokers' own copies show that they have not had newer metadata for long.
-    pub(crate) is_confirmed: bool,
+    pub is_confirmed: bool,
 }
 
 /// Chooses the newest metadata. [`Choice::check_brokers`] has to follow.
-pub(crate) fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>, Refusal> {
+pub fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>, Refusal> {
     if let Some(other) = sources.iter().find(|source| source.backup.cluster_id != request.cluster_id) {
         return Err(Refusal::OtherCluster {
             name: other.name.clone(),
@@ -253,8 +252,8 @@ fn check_running_nodes(copies: &[(&Source, &Metadata)], request: &Request) -> Re
 
 impl Choice<'_> {
     /// The brokers that may know more, and have neither been heard from nor left out by the operator.
-    pub(crate) fn missing_brokers(&self, request: &Request) -> Vec<BrokerId> {
-        let mut needed = assigned_brokers(&self.image);
+    pub fn missing_brokers(&self, request: &Request) -> Vec<BrokerId> {
+        let mut needed = self.image.topics.assigned_brokers();
         needed.extend(self.image.cluster.brokers.values().filter(|it| !it.fenced).map(|it| it.broker_id));
         needed
             .into_iter()
@@ -262,12 +261,12 @@ impl Choice<'_> {
             .collect()
     }
 
-    pub(crate) fn is_authoritative(&self) -> bool {
+    pub fn is_authoritative(&self) -> bool {
         self.image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
 
     /// Fails unless every broker is accounted for, and agrees on whether ZooKeeper has the metadata.
-    pub(crate) fn check_brokers(&self, request: &Request) -> Result<(), Refusal> {
+    pub fn check_brokers(&self, request: &Request) -> Result<(), Refusal> {
         let missing = self.missing_brokers(request);
         if !missing.is_empty() {
             return Err(Refusal::MissingBrokers(missing));

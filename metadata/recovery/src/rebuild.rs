@@ -7,7 +7,6 @@ mod partitions;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kedge_coordinator::internal_topics::is_internal;
 use kedge_metadata_state::{
     Image, MetadataLogId, Record, Recovery, Uuid,
     image::{ConfigResourceType, ZkMigrationState},
@@ -17,8 +16,9 @@ use kedge_metadata_state::{
     undo,
 };
 use kedge_metadata_store::OffsetAndEpoch;
+use kedge_protocol::internal_topics::is_internal;
 
-pub(crate) use self::partitions::Findings;
+pub use self::partitions::Findings;
 use super::choice::{Choice, Refusal, Request};
 
 /// Voters without a majority raise the epoch about once a second.
@@ -27,7 +27,7 @@ const MS_PER_QUORUM_EPOCH: i64 = 10_000;
 const OFFSETS_SKIPPED: i64 = 1_000_000;
 const UNLIMITED: &str = "9223372036854775807";
 /// With these topic configs, neither retention nor compaction removes a record.
-pub(crate) const KEEP_ALL_RECORDS: [(&str, &str); 4] = [
+pub const KEEP_ALL_RECORDS: [(&str, &str); 4] = [
     ("retention.ms", "-1"),
     ("retention.bytes", "-1"),
     ("min.compaction.lag.ms", UNLIMITED),
@@ -35,17 +35,17 @@ pub(crate) const KEEP_ALL_RECORDS: [(&str, &str); 4] = [
 ];
 
 #[derive(Debug)]
-pub(crate) struct Rebuilt {
-    pub(crate) image: Image,
+pub struct Rebuilt {
+    pub image: Image,
     /// Where the recovered log begins.
-    pub(crate) start: OffsetAndEpoch,
-    pub(crate) findings: Findings,
+    pub start: OffsetAndEpoch,
+    pub findings: Findings,
     /// The topics that have been given [`KEEP_ALL_RECORDS`].
-    pub(crate) topics_without_retention: BTreeSet<String>,
+    pub topics_without_retention: BTreeSet<String>,
 }
 
 /// `random` becomes part of the log's ID.
-pub(crate) fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<Rebuilt, Refusal> {
+pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<Rebuilt, Refusal> {
     choice.check_brokers(request)?;
     let metadata = choice.metadata;
     // The time keeps these numbers rising even if the same backup is used twice.

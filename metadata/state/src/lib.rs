@@ -23,6 +23,7 @@ pub mod apache_4;
 pub mod delta;
 pub mod dialect;
 pub mod diff;
+mod fingerprint;
 pub mod history;
 pub mod hosts;
 pub mod image;
@@ -38,6 +39,7 @@ pub mod voters;
 
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};
+pub use fingerprint::Fingerprint;
 pub use image::Image;
 pub use metadata_log_id::{MetadataLogId, Recovery};
 pub use metadata_version::MetadataVersion;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use kedge_config::kraft::ZooKeeperBroker;
-use kedge_controller::config_schema::{topic_config, validate_topic_config};
+use kedge_config_schema::{topic_config, validate_topic_config};
 use kedge_inspect::tree::findings;
 use kedge_metadata_state::{
     BrokerId, Image,

@@ -15,7 +15,6 @@ use crate::{
     files::ClosedWay,
     node_api::MetadataAuthority,
     readiness::{Findings, QuorumFindings},
-    reconcile::assigned_brokers,
 };
 
 /// `host:port` of a broker that is registered with the quorum.
@@ -77,7 +76,7 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
     let mut broker_ids: BTreeSet<BrokerId> = image.cluster.brokers.keys().chain(ephemerals.keys()).copied().collect();
     let is_copied = is_log_authoritative(image.features.zk_migration_state);
     if is_copied {
-        broker_ids.extend(assigned_brokers(image));
+        broker_ids.extend(image.topics.assigned_brokers());
     }
     let refusals = ports.quorum.refused_registrations();
     let pushes = if is_copied { ports.pushes.progress() } else { BTreeMap::new() };

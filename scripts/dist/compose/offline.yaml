@@ -10,7 +10,7 @@
 #   docker compose -f compose.yaml -f offline.yaml up --detach
 services:
   convert:
-    image: kedge:0.2.0
+    image: kedge:0.3.0
     # The owner of the files in the volume.
     user: "1000:1000"
     entrypoint: [kedge, migrate, offline]

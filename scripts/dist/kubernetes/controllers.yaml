@@ -53,7 +53,7 @@ spec:
         envFrom:
         - configMapRef:
             name: kedge
-        image: kedge:0.2.0
+        image: kedge:0.3.0
         name: kedge
         ports:
         - containerPort: 9093

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
+use kedge_config_schema::THREAD_COUNTS;
 use kedge_controller::{
     ApiError,
-    config_schema::THREAD_COUNTS,
     configs::{ConfigOperation, check_thread_count},
 };
 use kedge_metadata_state::image::ConfigResourceType;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_controller::{ApiError, ApiResult, configs::ConfigOperation};
 use kedge_controller_shell::{api::configs::incremental_alter_configs, runtime::ControllerHandle};
+use kedge_logging::{LOGGERS, LogLevel, ROOT};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::{Answer, ApiTable},
@@ -22,8 +23,6 @@ use kedge_protocol::{
     },
 };
 use tracing::warn;
-
-use crate::logging::{LOGGERS, LogLevel, ROOT};
 
 pub(super) const RESOURCE_TYPE: i8 = 8;
 /// DYNAMIC_BROKER_LOGGER_CONFIG.
@@ -48,7 +47,7 @@ pub(super) fn describe(
 }
 
 /// Lets a controller change its log levels, whether it is active or not. Kafka's controllers require ClusterAction for this.
-pub(crate) fn serve_on_controller(table: &mut ApiTable, node_id: i32, controller: ControllerHandle) {
+pub fn serve_on_controller(table: &mut ApiTable, node_id: i32, controller: ControllerHandle) {
     table.remove(ApiKey::INCREMENTAL_ALTER_CONFIGS);
     table.serve(0..=1, move |context, request: IncrementalAlterConfigsRequest| {
         let controller = controller.clone();

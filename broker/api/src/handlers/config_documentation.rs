@@ -1,7 +1,7 @@
 //! The text that DescribeConfigs returns with `includeDocumentation`. It is that of `docs/configuration.md`.
 
 use kedge_config::{Effect, description, effect};
-use kedge_controller::config_schema::{ConfigKey, TOPIC_CONFIGS, topic_config};
+use kedge_config_schema::{ConfigKey, TOPIC_CONFIGS, topic_config};
 use kedge_metadata_state::image::ConfigResourceType;
 
 /// Describes a config of a resource of this type. Returns `None` for a key that Kedge does not know.

@@ -8,9 +8,9 @@
 use std::{collections::BTreeSet, future::ready, sync::Arc};
 
 use kedge_config::{Dynamic, KafkaConfig, Kind, is_dynamic_only, key_spec};
+use kedge_config_schema::{self as config_schema, ConfigKey, ConfigType, TOPIC_CONFIGS};
 use kedge_controller::{
     Settings,
-    config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS},
     configs::{self, ConfigSource},
     group_configs::{self, GROUP_CONFIGS},
 };
@@ -42,7 +42,7 @@ pub(crate) async fn handle(
 }
 
 /// Serves DescribeConfigs on a controller, active or not, from its own file and the committed metadata.
-pub(crate) fn serve_on_controller(
+pub fn serve_on_controller(
     table: &mut ApiTable,
     node: Arc<KafkaConfig>,
     cluster_id: &str,

@@ -24,7 +24,7 @@ pub(crate) fn of_broker(image: Arc<ImageCell>) -> FeatureReport {
 }
 
 /// Supported ranges and finalized levels as of an image, whose last record has this offset.
-pub(crate) fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_offset: i64) {
+pub fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_offset: i64) {
     let supported = |(name, (min_version, max_version))| SupportedFeatureKey { name, min_version, max_version };
     response.supported_features = supported_features().into_iter().map(supported).collect();
     let metadata_version =
@@ -38,7 +38,7 @@ pub(crate) fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_o
 }
 
 /// Adds the `kraft.version` of a dynamic quorum, which a controller's image does not have.
-pub(crate) fn add_kraft_version(response: &mut ApiVersionsResponse, level: i16) {
+pub fn add_kraft_version(response: &mut ApiVersionsResponse, level: i16) {
     if level > 0 {
         let name = KRAFT_VERSION_FEATURE.to_owned();
         response.finalized_features.retain(|feature| feature.name != name);

@@ -387,7 +387,7 @@ fn find_controller(
 }
 
 /// The body of an encoded response: no length, no header.
-pub(crate) fn response_body(context: &RequestContext, reply: Reply) -> Result<Bytes, LinkError> {
+pub fn response_body(context: &RequestContext, reply: Reply) -> Result<Bytes, LinkError> {
     let mut joined = BytesMut::new();
     for part in reply.parts.into_iter().skip(1) {
         match part {
@@ -403,7 +403,7 @@ pub(crate) fn response_body(context: &RequestContext, reply: Reply) -> Result<By
 }
 
 /// What a failed registration in ZooKeeper means to the broker's lifecycle.
-pub(crate) fn registration_error(error: MemberError) -> LinkError {
+pub fn registration_error(error: MemberError) -> LinkError {
     match error {
         MemberError::AlreadyRegistered { is_former_self: true, .. } => LinkError::FormerSelf(error.to_string()),
         MemberError::AlreadyRegistered { .. } => LinkError::DuplicateBroker(error.to_string()),

@@ -30,7 +30,7 @@ pub struct LogIdFiles {
 
 impl LogIdFiles {
     /// A directory whose `meta.properties` cannot be read is offline, and is left out.
-    pub(crate) fn read(log_dirs: &[PathBuf]) -> LogIdFiles {
+    pub fn read(log_dirs: &[PathBuf]) -> LogIdFiles {
         let mut files = LogIdFiles::default();
         for dir in log_dirs {
             let Ok(properties) = MetaProperties::read(&OsFileSystem, dir) else { continue };
@@ -41,13 +41,13 @@ impl LogIdFiles {
         files
     }
 
-    pub(crate) fn with_position(self, position: Option<StoredPosition>) -> LogIdFiles {
+    pub fn with_position(self, position: Option<StoredPosition>) -> LogIdFiles {
         LogIdFiles { position, ..self }
     }
 
     /// For a KRaft broker. Without the files, for example after an upgrade, it recognizes its log by its topics.
     /// `new_metadata_log::check_broker` does that for partitions from ZooKeeper mode, which may have no topic IDs.
-    pub(crate) fn with_topics_of(self, logs: &LogManager) -> LogIdFiles {
+    pub fn with_topics_of(self, logs: &LogManager) -> LogIdFiles {
         if logs.has_dir_from_zookeeper_mode() {
             return self;
         }
@@ -62,7 +62,7 @@ impl LogIdFiles {
 
     /// For a ZooKeeper-mode broker. While its migration can be rolled back, ZooKeeper has the metadata too, and the controllers may be
     /// formatted again. The broker keeps no ID in that time.
-    pub(crate) fn unless(self, can_roll_back: impl Fn() -> bool + Send + Sync + 'static) -> LogIdFiles {
+    pub fn unless(self, can_roll_back: impl Fn() -> bool + Send + Sync + 'static) -> LogIdFiles {
         LogIdFiles { can_roll_back: Some(Box::new(can_roll_back)), ..self }
     }
 

@@ -19,7 +19,7 @@ pub mod switch;
 use async_trait::async_trait;
 use kedge_replica::SourceStamp;
 
-pub(crate) use applied_log::{AppliedLog, Fingerprint, StoredPosition};
+pub use applied_log::{AppliedLog, StoredPosition};
 pub use event::{QuorumLeader, SnapshotId, SourceEvent, SourceFault};
 
 /// A broker's stream of metadata.

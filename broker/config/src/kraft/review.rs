@@ -1,6 +1,6 @@
 //! Names what a converted file leaves to the operator, because no rewriting can make Apache Kafka 4 start with it or keep its effect.
 
-use kedge_controller::kafka_definitions::allowed_instead;
+use kedge_config_schema::kafka_definitions::allowed_instead;
 use kedge_security::sasl::{jaas, keys::JaasSections};
 
 use super::{Converted, JMX_REPORTER, STANDARD_AUTHORIZER, updates::is_list};

@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use kedge_clock::ManualClock;
 use kedge_controller::{
     ApiResult, Random, Settings,
     brokers::{self, HeartbeatReply, HeartbeatRequest, RegisterBrokerRequest},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     topics,
 };
-use kedge_log::ManualClock;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord, TopicId, Touched, Uuid,
     image::{ConfigResource, ConfigResourceType, Endpoint, ZkMigrationState},

@@ -28,9 +28,9 @@ use self::{
     log_dir::{Checkpoints, LogDir},
     placed::{Placed, PlacedLogs},
 };
+use crate::Clock;
+use crate::LogConfig;
 use crate::checkpoint::{CLEAN_SHUTDOWN, write_clean_shutdown};
-use crate::clock::Clock;
-use crate::config::LogConfig;
 use crate::deletions::Deleted;
 use crate::disk_watch::{DiskWatch, WatchedFileSystem};
 use crate::error::{LogError, Result};

@@ -12,7 +12,7 @@ use kedge_protocol::batch::{
 };
 
 use super::{Appender, OfflineCause, PartitionLog, transaction_marker};
-use crate::config::LogConfig;
+use crate::LogConfig;
 use crate::error::{LogError, Result};
 use crate::files::{FileSystem, write_whole};
 use crate::names::FileKind;

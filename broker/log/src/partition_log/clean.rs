@@ -7,12 +7,12 @@ use std::sync::Arc;
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, patch};
 
 use super::PartitionLog;
+use crate::LogConfig;
 use crate::cleaner::{
     AbortedTransactions, CleanableRange, Cleaned, CleanerMemory, DECOMPRESSED_BYTES_MAX, KeyHash, Knowledge,
     LastOfProducer, LogFacts, OffsetMap, Pace, SLOT_BYTES, SegmentFacts, Survivor, Survivors, control_type,
     group_segments,
 };
-use crate::config::LogConfig;
 use crate::error::{LogError, Result};
 use crate::producer_state::ProducerEntry;
 use crate::reserve::Writer;

@@ -16,8 +16,8 @@ use super::epoch_markers::EpochMarker;
 use super::roll_markers::RollMarker;
 use super::suspended_recovery::{self, NOT_RECOVERING};
 use super::{Appender, LeaderEpochs, PartitionLog};
+use crate::LogConfig;
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
-use crate::config::{LogConfig, TopicConfig};
 use crate::damage;
 use crate::disk_watch::DiskWatch;
 use crate::error::{LogError, Result};
@@ -28,6 +28,7 @@ use crate::producer_state::ProducerState;
 use crate::reserve::{Reserve, Writer};
 use crate::scrub::{BatchCheck, IntactBatch, KnownOffsets};
 use crate::segment::Segment;
+use crate::topic_config::TopicConfig;
 use crate::transaction_index;
 
 /// Told, inside the append lock, that a truncation lowered a partition's recovery point: the checkpoints on disk must not claim more

@@ -33,8 +33,8 @@ pub(crate) use rewrite::Rewrite;
 pub use rewrite::{RepairScope, VerifiedBatches};
 pub use scrub::{Findings, LogScrub};
 
+use crate::LogConfig;
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, write_leader_epochs};
-use crate::config::{LogConfig, TopicConfig};
 use crate::disk_watch::DiskWatch;
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileCache};
@@ -43,6 +43,7 @@ use crate::names::TopicPartition;
 use crate::producer_state::{ProducerEntry, ProducerState, transaction_marker};
 use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
+use crate::topic_config::TopicConfig;
 use crate::verifications::{Guard, Verifications};
 
 /// A partition's log. All methods take `&self` and may be called from any thread; they block on the disk.

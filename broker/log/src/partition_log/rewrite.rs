@@ -12,7 +12,7 @@ use kedge_protocol::batch::{BatchHeader, BatchIter, BatchView};
 
 use super::producers::replay_producers;
 use super::{PartitionLog, SliceCheck, transaction_marker};
-use crate::config::LogConfig;
+use crate::LogConfig;
 use crate::error::{LogError, Result};
 use crate::names::FileKind;
 use crate::producer_state::{EndedTransaction, ProducerState};

@@ -7,9 +7,9 @@ use kedge_protocol::ErrorCode;
 use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType, TimestampType, validate_crc};
 
 use super::*;
-use crate::clock::{Clock, ManualClock};
 use crate::files::OsFileSystem;
 use crate::producer_state::AppendOrigin;
+use crate::{Clock, ManualClock};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 const START_MS: i64 = 1_700_000_000_000;

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
 
 use super::{Segment, SegmentState};
-use crate::config::LogConfig;
+use crate::LogConfig;
 use crate::damage::Damage;
 use crate::error::{Result, misplaced};
 use crate::index::TimeEntry;

@@ -5,7 +5,7 @@ use std::sync::{Arc, atomic::Ordering};
 use kedge_protocol::batch::BatchHeader;
 
 use super::{Segment, SegmentState, recover::IndexBuilder};
-use crate::config::LogConfig;
+use crate::LogConfig;
 use crate::error::Result;
 
 /// Writes the batches of a segment that nobody reads yet.

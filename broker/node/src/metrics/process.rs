@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use kedge_api::descriptors::Descriptors;
+
 use super::{Page, families::*};
-use crate::descriptors::Descriptors;
 
 /// Prints who this node is.
 pub fn collect_info(cluster_id: &str, node_id: i32, page: &mut Page) {

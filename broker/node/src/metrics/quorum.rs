@@ -2,12 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use kedge_cluster::metadata_source::metrics::MetadataMetrics;
 use kedge_metrics::Sensor;
 use kedge_net::connector::ChannelMetrics;
 use parking_lot::Mutex;
 
 use super::{Page, families::*};
-use crate::metadata_source::metrics::MetadataMetrics;
 
 /// The quorum as a voter or an observer sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kedge_cluster::membership::SharedMembership;
 use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use kedge_metadata_store::{Registration, membership::Step};
 use kedge_migration::node_api::{NodeReply, NodeRequest};
@@ -15,8 +16,6 @@ use tokio::{
     time::{Instant, sleep},
 };
 use tracing::debug;
-
-use crate::membership::SharedMembership;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);

@@ -21,6 +21,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use kedge_cluster::metadata_source::observer::records_in;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
 use kedge_inspect::{apache, brokers, tree::Place, ways};
@@ -55,7 +56,6 @@ use self::{
     undo::{ControllerZooKeeper, Ensembles, LazyMigration},
 };
 use crate::{
-    metadata_source::observer::records_in,
     metrics::{CanaryFigures, MigrationView},
     node::{Common, Environment, description},
     quorum::{static_quorum::needs_static_quorum, voters::Voters},
@@ -123,7 +123,7 @@ fn run(config: MigrationConfig) -> MigrationHandle {
                 "[Migration] the migration driver reached an invalid state; this process exits so that another \
                  controller can take over"
             );
-            crate::logging::flush();
+            kedge_logging::flush();
             std::process::abort();
         }
     });

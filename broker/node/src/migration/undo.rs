@@ -9,7 +9,8 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_config::KafkaConfig;
-use kedge_controller::{config_schema, zookeeper_limits};
+use kedge_config_schema as config_schema;
+use kedge_controller::zookeeper_limits;
 use kedge_metadata_state::{
     BrokerId, Image,
     sidecar::MigrationPhase,

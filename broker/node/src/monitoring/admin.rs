@@ -5,6 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
+use kedge_cluster::lifecycle::BrokerState;
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_monitoring::{agents::Agents, http::RunningPort};
@@ -16,7 +17,6 @@ use tracing::warn;
 use super::{collectors, dashboard};
 use crate::{
     admin_http::{self, Admin, Health, LivePage},
-    lifecycle::BrokerState,
     node::Common,
     quorum::voters::KnownControllers,
     roles::{

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
+use kedge_api::services::Broker;
+use kedge_cluster::lifecycle::BrokerState;
 use kedge_controller_shell::runtime::ControllerHandle;
 use kedge_metadata_state::{Authority, BrokerId, image::ZkMigrationState};
 use kedge_metrics::Meter;
@@ -11,14 +13,12 @@ use kedge_zookeeper::ClientMetrics;
 use tokio::{runtime::Handle, sync::watch};
 
 use crate::{
-    lifecycle::BrokerState,
     metrics::{self, IdleThreads, QuorumCollector, QuorumView, families::*},
     node::Common,
     roles::{
         broker::RunningBroker,
         controller::{ControllerParts, CurrentController, current},
     },
-    services::Broker,
     zookeeper_mode::ZooKeeperParts,
 };
 

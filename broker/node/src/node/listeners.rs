@@ -5,6 +5,7 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
+use kedge_api::{descriptors::Descriptors, settings};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_net::{
     connector::memory::MemoryNetwork,
@@ -13,7 +14,7 @@ use kedge_net::{
 };
 
 use super::Common;
-use crate::{descriptors::Descriptors, settings, startup_error::StartupError};
+use crate::startup_error::StartupError;
 
 /// How long requests in progress may take when a listener stops.
 pub(crate) const LISTENER_GRACE: Duration = Duration::from_secs(2);

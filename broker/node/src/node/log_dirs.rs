@@ -5,12 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_api::settings;
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem as _, LogError, LogManager, MetaProperties, OsFileSystem};
 use kedge_protocol::Uuid;
 use tracing::{info, warn};
 
-use crate::{settings, startup_error::StartupError};
+use crate::startup_error::StartupError;
 
 /// Formats the directories of a node that has no partitions yet, with the cluster ID `wanted`, or else the stored or a new one. A formatted
 /// directory is left unchanged, and must belong to `wanted` if that is given.
@@ -75,7 +76,7 @@ pub(crate) fn holds_logs(dir: &Path) -> bool {
 }
 
 /// Reads each directory's `meta.properties`, which a new one lacks. An unreadable directory is logged and skipped: it will be offline.
-pub(crate) fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProperties>)> {
+pub fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProperties>)> {
     let read = |dir: &PathBuf| match MetaProperties::read(&OsFileSystem, dir) {
         Ok(properties) => Some((dir.clone(), properties)),
         Err(problem) => {
@@ -151,7 +152,7 @@ pub(crate) fn is_log_dir_from_zookeeper_mode(config: &KafkaConfig, dir: &Path) -
     Ok(config.process_roles.broker && properties.is_some_and(|properties| properties.is_from_zookeeper_mode()))
 }
 
-pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
+pub fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
     let properties = MetaProperties::read(&OsFileSystem, &config.metadata_log_dir)?;
     Ok(properties.and_then(|properties| properties.directory_id).unwrap_or(Uuid::ZERO))
 }

@@ -3,11 +3,13 @@
 
 mod environment;
 pub(crate) mod listeners;
-pub(crate) mod log_dirs;
+pub mod log_dirs;
 pub(crate) mod threads;
 
 use std::sync::Arc;
 
+use kedge_api::settings;
+use kedge_cluster::metadata_source::{SourceFault, metrics::MetadataMetrics};
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{push::PushConfig, runtime::ControllerMetrics};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
@@ -23,11 +25,7 @@ pub use self::{
     environment::Environment,
     threads::{ControllerThreads, Ending, Threads},
 };
-use crate::{
-    metadata_source::{SourceFault, metrics::MetadataMetrics},
-    security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
-    settings,
-};
+use crate::security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates};
 
 /// What both roles of a node share.
 #[derive(Clone)]

@@ -15,4 +15,4 @@ pub(crate) mod raft_connections;
 pub(crate) mod raft_quorum;
 pub(crate) mod registration;
 pub(crate) mod static_quorum;
-pub(crate) mod voters;
+pub mod voters;

@@ -9,6 +9,8 @@ use std::{
     time::Duration,
 };
 
+use kedge_api::settings;
+use kedge_cluster::lifecycle::Lifecycle;
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem, LogError, LogManager, OsFileSystem};
 use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
@@ -18,10 +20,7 @@ use tracing::{info, warn};
 
 use super::{connectors::Connectors, other_controllers, voters};
 use crate::{
-    lifecycle::Lifecycle,
-    node::log_dirs::meta_properties,
-    node::log_dirs::{entries, partition_names},
-    settings,
+    node::log_dirs::{entries, meta_properties, partition_names},
     startup_error::StartupError,
 };
 
@@ -35,7 +34,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What a node with the controller role was before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// A ZooKeeper-mode broker and voter that has seen its migration finalized.
     Migrated,
     /// Any other node, including a new one.

@@ -2,6 +2,7 @@
 
 use std::{io::ErrorKind, time::Duration};
 
+use kedge_cluster::log_id_api;
 use kedge_config::KafkaConfig;
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -16,7 +17,7 @@ use super::{
     connectors::{Connectors, IfItStops, RequestError, other_addresses},
     voters,
 };
-use crate::{log_id_api, startup_error::StartupError};
+use crate::startup_error::StartupError;
 
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const FETCH_VERSION: i16 = 15;

@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
+use kedge_cluster::log_id_api;
 use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -17,7 +18,6 @@ use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTrans
 use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
-use crate::log_id_api;
 
 /// The first byte of `body` identifies the RPC, and the rest is its request.
 pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, InvalidRequest> {

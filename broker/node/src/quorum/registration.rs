@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_api::settings;
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_metadata_state::{
     image::{ControllerRegistration, Endpoint},
@@ -20,7 +21,6 @@ use kedge_raft::RaftNode;
 use tracing::{debug, info, warn};
 
 use super::voters::{Voters, own_endpoint};
-use crate::settings;
 
 /// How often the registration is checked.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

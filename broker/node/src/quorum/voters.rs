@@ -44,7 +44,7 @@ fn configured_endpoints(config: &KafkaConfig) -> BTreeMap<BrokerId, VoterEndpoin
 }
 
 /// Where the other nodes reach this controller.
-pub(crate) fn own_endpoint(config: &KafkaConfig) -> Option<VoterEndpoint> {
+pub fn own_endpoint(config: &KafkaConfig) -> Option<VoterEndpoint> {
     let listener = config.advertised_controller_listener.clone()?;
     Some(VoterEndpoint { listener_name: listener.name, host: listener.host, port: listener.port })
 }

@@ -5,6 +5,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use kedge_api::services::Broker;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::Authority;
 use kedge_net::{
@@ -17,27 +18,24 @@ use kedge_net::{
     rights::METADATA_BACKUP_API,
 };
 use kedge_raft::{CodecError, RaftNode};
+use kedge_recovery::backup::{self, Backup, BackupError, BrokerState, Metadata, Replica};
 use tokio::{
     sync::watch,
     time::{Instant, timeout, timeout_at},
 };
 
-use super::{
-    backup::{self, Backup, BackupError, BrokerState, Metadata, Replica},
-    broker_copy,
-};
-use crate::services::Broker;
+use super::broker_copy;
 
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
 /// A leader answers a fetch, and by default commits a record, several times in this period.
-pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+pub const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a node has not returned a backup.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NoBackup {
+pub enum NoBackup {
     #[error("it does not answer ({0})")]
     Unreachable(ClientError),
     #[error("it runs Apache Kafka or an earlier version of Kedge")]
@@ -130,7 +128,7 @@ fn replica((TopicPartition { topic, partition }, log): (TopicPartition, Arc<Part
 }
 
 /// Asks these nodes at the same time.
-pub(crate) async fn ask_all(
+pub async fn ask_all(
     connector: &SharedConnector,
     addresses: impl IntoIterator<Item = String>,
 ) -> Vec<(String, Result<Backup, NoBackup>)> {

@@ -7,11 +7,14 @@ use std::{
     time::Duration,
 };
 
+use kedge_api::services::Broker;
+use kedge_cluster::metadata_source::{AppliedLog, StoredPosition};
 use kedge_config::create_private_file;
 use kedge_metadata_state::Authority;
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_net::blocking::elsewhere;
 use kedge_raft::{CodecError, recovery::StoredMetadata};
+use kedge_recovery::backup::{self, Backup, Metadata};
 use kedge_replica::{Published, SourceStamp};
 use tokio::{
     sync::watch,
@@ -19,12 +22,6 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tracing::warn;
-
-use super::backup::{self, Backup, Metadata};
-use crate::{
-    metadata_source::{AppliedLog, StoredPosition},
-    services::Broker,
-};
 
 pub(crate) const FILE_NAME: &str = "kedge-metadata-copy";
 /// Lets a failover finish first.
@@ -149,7 +146,7 @@ pub(crate) fn remove_if_present(path: &Path) -> io::Result<()> {
 }
 
 /// The newest intact copy. Files that cannot be used are added to `damage`.
-pub(crate) fn read(log_dirs: &[PathBuf], damage: &mut Vec<String>) -> Option<Metadata> {
+pub fn read(log_dirs: &[PathBuf], damage: &mut Vec<String>) -> Option<Metadata> {
     let mut copies = Vec::new();
     for path in log_dirs.iter().map(|dir| dir.join(FILE_NAME)) {
         match fs::read(&path).and_then(|bytes| backup::decode(bytes.into()).map_err(io::Error::other)) {
@@ -162,7 +159,7 @@ pub(crate) fn read(log_dirs: &[PathBuf], damage: &mut Vec<String>) -> Option<Met
 }
 
 /// A broker only ever changes to a later log.
-pub(crate) fn newest(copies: impl IntoIterator<Item = Metadata>) -> Option<Metadata> {
+pub fn newest(copies: impl IntoIterator<Item = Metadata>) -> Option<Metadata> {
     copies.into_iter().max_by_key(|copy| (copy.log_id.clone(), copy.position()))
 }
 

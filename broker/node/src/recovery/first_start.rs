@@ -6,13 +6,11 @@ use futures_util::future::try_join_all;
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::MetadataLogId;
 use kedge_raft::RaftNode;
+use kedge_recovery::backup::Backup;
 use kedge_tools::metadata_quorum::{NoLeader, leader_at};
 use tracing::warn;
 
-use super::{
-    api::{self, NoBackup},
-    backup::Backup,
-};
+use super::api::{self, NoBackup};
 use crate::{
     quorum::connectors::{Connectors, IfItStops, RequestError, other_addresses},
     startup_error::StartupError,

@@ -2,7 +2,21 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
+use kedge_api::{handlers, services::Broker, settings};
 use kedge_balance::report::{Ask, Told};
+use kedge_cluster::{
+    controller_link::kraft::KRaftLink,
+    isr_peers::IsrPeers,
+    lifecycle::{BrokerState, Lifecycle},
+    membership::SharedMembership,
+    metadata_publisher::Publisher,
+    metadata_source::{
+        MetadataSource,
+        controllers::Controllers,
+        log::{LogSource, ObserverConfig},
+        log_id_files::LogIdFiles,
+    },
+};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::LogManager;
@@ -30,22 +44,9 @@ use tracing::{info, warn};
 
 use super::balance;
 use crate::{
-    api,
-    controller_link::kraft::KRaftLink,
-    isr_peers::IsrPeers,
-    lifecycle::{BrokerState, Lifecycle},
-    membership::SharedMembership,
-    metadata_publisher::Publisher,
-    metadata_source::{
-        MetadataSource,
-        controllers::Controllers,
-        log::{LogSource, ObserverConfig},
-        log_id_files::LogIdFiles,
-    },
     migration::handover,
-    node::list_old_clients,
     node::{
-        Common, Environment, description,
+        Common, Environment, description, list_old_clients,
         listeners::{Bound, bind_broker_listeners, serve},
         log_dirs::{add_registered_directory_ids, directory_id},
     },
@@ -55,8 +56,6 @@ use crate::{
         broker_copy::{self, CopyWriter},
     },
     security::authorizer::serve_node_api,
-    services::Broker,
-    settings,
     startup_error::StartupError,
 };
 
@@ -143,7 +142,7 @@ pub(crate) async fn start(
     let started_ms = common.clock.now_ms();
     let is_listed = when_listed(&services, loaded);
     for (listener, socket) in sockets {
-        let mut apis = api::broker_apis(&services);
+        let mut apis = handlers::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
         recovery::api::serve_on_broker(&mut apis, services.clone(), common.caught_up_at.clone());
         apis.hold_until(is_listed.clone(), [NODE_API]);

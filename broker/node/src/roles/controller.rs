@@ -2,6 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_api::{
+    handlers::{broker_loggers, describe_configs, features},
+    settings,
+};
+use kedge_cluster::log_id_api;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_controller::Settings;
 use kedge_controller_shell::{
@@ -24,9 +29,7 @@ use tracing::info;
 
 use super::{balance, crash_detectors};
 use crate::{
-    api::{broker_loggers, describe_configs, features},
     bootstrap::Bootstrap,
-    log_id_api,
     migration::{
         self,
         commits::MigrationCommits,
@@ -49,7 +52,6 @@ use crate::{
         authorizer::{ControllerSecurity, serve_node_api},
         node_keys::files,
     },
-    settings,
     startup_error::StartupError,
 };
 
@@ -248,7 +250,7 @@ fn follow_security(
     tasks
 }
 
-pub(crate) fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
+pub fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     let mut raft_config = RaftNodeConfig::new(
         config.node_id,
         config.controller_quorum_voters.keys().copied(),

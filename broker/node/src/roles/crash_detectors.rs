@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, future::ready, sync::Arc};
 
+use kedge_api::settings;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
     crash_detector::{Watched, other_brokers, watch},
@@ -18,7 +19,7 @@ use tokio::{
 };
 use tracing::debug;
 
-use crate::{node::Common, quorum::voters::Voters, settings};
+use crate::{node::Common, quorum::voters::Voters};
 
 /// A voter watches the other voters and the brokers even while it is a follower, because it may become the next leader.
 pub(crate) fn of_voter(

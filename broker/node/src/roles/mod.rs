@@ -2,5 +2,5 @@
 
 pub(crate) mod balance;
 pub(crate) mod broker;
-pub(crate) mod controller;
+pub mod controller;
 pub(crate) mod crash_detectors;

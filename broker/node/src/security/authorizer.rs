@@ -5,6 +5,7 @@ mod controller_security;
 use std::{future::Future, sync::Arc, time::Duration};
 
 use kedge_authorizer::Policy;
+use kedge_cluster::authorizer::AclAuthorizer;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_metadata_state::Image;
 use kedge_metadata_store::membership::is_log_authoritative;
@@ -21,7 +22,6 @@ use kedge_net::{
 use tokio::task::JoinHandle;
 
 pub(crate) use self::controller_security::ControllerSecurity;
-use crate::authorizer::AclAuthorizer;
 
 /// The longest wait between two checks of the metadata log. Every commit ends the wait, but learning of a leader does not always.
 const IDLE: Duration = Duration::from_secs(1);

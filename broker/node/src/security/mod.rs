@@ -8,8 +8,8 @@
 pub(crate) mod authorizer;
 pub(crate) mod node_keys;
 mod reader;
-pub(crate) mod renewal;
-pub(crate) mod settings_check;
+pub mod renewal;
+pub mod settings_check;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -36,11 +36,11 @@ pub(crate) struct ListenerSecurity {
 
 /// The security of a node's listeners and of its outgoing connections.
 #[derive(Clone)]
-pub(crate) struct Security {
+pub struct Security {
     /// By listener name.
     pub(crate) listeners: BTreeMap<String, ListenerSecurity>,
-    pub(crate) to_brokers: SharedConnector,
-    pub(crate) to_controllers: SharedConnector,
+    pub to_brokers: SharedConnector,
+    pub to_controllers: SharedConnector,
     /// The TLS keystores and truststores of the two connectors, by listener name.
     pub(crate) clients: Vec<(String, ClientTls)>,
     /// The SCRAM users of the broker's listeners and of the controller's.
@@ -49,7 +49,7 @@ pub(crate) struct Security {
 }
 
 /// Reads the node's TLS and SASL settings. It runs before the node does anything else, so that a missing setting stops the startup.
-pub(crate) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
+pub async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
     let broker_users = new_users(config);
     let controller_users = new_users(config);
     let settings = Reader::new(config).node(&broker_users, &controller_users)?;
@@ -90,7 +90,7 @@ fn new_users(config: &KafkaConfig) -> Arc<ImageUsers> {
 
 impl Security {
     /// Connects to voters that run on ZooKeeper-mode brokers.
-    pub(crate) fn to_voters_on_brokers(&self, config: &KafkaConfig) -> &SharedConnector {
+    pub fn to_voters_on_brokers(&self, config: &KafkaConfig) -> &SharedConnector {
         if config.shares_inter_broker_security() { &self.to_brokers } else { &self.to_controllers }
     }
 

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use kedge_api::settings;
 use kedge_config::{ConfigError, KafkaConfig, zookeeper_connect};
 use kedge_inspect::tree::Place;
 use kedge_migration::files::{FileSecurity, SHARED_SECRETS};
@@ -19,7 +20,7 @@ use kedge_security::{
 };
 use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingTree, sealed::Sealed};
 
-use crate::{settings, startup_error::StartupError};
+use crate::startup_error::StartupError;
 
 /// The longest ZooKeeper connect string that an undo accepts. It has to fit into a config record.
 const CONNECT_BYTES_MAX: usize = 4096;

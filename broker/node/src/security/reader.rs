@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_api::settings;
 use kedge_config::{ConfigError, KafkaConfig, ListenerConfig};
 use kedge_net::{
     clock::SharedClock,
@@ -25,7 +26,7 @@ use kedge_security::{
 };
 
 use super::ListenerSecurity;
-use crate::{scram_users::ImageUsers, settings, startup_error::StartupError};
+use crate::{scram_users::ImageUsers, startup_error::StartupError};
 
 const BETWEEN_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const RECEIVE_MAX: &str = "sasl.server.max.receive.size";

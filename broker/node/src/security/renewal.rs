@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_controller::config_schema::STORE_CONFIGS;
+use kedge_config_schema::STORE_CONFIGS;
 use kedge_metadata_state::{
     Image, TimestampMs,
     image::{ConfigMap, ConfigResourceType},
@@ -45,7 +45,7 @@ pub(crate) struct Certificates {
 }
 
 /// Warnings about a listener's certificate. They do not prevent its use.
-pub(crate) fn certificate_problems(config: &KafkaConfig, listener: &str, tls: &ServerTls) -> Vec<String> {
+pub fn certificate_problems(config: &KafkaConfig, listener: &str, tls: &ServerTls) -> Vec<String> {
     let advertised = config.advertised_listeners.iter().find(|advertised| advertised.name == listener);
     let host = advertised.map(|advertised| advertised.host.as_str()).filter(|host| !host.is_empty());
     let problems = tls.problems(host, std::time::SystemTime::now());

@@ -6,7 +6,7 @@ use super::{authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys};
 use crate::security;
 
 /// Reads the settings that a node reads before it opens a directory or a port. No other host is contacted.
-pub(crate) fn check_settings(config: &KafkaConfig) -> Result<(), ConfigError> {
+pub fn check_settings(config: &KafkaConfig) -> Result<(), ConfigError> {
     security::check(config)?;
     RoleAuthorizer::new(config)?;
     ZooKeeperKeys::check(config)

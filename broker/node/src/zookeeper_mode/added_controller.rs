@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use kedge_api::settings;
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_migration::controller_role::Addresses;
@@ -22,12 +23,11 @@ use crate::{
     quorum::new_metadata_log::Origin,
     roles::controller::{self, ControllerParts, CurrentController, RunningController, VoterIdentity},
     security::{authorizer::RoleAuthorizer, renewal::Certificates},
-    settings,
     startup_error::{StartupError, VoterDirectoryError},
 };
 
 /// Lets a node with `process.roles` continue with the metadata log that it had as a ZooKeeper-mode broker, if it had one.
-pub(crate) fn adopt_added_controller(config: &KafkaConfig, cluster_id: &str) -> Result<Origin, VoterDirectoryError> {
+pub fn adopt_added_controller(config: &KafkaConfig, cluster_id: &str) -> Result<Origin, VoterDirectoryError> {
     let files = SourceFiles::read(&config.log_dirs, Some(cluster_id));
     let directory = VoterDirectory::of(config);
     if !files.is_voter(config.node_id) && !directory.has_files()? {

@@ -2,6 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_cluster::{
+    controller_link::zookeeper::{ZooKeeperLink, registration_error},
+    lifecycle::{Lifecycle, LifecycleError},
+    membership::SharedMembership,
+    metadata_source::switch::QuorumSide,
+};
 use kedge_metadata_state::{Authority, MonotonicTime};
 use kedge_metadata_store::{
     Registration,
@@ -16,12 +22,6 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{SILENCE, TREE_BACKOFF};
-use crate::{
-    controller_link::zookeeper::{ZooKeeperLink, registration_error},
-    lifecycle::{Lifecycle, LifecycleError},
-    membership::SharedMembership,
-    metadata_source::switch::QuorumSide,
-};
 
 /// Pause between two reads of the ISRs. It is also how long the controller gets before the first warning.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

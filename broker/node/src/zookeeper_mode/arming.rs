@@ -5,15 +5,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_config::KafkaConfig;
-use kedge_log::LogManager;
-use kedge_metadata_state::BrokerId;
-use kedge_net::connector::SharedConnector;
-use kedge_protocol::Uuid;
-use tokio::sync::watch;
-
-use super::{finalized_log::FinalizedLog, source_file::SourceFiles, write_meta_properties};
-use crate::{
+use kedge_api::settings;
+use kedge_cluster::{
     controller_link::kraft::KRaftLink,
     metadata_source::{
         MetadataSource,
@@ -23,10 +16,16 @@ use crate::{
         metrics::MetadataMetrics,
         switch::{LogWitness, QuorumSide},
     },
-    security::Security,
-    settings,
-    startup_error::StartupError,
 };
+use kedge_config::KafkaConfig;
+use kedge_log::LogManager;
+use kedge_metadata_state::BrokerId;
+use kedge_net::connector::SharedConnector;
+use kedge_protocol::Uuid;
+use tokio::sync::watch;
+
+use super::{finalized_log::FinalizedLog, source_file::SourceFiles, write_meta_properties};
+use crate::{security::Security, startup_error::StartupError};
 
 pub(super) struct Arming {
     pub(super) config: Arc<KafkaConfig>,

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
+use kedge_api::settings;
+use kedge_cluster::metadata_source::switch::LogWitness;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState, undo};
 use kedge_metadata_store::{ControllerZnode, Member, MemberError};
@@ -24,13 +26,11 @@ use super::{
     source_file::SourceFiles,
 };
 use crate::{
-    metadata_source::switch::LogWitness,
     node::{
         Environment,
         log_dirs::{holds_logs, meta_properties},
     },
     security::node_keys::ZooKeeperKeys,
-    settings,
     startup_error::StartupError,
 };
 

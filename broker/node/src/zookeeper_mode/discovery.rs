@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_cluster::metadata_source::switch::LogWitness;
 use kedge_inspect::brokers::describe;
 use kedge_log::LogManager;
 use kedge_metadata_state::BrokerId;
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 use tracing::info;
 
 use super::{added_controller::AddedController, arming::Arming};
-use crate::{metadata_source::switch::LogWitness, startup_error::StartupError};
+use crate::startup_error::StartupError;
 
 /// How long one attempt may take.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use kedge_cluster::metadata_source::{MetadataSource, SourceEvent};
 use kedge_metadata_state::{BrokerId, Image, Uuid, image::ZkMigrationState};
 use kedge_replica::SourceStamp;
 
 use super::source_file::SourceFiles;
-use crate::metadata_source::{MetadataSource, SourceEvent};
 
 /// Restores POST_MIGRATION in the snapshots of a log, once this broker has seen the migration finalized.
 pub(super) struct FinalizedLog {

@@ -6,11 +6,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use kedge_cluster::metadata_source::rpc::ListedTopics;
 use kedge_metadata_store::MemberError;
 use tokio::{sync::watch, time::timeout};
 use tracing::warn;
-
-use crate::metadata_source::rpc::ListedTopics;
 
 /// Apache Kafka's controller may never list a topic, for example a new one whose replicas are all down.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -20,7 +20,7 @@ use crate::{
 
 /// Why the broker has to keep its quorum.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error("This command is for a broker with zookeeper.connect, and without process.roles")]
     KRaftNode,
     #[error(transparent)]
@@ -39,7 +39,7 @@ pub(crate) enum Refusal {
 }
 
 /// Fails unless ZooKeeper has the cluster's metadata.
-pub(crate) async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), Refusal> {
+pub async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), Refusal> {
     let connect = config.zookeeper_connect.as_ref().filter(|_| !config.is_kraft()).ok_or(Refusal::KRaftNode)?;
     let ensemble = ZooKeeperKeys::read(config)?.place.tree;
     let member = ZooKeeperMember::open_after(Arc::new(ensemble), Default::default(), None);
@@ -56,7 +56,7 @@ pub(crate) async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), 
 }
 
 /// Deletes the broker's voter and what it has stored about the quorum. It can be repeated after a crash.
-pub(crate) fn forget_quorum(config: &KafkaConfig, cluster_id: &str) -> Result<(), StartupError> {
+pub fn forget_quorum(config: &KafkaConfig, cluster_id: &str) -> Result<(), StartupError> {
     let directory = VoterDirectory::of(config);
     if SourceFiles::read(&config.log_dirs, Some(cluster_id)).is_voter(config.node_id) {
         directory.reclaim()?;

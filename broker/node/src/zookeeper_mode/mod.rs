@@ -20,7 +20,7 @@ mod discovery;
 mod finalized_log;
 mod first_topics;
 mod former;
-pub(crate) mod leaving;
+pub mod leaving;
 mod node;
 mod role_commands;
 mod session;
@@ -34,6 +34,19 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 pub(crate) use self::boot::broker_id;
 use async_trait::async_trait;
+use kedge_api::{handlers, services::Broker, settings};
+use kedge_cluster::{
+    controller_link::zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
+    membership::SharedMembership,
+    metadata_source::{
+        MetadataSource,
+        join::Joiner,
+        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
+        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchingSource, TreeSide as _},
+    },
+    peers::{Peers, Predecessor},
+    zookeeper_apis::{SERVED_FIRST, serve_zookeeper_apis},
+};
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
     api as controller_api,
@@ -75,20 +88,8 @@ use self::{
     switch_rules::Rules,
     tree::Tree,
 };
-pub(crate) use self::{added_controller::adopt_added_controller, stored_roles::stored_roles};
+pub use self::{added_controller::adopt_added_controller, stored_roles::stored_roles};
 use crate::{
-    api::{
-        self,
-        zookeeper_mode::{SERVED_FIRST, serve_zookeeper_apis},
-    },
-    controller_link::zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
-    membership::SharedMembership,
-    metadata_source::{
-        MetadataSource,
-        join::Joiner,
-        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
-        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchingSource, TreeSide as _},
-    },
     migration::{
         announcements::Announcer,
         current_ensemble::{CurrentEnsemble, MissingChroot},
@@ -97,7 +98,6 @@ use crate::{
         Common,
         listeners::{bind_broker_listeners, serve},
     },
-    peers::{Peers, Predecessor},
     quorum::voters::KnownControllers,
     recovery::{self, broker_copy::CopyWriter},
     roles::{
@@ -109,8 +109,6 @@ use crate::{
         crash_detectors,
     },
     security::node_keys,
-    services::Broker,
-    settings,
     startup_error::StartupError,
 };
 
@@ -560,7 +558,7 @@ pub(crate) async fn start(
     let mut listeners = Vec::new();
     let is_listed = when_listed(&services, found.when_topics_are_known(&inlet, loaded.clone()));
     for (listener, socket) in sockets {
-        let mut table = api::broker_apis(&services);
+        let mut table = handlers::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
         serve_zookeeper_apis(&mut table, &inlet, &hosted, &embedded.controller);
         if listener.name == config.inter_broker_listener_name {

@@ -4,6 +4,13 @@
 use std::sync::Arc;
 
 use kedge_balance::report::{Ask, Told};
+use kedge_cluster::{
+    controller_link::zookeeper::ZooKeeperLink,
+    metadata_source::{
+        rpc::RpcInlet,
+        switch::{SwitchProgress, TreeView},
+    },
+};
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
 use kedge_inspect::ways;
@@ -29,11 +36,6 @@ use super::{
     source_file::SourceFiles,
 };
 use crate::{
-    controller_link::zookeeper::ZooKeeperLink,
-    metadata_source::{
-        rpc::RpcInlet,
-        switch::{SwitchProgress, TreeView},
-    },
     migration::handover,
     node::{description, list_old_clients},
     roles::balance,

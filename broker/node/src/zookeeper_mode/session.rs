@@ -9,6 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use kedge_cluster::{membership::SharedMembership, metadata_source::switch::TreeView};
 use kedge_controller_shell::crash_points;
 use kedge_metadata_state::{BrokerId, Record};
 use kedge_metadata_store::{
@@ -25,8 +26,6 @@ use kedge_zookeeper::{
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 use tracing::{error, info};
-
-use crate::{membership::SharedMembership, metadata_source::switch::TreeView};
 
 /// The pause before a ZooKeeper that does not hold this node's cluster is checked again.
 const FOREIGN_TREE_PAUSE: Duration = Duration::from_secs(1);

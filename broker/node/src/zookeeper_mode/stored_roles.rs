@@ -5,14 +5,14 @@ use kedge_config::KafkaConfig;
 use super::{source_file::SourceFiles, voter_directory::VoterDirectory};
 use crate::startup_error::StartupError;
 
-pub(crate) struct StoredRoles {
+pub struct StoredRoles {
     /// The configuration of its controller, with the `metadata.log.dir` in which the log is now.
-    pub(crate) controller: Option<KafkaConfig>,
+    pub controller: Option<KafkaConfig>,
     /// Kedge takes its metadata from a metadata log here.
-    pub(crate) follows_log: bool,
+    pub follows_log: bool,
 }
 
-pub(crate) fn stored_roles(config: &KafkaConfig, cluster_id: &str) -> Result<StoredRoles, StartupError> {
+pub fn stored_roles(config: &KafkaConfig, cluster_id: &str) -> Result<StoredRoles, StartupError> {
     let files = SourceFiles::read(&config.log_dirs, Some(cluster_id));
     let mut controller = match config.is_kraft() {
         true => config.process_roles.controller.then(|| config.clone()),

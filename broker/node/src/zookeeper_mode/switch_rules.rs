@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
+use kedge_cluster::metadata_source::switch::SwitchRules;
 use kedge_log::{LogManager, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_migration::switch;
-
-use crate::metadata_source::switch::SwitchRules;
 
 pub(super) struct Rules {
     pub(super) broker_id: BrokerId,

@@ -3,6 +3,14 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use kedge_cluster::{
+    controller_link::zookeeper::ZooKeeperLink,
+    membership::SharedMembership,
+    metadata_source::{
+        rpc::RpcInlet,
+        switch::{TreeSide, TreeView},
+    },
+};
 use kedge_metadata_state::image::ZkMigrationState;
 use kedge_metadata_store::{Member, membership::Membership};
 use kedge_net::blocking::may_block;
@@ -12,14 +20,6 @@ use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
 use super::{TREE_BACKOFF, address::ZooKeeperAddress, session::Sessions, source_file::SourceFiles};
-use crate::{
-    controller_link::zookeeper::ZooKeeperLink,
-    membership::SharedMembership,
-    metadata_source::{
-        rpc::RpcInlet,
-        switch::{TreeSide, TreeView},
-    },
-};
 
 pub(super) struct Tree {
     pub(super) link: Arc<ZooKeeperLink>,

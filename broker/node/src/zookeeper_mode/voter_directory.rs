@@ -14,12 +14,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_api::settings;
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem as _, LogError, OsFileSystem, VOTER_DIR, lock_log_dir, write_atomically};
 use kedge_raft::{config::METADATA_LOG_DIR, create_private_dir};
 use tracing::info;
 
-use crate::{settings, startup_error::VoterDirectoryError};
+use crate::startup_error::VoterDirectoryError;
 
 /// In the metadata log's directory, so that it is lost with the log. Only a voter that has it may form a new quorum.
 const FOUNDER_FILE: &str = "kedge-founder";

@@ -2,20 +2,18 @@
 
 use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process::ExitCode};
 
+use kedge_api::settings;
 use kedge_config::{
     ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines,
     jvm_monitoring::{self, Loss},
 };
+use kedge_node::security::{renewal, settings_check::check_settings};
 use kedge_security::tls::ServerTls;
 use kedge_tools::ToolError;
 
 use super::{
     canonical_host_name,
     server_args::{in_file_or_override, read_node_properties},
-};
-use crate::{
-    security::{renewal, settings_check::check_settings},
-    settings,
 };
 
 /// How much is shown of what is in force.

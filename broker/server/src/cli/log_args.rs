@@ -7,11 +7,10 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use kedge_logging::{AUTHORIZER, FlushGuard, LogFiles, LogFormat, LogLevel, LogSettings};
 use kedge_net::clock::SystemClock;
 use kedge_tools::{ToolError, read_properties};
 use tracing::{info, warn};
-
-use crate::logging::{self, AUTHORIZER, FlushGuard, LogFiles, LogFormat, LogLevel, LogSettings};
 
 pub(super) const FILES_DIR_VARIABLE: &str = "KEDGE_LOG_FILES_DIR";
 const MAX_MB_VARIABLE: &str = "KEDGE_LOG_FILES_MAX_MB";
@@ -79,7 +78,7 @@ impl LogArgs {
         let chosen_level = self.log_level.or_else(|| env::var("KEDGE_LOG").ok());
         let filter = chosen_level.as_deref().or(container_level).unwrap_or(DEFAULT_LEVEL).to_owned();
         let settings = LogSettings { format, filter, audit_level, file: self.log_file, files };
-        let guard = logging::init(&settings, Arc::new(SystemClock)).map_err(ToolError::new)?;
+        let guard = kedge_logging::init(&settings, Arc::new(SystemClock)).map_err(ToolError::new)?;
         match log4j_level {
             Ok(Some(level)) => {
                 info!("using {AUTHORIZER}={} from the log4j file, and none of its other settings", level.name())

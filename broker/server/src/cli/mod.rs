@@ -222,7 +222,7 @@ pub fn main() -> ExitCode {
         Command::Balance(command) => balance::main(&command),
         Command::Migrate(command) => {
             // `run` keeps several connections open for each node.
-            crate::descriptors::raise_limit();
+            kedge_api::descriptors::raise_limit();
             migrate::main(&command, kedge_controller_shell::crash_points::hit)
         }
         Command::SafeToRestart(args) => migrate::main(&MigrateCommand::SafeToRestart(args), |_| ()),

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use clap::{Command, CommandFactory as _};
 use kedge_config::{Effect, Properties, Verdict, judge_lines};
 use kedge_migration::codes;
+use kedge_node::{admin_http::ROUTES, metrics::families::FAMILIES};
 
 use super::Cli;
-use crate::{admin_http::ROUTES, metrics::families::FAMILIES};
 
 #[path = "../../../../compat-tests/src/promises.rs"]
 #[allow(unreachable_pub, dead_code, reason = "another crate's module")]

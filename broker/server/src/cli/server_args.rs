@@ -9,8 +9,13 @@ use std::{
 };
 
 use clap::Args;
+use kedge_api::descriptors::raise_limit;
 use kedge_config::{ConfigError, FirstStart, Found, KafkaConfig, Properties, Warning};
 use kedge_log::META_PROPERTIES;
+use kedge_node::{
+    node::{ControllerThreads, Ending, Threads},
+    startup,
+};
 use kedge_tools::{ToolError, in_file, read_properties};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -25,13 +30,6 @@ use super::{
     jvm_options,
     log_args::LogArgs,
     sd_notify::{self, SdState},
-};
-use crate::{
-    descriptors::raise_limit,
-    logging,
-    node::Ending,
-    node::{ControllerThreads, Threads},
-    startup,
 };
 
 /// The properties of a container, where Apache's image has them.
@@ -290,7 +288,7 @@ impl StopSignals {
                 _ = self.terminate.recv() => "SIGTERM",
                 () = received(&mut self.interrupt) => "SIGINT",
                 () = received(&mut self.hang_up) => {
-                    logging::reopen();
+                    kedge_logging::reopen();
                     continue;
                 }
             };

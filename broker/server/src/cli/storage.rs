@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use kedge_api::settings;
 use kedge_config::KafkaConfig;
 use kedge_log::{META_PROPERTIES, MetaProperties, OsFileSystem, write_atomically};
 use kedge_metadata_state::{MetadataVersion, voters::VoterSet};
@@ -16,14 +17,11 @@ use kedge_net::{
     clock::{Clock as _, SystemClock},
     random::random_uuid,
 };
+use kedge_node::bootstrap::{BOOTSTRAP_CHECKPOINT, Bootstrap};
 use kedge_tools::ToolError;
 
 use self::quorum::QuorumArgs;
 use super::{host_name::canonical_host_name, load_config};
-use crate::{
-    bootstrap::{BOOTSTRAP_CHECKPOINT, Bootstrap},
-    settings,
-};
 
 /// Key whose value is the release to format for when the command line names none, as in Kafka.
 const INTER_BROKER_PROTOCOL: &str = "inter.broker.protocol.version";

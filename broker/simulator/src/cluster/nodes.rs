@@ -4,7 +4,7 @@ use std::{cell::OnceCell, rc::Rc, sync::Arc, time::Duration};
 
 use kedge_config::{FirstStart, KafkaConfig, Properties};
 use kedge_metadata_state::BrokerId;
-use kedge_server::{
+use kedge_node::{
     node::ControllerThreads,
     startup::{self, Node},
 };

@@ -42,7 +42,7 @@ fn follow(site: &TestSite) -> Page {
     let mut page = Page::read(site, "kubernetes.md");
     let small =
         "500Gi}\n      - {op: replace, path: /spec/template/spec/containers/0/resources/requests/cpu, value: 100m}";
-    let version = ("0.2.0", env!("CARGO_PKG_VERSION"));
+    let version = ("0.3.0", env!("CARGO_PKG_VERSION"));
     page.names = [("registry.example.org/kedge", "docker.io/library/kedge"), ("500Gi}", small), version]
         .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
         .to_vec();

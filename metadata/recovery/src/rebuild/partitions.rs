@@ -11,7 +11,7 @@ use kedge_metadata_state::{
     records::{MetadataRecord, PartitionRecord, RemoveTopicRecord},
 };
 
-use crate::recovery::{
+use crate::{
     backup::{BrokerState, Replica},
     choice::Refusal,
 };
@@ -27,20 +27,20 @@ type TopicLogs<'a> = BTreeMap<PartitionId, Logs<'a>>;
 
 /// What the operator has to know. Partitions are named as their directories are.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Findings {
-    pub(crate) created_topics: BTreeSet<String>,
+pub struct Findings {
+    pub created_topics: BTreeSet<String>,
     /// Partitions that were created, or have had an election, after the metadata.
-    pub(crate) newer_partitions: Vec<String>,
+    pub newer_partitions: Vec<String>,
     /// Partitions that get another leader because the log of the last one was not found.
-    pub(crate) lost_leaders: Vec<String>,
+    pub lost_leaders: Vec<String>,
     /// Partitions whose in-sync replicas are all lost, so that another one is elected.
-    pub(crate) lost_isrs: Vec<String>,
+    pub lost_isrs: Vec<String>,
     /// Partitions that wait for a log that was not found.
-    pub(crate) offline_partitions: Vec<String>,
+    pub offline_partitions: Vec<String>,
 }
 
 impl Findings {
-    pub(crate) fn has_newer_logs(&self) -> bool {
+    pub fn has_newer_logs(&self) -> bool {
         !self.newer_partitions.is_empty()
     }
 }

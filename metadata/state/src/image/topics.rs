@@ -1,6 +1,9 @@
 //! Topics and partitions (Kafka's `TopicsImage`, `PartitionRegistration`).
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use imbl::{OrdMap, OrdSet};
 use kedge_protocol::{
@@ -54,6 +57,11 @@ impl TopicsImage {
     /// A partition, by topic id.
     pub fn partition(&self, topic_id: &TopicId, partition_id: PartitionId) -> Option<&Arc<PartitionImage>> {
         self.by_id.get(topic_id)?.partitions.get(&partition_id)
+    }
+
+    /// Every broker that some partition is assigned to.
+    pub fn assigned_brokers(&self) -> BTreeSet<BrokerId> {
+        self.partitions().flat_map(|(_, _, partition)| partition.replicas.iter().copied()).collect()
     }
 
     /// Every partition, by topic id and index.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use kedge_metadata_state::{Image, image::is_true};
-use kedge_migration::{codes, plural::counted, readiness::Problem, reconcile::assigned_brokers};
+use kedge_migration::{codes, plural::counted, readiness::Problem};
 use kedge_raft::initial_log;
 use kedge_zookeeper::offline::ClusterState;
 
@@ -168,7 +168,7 @@ impl Offline<'_> {
         let manifest = Manifest {
             cluster_id: report.cluster_id.clone(),
             options: options.clone(),
-            brokers: assigned_brokers(&image),
+            brokers: image.topics.assigned_brokers(),
             // A later export of a cluster that has run in between gets a higher epoch, so its log wins an election.
             leader_epoch: summary.controller_epoch.unwrap_or_default().max(1),
         };

@@ -253,7 +253,7 @@ fn topic_configs_that_the_target_ignores_are_listed_without_their_values() {
     assert_eq!(places(&report, "KM432"), ["topic old (confluent.value.schema.validation)"]);
     assert!(!report.is_blocked());
 
-    let known = kedge_controller::config_schema::TOPIC_CONFIGS.iter().map(|key| (key.name, key.default));
+    let known = kedge_config_schema::TOPIC_CONFIGS.iter().map(|key| (key.name, key.default));
     let known: std::collections::BTreeMap<&str, &str> = known.collect();
     world.set("/config/topics/old", &serde_json::json!({"version": 1, "config": known}).to_string());
     assert_eq!(places(&world.plan(1, &world.options(&[1])).unwrap(), "KM432"), [""; 0]);

@@ -1,5 +1,5 @@
 //! The arrows of the design: which of our crates may name which, in any dependency table of any target and under any
-//! name; what a pure crate may take from outside; and where the server may name a concrete store.
+//! name, and what a pure crate may take from outside. The arrows also keep the concrete stores away from the request handlers.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -39,37 +39,18 @@ const RUN: &str = "kedge-run";
 const MIGRATION_CLI: &str = "kedge-migration-cli";
 const TOOLS: &str = "kedge-tools";
 pub(crate) const SERVER: &str = "kedge-server";
+const CLOCK: &str = "kedge-clock";
+const CONFIG_SCHEMA: &str = "kedge-config-schema";
+const LOGGING: &str = "kedge-logging";
+const CLUSTER: &str = "kedge-cluster";
+const API: &str = "kedge-api";
+const RECOVERY: &str = "kedge-recovery";
+const NODE: &str = "kedge-node";
+pub(crate) const TEST_FEATURES: &str = "kedge-test-features";
 const SIMULATOR: &str = "kedge-simulator";
 const COMPAT_TESTS: &str = "kedge-compat-tests";
 const HARNESS: &str = "kedge-harness";
 const REAL_PARTS: &str = "kedge-real-parts";
-
-const SERVER_ARROWS: &[&str] = &[
-    PROTOCOL,
-    SCHEMA,
-    LOG,
-    CONFIG,
-    SECURITY,
-    NET,
-    METRICS,
-    MONITORING,
-    STATE,
-    AUTHORIZER,
-    CONTROLLER,
-    BALANCE,
-    STORE,
-    ZOOKEEPER,
-    RAFT,
-    TREE_READER,
-    MIGRATION,
-    INSPECT,
-    REPORT,
-    REPLICA,
-    COORDINATOR,
-    SHELL,
-    TOOLS,
-    MIGRATION_CLI,
-];
 
 /// Every crate of ours and the crates of ours it may depend on. `kedge-real-parts` may besides be anyone's
 /// dev-dependency. A crate that is not here may not exist: draw it in the design first.
@@ -78,13 +59,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     (METRICS, &[]),
     (MONITORING, &[METRICS, CONFIG, SECURITY, NET]),
     (SCHEMA, &[]),
-    (LOG, &[METRICS, PROTOCOL]),
-    (CONFIG, &[SECURITY, LOG, STATE, CONTROLLER]),
+    (LOG, &[CLOCK, CONFIG_SCHEMA, METRICS, PROTOCOL]),
+    (CONFIG, &[CONFIG_SCHEMA, STATE, SECURITY]),
     (SECURITY, &[]),
-    (NET, &[METRICS, SECURITY, PROTOCOL, STATE, LOG]),
-    (REPLICA, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, CONTROLLER]),
+    (NET, &[METRICS, CLOCK, STATE, PROTOCOL, SECURITY]),
+    (REPLICA, &[CONFIG_SCHEMA, METRICS, CONFIG, CONTROLLER, LOG, STATE, STORE, NET, PROTOCOL]),
     (COORDINATOR, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
-    (SHELL, &[METRICS, AUTHORIZER, BALANCE, CONTROLLER, SECURITY, NET, PROTOCOL, LOG, STATE, STORE]),
+    (SHELL, &[METRICS, BALANCE, CONTROLLER, STATE, STORE, NET, PROTOCOL, SECURITY, CLOCK]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
     (RUN, &[CONFIG, PROTOCOL, STATE, MIGRATION, PLAN, REPORT]),
@@ -114,42 +95,123 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (STATE, &[PROTOCOL]),
-    (CONTROLLER, &[STATE]),
-    (AUTHORIZER, &[STATE, PROTOCOL]),
+    (CONTROLLER, &[CONFIG_SCHEMA, STATE]),
+    (AUTHORIZER, &[STATE]),
     (BALANCE, &[STATE]),
     (STORE, &[STATE]),
-    (ZOOKEEPER, &[METRICS, STORE, STATE, PROTOCOL, SECURITY]),
+    (ZOOKEEPER, &[METRICS, STORE, STATE, SECURITY]),
     (TREE_READER, &[]),
-    (RAFT, &[METRICS, STORE, STATE, PROTOCOL, LOG]),
+    (RAFT, &[METRICS, STORE, STATE, PROTOCOL]),
     (MIGRATION, &[BALANCE, STORE, STATE]),
     (INSPECT, &[CONFIG, SECURITY, NET, PROTOCOL, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
-    (OFFLINE, &[CONFIG, SECURITY, LOG, STATE, STORE, CONTROLLER, MIGRATION, INSPECT, ZOOKEEPER, TREE_READER, RAFT]),
+    (OFFLINE, &[CONFIG, CONFIG_SCHEMA, INSPECT, LOG, STATE, STORE, MIGRATION, RAFT, SECURITY, TREE_READER, ZOOKEEPER]),
     (
         REHEARSAL,
         &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, REPORT, ZOOKEEPER, TREE_READER, RAFT],
     ),
     (REPORT, &[STATE, MIGRATION]),
-    (SIMULATOR, SERVER_ARROWS),
-    (SERVER, SERVER_ARROWS),
+    (SIMULATOR, &[CONTROLLER, SHELL, MIGRATION, STORE, STATE, PROTOCOL, RAFT, ZOOKEEPER]),
+    (CLOCK, &[PROTOCOL]),
+    (CONFIG_SCHEMA, &[STATE, PROTOCOL]),
+    (LOGGING, &[STATE, NET, CLOCK]),
+    (CLUSTER, &[AUTHORIZER, CONFIG, CONTROLLER, SHELL, COORDINATOR, LOG, STATE, STORE, NET, PROTOCOL, REPLICA]),
+    (
+        API,
+        &[
+            CONFIG,
+            CONFIG_SCHEMA,
+            CONTROLLER,
+            SHELL,
+            COORDINATOR,
+            LOG,
+            LOGGING,
+            STATE,
+            STORE,
+            NET,
+            PROTOCOL,
+            REPLICA,
+            SECURITY,
+            CLUSTER,
+            SCHEMA,
+        ],
+    ),
+    (RECOVERY, &[STATE, STORE, PROTOCOL, RAFT]),
+    (
+        NODE,
+        &[
+            API,
+            AUTHORIZER,
+            BALANCE,
+            CLUSTER,
+            CONFIG,
+            CONFIG_SCHEMA,
+            CONTROLLER,
+            SHELL,
+            COORDINATOR,
+            INSPECT,
+            LOG,
+            LOGGING,
+            STATE,
+            STORE,
+            METRICS,
+            MIGRATION,
+            MONITORING,
+            NET,
+            PROTOCOL,
+            RAFT,
+            RECOVERY,
+            REPLICA,
+            REPORT,
+            SECURITY,
+            TOOLS,
+            ZOOKEEPER,
+        ],
+    ),
+    (
+        SERVER,
+        &[
+            API,
+            CONFIG,
+            CONTROLLER,
+            SHELL,
+            LOG,
+            LOGGING,
+            STATE,
+            MIGRATION,
+            MIGRATION_CLI,
+            MONITORING,
+            NET,
+            NODE,
+            PROTOCOL,
+            RAFT,
+            RECOVERY,
+            REPORT,
+            SECURITY,
+            TOOLS,
+            ZOOKEEPER,
+            STORE,
+        ],
+    ),
     (
         "kedge-broker-simulator",
         &[
-            PROTOCOL,
-            LOG,
             CONFIG,
-            NET,
-            STATE,
             CONTROLLER,
-            STORE,
-            ZOOKEEPER,
-            RAFT,
-            MIGRATION,
-            REHEARSAL,
-            REPLICA,
-            COORDINATOR,
             SHELL,
-            SERVER,
-            SIMULATOR,
+            COORDINATOR,
+            LOG,
+            REHEARSAL,
+            STATE,
+            STORE,
+            MIGRATION,
+            NET,
+            PROTOCOL,
+            RAFT,
+            REPLICA,
+            API,
+            CLUSTER,
+            NODE,
+            ZOOKEEPER,
         ],
     ),
     // The tests of the first use the second, which uses the library of the first.
@@ -160,11 +222,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("kedge-reference-loop", &[PROTOCOL]),
     (REAL_PARTS, &[]),
     ("xtask", &[SCHEMA]),
+    // It may name any crate.
+    (TEST_FEATURES, &[]),
     ("kedge-manifests", &[]),
 ];
 
 /// Crates without async runtime, clock, random source, file or socket.
-pub(crate) const PURE_CRATES: &[&str] = &[PROTOCOL, STATE, AUTHORIZER, CONTROLLER, BALANCE];
+pub(crate) const PURE_CRATES: &[&str] = &[PROTOCOL, STATE, CONFIG_SCHEMA, AUTHORIZER, CONTROLLER, BALANCE];
 
 /// What a pure crate may depend on besides ours: nothing here reaches outside the process.
 const PURE_BLOCKS: &[&str] = &[
@@ -185,24 +249,6 @@ const PURE_BLOCKS: &[&str] = &[
 
 /// What the tests of a pure crate may use on top.
 const PURE_TEST_BLOCKS: &[&str] = &["insta", "proptest", "tempfile"];
-
-/// Crates that the server's source names only where it is put together.
-const COMPOSED: &[&str] = &[ZOOKEEPER, RAFT, TREE_READER, MIGRATION, INSPECT];
-
-/// The modules of the server that put a node together, and so may name those crates.
-const COMPOSING_MODULES: &[&str] = &[
-    "cli",
-    "migration",
-    "monitoring",
-    "node",
-    "quorum",
-    "recovery",
-    "roles",
-    "security",
-    "startup.rs",
-    "startup_error.rs",
-    "zookeeper_mode",
-];
 
 /// The crates of the repository as `cargo metadata` tells them.
 pub(crate) struct Workspace {
@@ -338,9 +384,6 @@ pub(crate) fn check(tree: &Tree, workspace: &Workspace) -> Vec<Finding> {
                 findings.push(Finding::new(of.manifest(), dependency.line(manifest), rule, what));
             }
         }
-        if of.name == SERVER {
-            findings.extend(check_composition(tree, of));
-        }
     }
     findings
 }
@@ -352,7 +395,7 @@ fn is_ours(package: &str) -> bool {
 fn arrow_problem(of: &Crate, dependency: &Dependency, allowed: &[&str]) -> Option<(&'static str, String)> {
     let to = dependency.package.as_str();
     let as_test_part = to == REAL_PARTS && dependency.kind == "dev-dependency";
-    if to == of.name || as_test_part || allowed.contains(&to) {
+    if to == of.name || of.name == TEST_FEATURES || as_test_part || allowed.contains(&to) {
         return None;
     }
     let mend = match to {
@@ -376,31 +419,4 @@ fn block_problem(of: &Crate, dependency: &Dependency) -> Option<(&'static str, S
         PURE_BLOCKS.join(", ")
     );
     Some(("pure-dependency", what))
-}
-
-/// Only the composition root of the server names a concrete store, the tree reader or the migration.
-fn check_composition(tree: &Tree, server: &Crate) -> Vec<Finding> {
-    let source = server.folder.join("src");
-    let mut names: BTreeMap<String, &str> =
-        COMPOSED.iter().map(|package| (package.replace('-', "_"), *package)).collect();
-    for dependency in &server.dependencies {
-        if let Some(package) = COMPOSED.iter().find(|package| **package == dependency.package) {
-            names.insert(dependency.key.replace('-', "_"), package);
-        }
-    }
-    let mut findings = Vec::new();
-    for (path, file) in tree.rust.iter().filter(|(path, _)| path.starts_with(&source)) {
-        if COMPOSING_MODULES.iter().any(|module| path.starts_with(source.join(module))) {
-            continue;
-        }
-        for token in &file.tokens {
-            if let Some(package) = names.get(&token.text) {
-                let what = format!(
-                    "{package} is named outside the modules that assemble a node: take a trait, and let them pass it in"
-                );
-                findings.push(Finding::new(path, token.line, "composition", what));
-            }
-        }
-    }
-    findings
 }

@@ -15,7 +15,7 @@ const OTHERS: &[&str] = &[
     // Browsers and Prometheus.
     "broker/monitoring/src/http/server.rs",
     // A ZooKeeper server: is it there?
-    "broker/server/src/zookeeper_mode/boot.rs",
+    "broker/node/src/zookeeper_mode/boot.rs",
     "migration/inspect/src/tree.rs",
     // And who has a session in it?
     "migration/inspect/src/sessions.rs",

@@ -16,11 +16,12 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     ("kedge-controller", "metadata/controller", &["kedge-metadata-state"]),
     ("kedge-metadata-store", "metadata/store", &["kedge-metadata-state"]),
     ("kedge-zookeeper", "metadata/zookeeper", &["kedge-metadata-store"]),
-    ("kedge-raft", "metadata/raft", &["kedge-metadata-store", "kedge-log"]),
+    ("kedge-raft", "metadata/raft", &["kedge-metadata-store"]),
     ("kedge-tree-reader", "metadata/tree-reader", &[]),
     ("kedge-migration", "migration", &["kedge-metadata-store"]),
     ("kedge-simulator", "migration/simulator", &["kedge-migration", "kedge-raft"]),
-    ("kedge-server", "broker/server", &["kedge-raft", "kedge-migration", "kedge-controller", "kedge-tree-reader"]),
+    ("kedge-server", "broker/server", &["kedge-raft", "kedge-migration", "kedge-controller"]),
+    ("kedge-api", "broker/api", &["kedge-log"]),
     ("kedge-real-parts", "compat-tests/real-parts", &[]),
     ("kedge-compat-tests", "compat-tests", &["kedge-protocol"]),
     ("kedge-codec-differential", "compat-tests/codec-differential", &["kedge-protocol"]),
@@ -56,8 +57,6 @@ impl Workspace {
             "broker/log/Cargo.toml",
             "tracing = \"0.1\"\n[dev-dependencies]\nkedge-real-parts.workspace = true\n",
         );
-        workspace.write("broker/server/src/startup.rs", "//! Composition.\nuse kedge_raft as raft;\n");
-        workspace.write("broker/server/src/cli/migrate.rs", "//! A command.\nuse kedge_migration::codes;\n");
         workspace.write("broker/protocol/src/lib.rs", GOOD_PURE);
         workspace.write("metadata/zookeeper/src/znodes.rs", "//! Paths. Pure.\nuse std::collections::BTreeMap;\n");
         workspace.write("metadata/zookeeper/src/session.rs", "//! Not pure.\nuse tokio::net::TcpStream;\n");
@@ -286,21 +285,11 @@ fn a_circle_that_crosses_a_folder() {
 }
 
 #[test]
-fn a_concrete_store_outside_the_composition_root() {
-    check(
-        "broker/server/src/api/fetch.rs",
-        "//! Fetch.\nfn serve(store: &kedge_zookeeper::Store) {}\n",
-        "broker/server/src/api/fetch.rs:2: composition: kedge-zookeeper is named outside the modules that assemble a node",
-    );
+fn a_concrete_store_in_the_request_handlers() {
     let workspace = Workspace::good();
     workspace
-        .append("broker/server/Cargo.toml", "quorum = { package = \"kedge-raft\", path = \"../../metadata/raft\" }\n");
-    workspace.write("broker/server/src/main.rs", "//! Main.\nuse quorum::Store;\nfn main() {}\n");
-    check_one(&workspace, "broker/server/src/main.rs:2: composition: kedge-raft is named");
-    check_passes(
-        "broker/server/src/api/fetch.rs",
-        "//! Fetch: kedge_raft is not named in code.\nconst S: &str = \"kedge_migration=debug\";\n",
-    );
+        .append("broker/api/Cargo.toml", "quorum = { package = \"kedge-raft\", path = \"../../metadata/raft\" }\n");
+    check_one(&workspace, "arrow: kedge-api has a dependency on kedge-raft (called quorum)");
 }
 
 // ---- purity -------------------------------------------------------------------------------------------------------

@@ -148,9 +148,12 @@ async fn a_controller_describes_configs_like_a_broker() {
     let node = TestNode::kraft().await;
     let image = node.image();
     let mut apis = ApiTable::new();
-    crate::api::describe_configs::serve_on_controller(&mut apis, node.services.config.clone(), "cluster", move || {
-        image.clone()
-    });
+    crate::handlers::describe_configs::serve_on_controller(
+        &mut apis,
+        node.services.config.clone(),
+        "cluster",
+        move || image.clone(),
+    );
     for (resource_type, name) in [(2, "orders"), (4, "1")] {
         let resource = requests::all_configs(resource_type, name);
         let request = DescribeConfigsRequest { resources: vec![resource].into(), ..Default::default() };

@@ -5,6 +5,10 @@ use std::{
     fmt::Debug,
 };
 
+use kedge_cluster::{
+    metadata_source::rpc::{HostedReplicas, RpcSource},
+    zookeeper_apis::serve_zookeeper_apis,
+};
 use kedge_net::{
     context::{Authorizer, Operation, Principal, Resource},
     rights::{Right, authorization_error, rights_of},
@@ -13,10 +17,6 @@ use kedge_protocol::{ApiKey, Message, messages::*, wire::Records};
 use parking_lot::Mutex;
 
 use super::{requests::all_configs, *};
-use crate::{
-    api::zookeeper_mode::serve_zookeeper_apis,
-    metadata_source::rpc::{HostedReplicas, RpcSource},
-};
 
 /// Says yes to some, and remembers what it was asked for.
 #[derive(Debug)]

@@ -8,9 +8,9 @@ use std::{
 };
 
 use kedge_config::{DESCRIPTIONS, Effect, effect, key_spec, keys, old_spellings, unlisted_keys};
+use kedge_config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config};
 use kedge_controller::{
     Context, Random,
-    config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     group_configs::GROUP_CONFIGS,
 };
@@ -24,7 +24,7 @@ use kedge_net::lines_for_test::LinesForTest;
 use kedge_security::{ListenerKeys, sasl::keys::token_rules};
 
 use super::*;
-use crate::api::config_documentation::of_topic_default;
+use crate::handlers::config_documentation::of_topic_default;
 
 const MARK: &str =
     "<!-- Below: generated from broker/config/descriptions.txt and the code by the test configuration_page -->\n";
@@ -217,6 +217,6 @@ async fn the_configuration_page_lists_every_key() {
     }
     assert!(
         fs::read_to_string(path).unwrap() == wanted,
-        "docs/configuration.md is stale: KEDGE_WRITE_DOCS=1 cargo test -p kedge-server --lib configuration_page"
+        "docs/configuration.md is stale: KEDGE_WRITE_DOCS=1 cargo test -p kedge-api --lib configuration_page"
     );
 }

@@ -2,6 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use kedge_cluster::{
+    metadata_source::{
+        MetadataSource, SourceEvent,
+        rpc::{HostedReplicas, RpcSource, TopicsInTree},
+    },
+    zookeeper_apis::serve_zookeeper_apis,
+};
 use kedge_log::TopicPartition;
 use kedge_metadata_state::{image::ConfigResource, oldest_peer_version};
 use kedge_metadata_store::{EntityConfigs, MemberError, StoredTopicId};
@@ -11,13 +18,6 @@ use kedge_protocol::messages::{
 };
 
 use super::*;
-use crate::{
-    api::zookeeper_mode::serve_zookeeper_apis,
-    metadata_source::{
-        MetadataSource, SourceEvent,
-        rpc::{HostedReplicas, RpcSource, TopicsInTree},
-    },
-};
 
 const OLD_ID: Uuid = Uuid::from_bytes([8; 16]);
 const NEW_ID: Uuid = Uuid::from_bytes([9; 16]);

@@ -19,6 +19,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use kedge_cluster::controller_link::zookeeper::response_body;
 use kedge_config::KafkaConfig;
 use kedge_controller::{Random, Settings};
 use kedge_controller_shell::{
@@ -58,7 +59,7 @@ use kedge_security::Secret;
 use tempfile::TempDir;
 
 use super::broker_apis;
-use crate::{controller_link::zookeeper::response_body, services::Broker, settings};
+use crate::{services::Broker, settings};
 
 pub(super) const ORDERS: Uuid = Uuid::from_bytes([7; 16]);
 

@@ -11,7 +11,7 @@ use kedge_protocol::{
 };
 
 use super::*;
-use crate::api::produce;
+use crate::handlers::produce;
 
 const NOT_IDEMPOTENT: i32 = -1;
 

@@ -38,11 +38,11 @@ use tokio::net::TcpListener;
 
 use super::*;
 use crate::{
-    api::zookeeper_mode::serve_zookeeper_apis,
     metadata_source::{
         MetadataSource, SourceEvent,
         rpc::{HostedReplicas, RpcSource, StoppedReplica},
     },
+    zookeeper_apis::serve_zookeeper_apis,
 };
 
 const LISTENER: &str = "PLAINTEXT";

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use kedge_protocol::batch::{BatchBuilder, BatchIter, ControlType};
 
 use super::*;
-use crate::clock::ManualClock;
-use crate::config::LogConfig;
+use crate::LogConfig;
+use crate::ManualClock;
 use crate::files::{FileCache, OsFileSystem};
 use crate::index::IndexEntry;
 use crate::names::TopicPartition;

@@ -86,7 +86,7 @@ fn tables() -> String {
 fn the_page_has_these_tables() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
     let found = fs::read_to_string(page).unwrap();
-    let mark = "<!-- Below: made from broker/server/src/metrics/families.rs -->\n";
+    let mark = "<!-- Below: made from broker/node/src/metrics/families.rs -->\n";
     let (words, _) = found.split_once(mark).expect("a mark above the tables");
     let wanted = format!("{words}{mark}{}", tables());
     if env::var_os("KEDGE_WRITE_DOCS").is_some() {
@@ -95,6 +95,6 @@ fn the_page_has_these_tables() {
     let found = fs::read_to_string(page).unwrap();
     assert!(
         found == wanted,
-        "docs/metrics.md is stale: KEDGE_WRITE_DOCS=1 cargo test -p kedge-server --lib the_page_has_these_tables"
+        "docs/metrics.md is stale: KEDGE_WRITE_DOCS=1 cargo test -p kedge-node --lib the_page_has_these_tables"
     );
 }

@@ -8,15 +8,13 @@ use std::{
 
 use clap::Args;
 use kedge_config::create_private_file;
+use kedge_node::recovery::api;
+use kedge_recovery::backup::{self, Backup, Metadata};
 use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
 
 use super::{
     local_node::{LocalNode, NodeArgs},
     preview,
-};
-use crate::recovery::{
-    api,
-    backup::{self, Backup, Metadata},
 };
 
 #[derive(Debug, Args)]

@@ -3,13 +3,13 @@
 use std::io::Write;
 
 use clap::Args;
+use kedge_node::zookeeper_mode::leaving;
 use kedge_tools::{ToolError, block_on};
 
 use super::{
     local_node::{Confirmation, LocalNode, NodeArgs},
     recover::refused,
 };
-use crate::zookeeper_mode::leaving;
 
 #[derive(Debug, Args)]
 pub(super) struct LeaveArgs {

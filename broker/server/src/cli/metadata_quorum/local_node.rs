@@ -8,6 +8,7 @@ use std::{
 };
 
 use clap::Args;
+use kedge_api::settings;
 use kedge_config::KafkaConfig;
 use kedge_log::{
     LogError, META_PROPERTIES, OsFileSystem, StoredLog, is_log_dir_locked, lock_log_dir, read_stored_logs,
@@ -17,21 +18,18 @@ use kedge_net::{
     clock::{Clock as _, SharedClock, SystemClock},
     connector::SharedConnector,
 };
-use kedge_raft::{RaftNodeConfig, recovery};
-use kedge_tools::{ToolError, connector_by, in_file, metadata_quorum::QuorumConnection};
-
-use crate::{
-    cli::server_args::{load_node, parse_override},
+use kedge_node::{
     node::log_dirs::meta_properties,
-    recovery::{
-        api::LEADER_TIMEOUT,
-        backup::{self, Backup, BrokerState, Metadata, Replica},
-        broker_copy,
-    },
+    recovery::{api::LEADER_TIMEOUT, broker_copy},
     roles::controller::raft_config,
-    security, settings,
+    security,
     zookeeper_mode::stored_roles,
 };
+use kedge_raft::{RaftNodeConfig, recovery};
+use kedge_recovery::backup::{self, Backup, BrokerState, Metadata, Replica};
+use kedge_tools::{ToolError, connector_by, in_file, metadata_quorum::QuorumConnection};
+
+use crate::cli::server_args::{load_node, parse_override};
 
 /// Where the configuration of the node on this host is.
 #[derive(Debug, Args)]

@@ -4,13 +4,12 @@ use std::io::{self, Write};
 
 use kedge_metadata_state::image::ConfigMap;
 use kedge_migration::plural::counted;
-use kedge_report::view::quoted;
-
-use crate::recovery::{
+use kedge_recovery::{
     backup::Backup,
     choice::{Choice, Request},
     rebuild::{KEEP_ALL_RECORDS, Rebuilt},
 };
+use kedge_report::view::quoted;
 
 const NAMES_MAX: usize = 20;
 

@@ -1,4 +1,4 @@
-//! `kedge metadata-quorum recover`: collects the backups, and writes the result. [`crate::recovery`] decides.
+//! `kedge metadata-quorum recover`: collects the backups, and writes the result. [`kedge_node::recovery`] decides.
 
 use std::{
     collections::BTreeSet,
@@ -15,23 +15,23 @@ use kedge_metadata_state::{
     voters::{Voter, VoterSet},
 };
 use kedge_net::random::random_uuid;
+use kedge_node::{
+    node::log_dirs::directory_id,
+    quorum::voters::own_endpoint,
+    recovery::api::{self, NoBackup},
+};
 use kedge_raft::recovery::{self, RecoveredLog};
+use kedge_recovery::{
+    backup::{self, Backup},
+    choice::{Choice, Place, Request, Source, choose},
+    rebuild::rebuild,
+};
 use kedge_report::format::date_and_time;
 use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
 
 use super::{
     local_node::{ChosenConnectors, Confirmation, Connectors, LocalNode, NodeArgs},
     preview,
-};
-use crate::{
-    node::log_dirs::directory_id,
-    quorum::voters::own_endpoint,
-    recovery::{
-        api::{self, NoBackup},
-        backup::{self, Backup},
-        choice::{Choice, Place, Request, Source, choose},
-        rebuild::rebuild,
-    },
 };
 
 #[derive(Debug, Args)]

@@ -4,7 +4,9 @@ use std::io::Write;
 
 use clap::Args;
 use kedge_metadata_state::image::ZkMigrationState;
+use kedge_node::recovery::api::{self, NoBackup};
 use kedge_raft::recovery;
+use kedge_recovery::backup::{self, Backup, Metadata};
 use kedge_tools::{
     ToolError, block_on, in_file,
     metadata_quorum::{QuorumConnection, leader_at},
@@ -13,10 +15,6 @@ use kedge_tools::{
 use super::{
     local_node::{ChosenConnectors, Confirmation, LocalNode, NodeArgs},
     preview,
-};
-use crate::recovery::{
-    api::{self, NoBackup},
-    backup::{self, Backup, Metadata},
 };
 
 #[derive(Debug, Args)]

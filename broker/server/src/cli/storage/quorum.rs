@@ -6,9 +6,8 @@ use kedge_metadata_state::{
     MetadataVersion, Uuid,
     voters::{Voter, VoterEndpoint, VoterSet},
 };
+use kedge_node::quorum::voters::own_endpoint;
 use kedge_tools::ToolError;
-
-use crate::quorum::voters::own_endpoint;
 
 /// Kafka reserves the directory IDs below this one.
 const FIRST_DIRECTORY_ID: Uuid = Uuid::from_u128(100);

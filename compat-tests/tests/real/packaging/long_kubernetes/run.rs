@@ -29,7 +29,7 @@ impl Cluster {
     fn start(site: &TestSite, security: &str) -> Cluster {
         let mut page = Page::read(site, "run-kubernetes.md");
         page.names = [
-            ("registry.example.org/kedge:0.2.0", concat!("kedge:", env!("CARGO_PKG_VERSION"))),
+            ("registry.example.org/kedge:0.3.0", concat!("kedge:", env!("CARGO_PKG_VERSION"))),
             ("apache/kafka:4.4.0", "kafka-4:1"),
             ("/etc/kafka/docker/run", "/entrypoint"),
             ("run/kubernetes.yml", &format!("{MANIFESTS}/../run/kubernetes.yml")),

@@ -1,0 +1,13 @@
+//! The rules for backups of the metadata and for the recovery of a quorum (`docs/recovery.md`,
+//! `docs/decisions/0037-recovering-the-quorum.md`). They do no I/O. A node's part is in `kedge_node::recovery`, and the commands are in
+//! `kedge_server::cli::metadata_quorum`.
+//!
+//! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.
+//! - [`choice`]: whether a recovery may go ahead, and from which backup.
+//! - [`rebuild`]: the metadata with which the recovered quorum starts.
+
+pub mod backup;
+pub mod choice;
+pub mod rebuild;
+#[cfg(test)]
+mod tests;

@@ -1,134 +1,165 @@
 #!/usr/bin/env bash
-# Kedge's tests, with all the set-up that they need.
+# Kedge's tests, with all the set-up that they need. scripts/lint.sh runs the linters.
 #
-#   scripts/test.sh                what CI runs: style, fast tests, then the tests on real ZooKeeper and real Apache Kafka
-#   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
-#   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
-#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions, apache, scale, or chaos-ROUTE for the chaos
-#                                  runs of the route kedge, combined, apache-brokers or offline
-#   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
-#   scripts/test.sh --setup        only fetches the real parts and the tools (see scripts/lib/setup.sh)
+#   scripts/test.sh                    the short run: the fast tests, then a selection of tests on real ZooKeeper and real Apache Kafka
+#   scripts/test.sh --changed [COMMIT] the formatter, tidy, Clippy, and the fast tests of the packages that differ from the upstream
+#                                      branch, or from COMMIT
+#   scripts/test.sh --fast             the fast tests of all packages
+#   scripts/test.sh --real NAME        the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
+#   scripts/test.sh --long [PART]      every test in its long form, on the release build; or one part, or one group of parts
+#   scripts/test.sh --parts            lists the parts of --long
+#   scripts/test.sh --setup            only fetches the real parts and the tools (see scripts/lib/setup.sh)
 #
-# KEDGE_LONG=1 adds the tests of --long, and what they need, to any mode but --fast.
+# KEDGE_LONG=1 adds the tests of --long, and what they need, to --changed, --fast, --real and --setup.
 # KEDGE_BIN=FILE gives the real-process tests an existing binary with Kerberos, such as that of a release.
-# KEDGE_ALLOWED_SKIPS=FILE fails a run in which a test skips something that FILE does not list (not with --real).
+# KEDGE_ALLOWED_SKIPS=FILE and KEDGE_REQUIRE_RIGHTS=1 make more skipped tests fail the run (see scripts/lib/skips.sh; not with --real).
 #
 # Each stage writes its output to a log in target/test-logs; the end of it is shown if the stage fails. The time of every
 # stage is printed at the end. A run that passes its limit of minutes (KEDGE_TEST_MINUTES) is stopped and fails.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/lib/cargo.sh
-source scripts/lib/stages.sh
+source scripts/lib/changed.sh
+source scripts/lib/long.sh
 source scripts/lib/setup.sh
+source scripts/lib/skips.sh
+source scripts/lib/stages.sh
 
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh >&2; exit 2; }
-part=all
 case "$#:${1:-}" in
-    0:) mode=full ;;
-    1:--fast | 1:--long | 1:--setup | *:--real) mode=${1#--}; shift ;;
-    2:--long) mode=long part=$2 ;;
-    *) usage ;;
-esac
-# The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
-chaos='test(/::chaos::|::long_chaos::\w+::/)'
-faults='test(/^\w+::(power_loss|lost_replica|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|disk_faults|lost_replica|network_faults|repair_with_apache|undo))::|::long_chaos::\w+$/)'
-versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
-apache='test(clients::apache_tests::)'
-scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal|systemd)::/)'
-case "$part" in
-    all | fast) filter='all()' ;;
-    faults | versions | apache | scale) filter=${!part} ;;
-    chaos-kedge | chaos-combined | chaos-apache-brokers | chaos-offline) route=${part#chaos-} filter="$chaos & test(::${route//-/_}::run_)" ;;
-    real) filter="not ($faults | $versions | $apache | $scale | $chaos)" ;;
+    0:) mode=short; unset KEDGE_LONG ;;
+    [12]:--changed | 1:--fast | *:--real | [12]:--long | 1:--parts | 1:--setup) mode=${1#--}; shift ;;
     *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
+
+fast_tests=("$KEDGE_NEXTEST" nextest run --profile fast)
 if [ -n "${KEDGE_LONG:-}" ]; then
-    real_feature=real-parts,long kedge_profile=release nextest_profile=long minutes=360
+    selection=(--workspace --features long) real_profile=long kedge=$target_dir/release/kedge
+    fast_tests+=(--ignore-default-filter)
+    # Built by itself, the binary has the features that users get and none that a test turns on.
+    build_kedge=(cargo build --release --package kedge-server --bin kedge --features kerberos)
 else
-    real_feature=real-parts kedge_profile=release-test nextest_profile=default minutes=85
+    selection=("${workspace[@]}" --features real-parts) real_profile=default kedge=$target_dir/debug/kedge
+    build_kedge=("$kedge" --version)
 fi
-
-# Every build of tests in a run selects the same packages and features, so that nothing is compiled twice. Crash points do nothing
-# unless a test's environment arms them. Clippy sees the real-process tests in every mode.
-clippy_features=kedge-server/crash-points,real-parts,long
-selection=(--workspace)
-# The differential test compiles a second, far larger codec.
-if [ "$mode" = fast ] || [ -z "${KEDGE_LONG:-}" ]; then selection+=(--exclude kedge-codec-differential); fi
-if [ "$mode" = fast ]; then
-    selection+=(--features kedge-server/crash-points)
-else
-    selection+=(--features "kedge-server/crash-points,$real_feature")
-    clippy_features+=,kedge-server/kerberos
+if [ -n "${KEDGE_BIN:-}" ]; then
+    kedge=$(realpath "$KEDGE_BIN")
+    build_kedge=("$kedge" --version)
+    unset KEDGE_BIN
 fi
-# Built by itself, the binary has the features that users get and none that a test turns on.
-build_kedge=(cargo build --profile "$kedge_profile" --package kedge-server --bin kedge --features kerberos)
-kedge=$(realpath -m "${KEDGE_BIN:-$target_dir/$kedge_profile/kedge}")
-if [ -n "${KEDGE_BIN:-}" ]; then build_kedge=("$kedge" --version); fi
-unset KEDGE_BIN
-class_archives="$target_dir/debug/examples/class_archives"
-real_tests=(env "KEDGE_BIN=$kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
+all_fast_tests=("${fast_tests[@]}" "${selection[@]}" --lib --bins --test it)
+doc_tests=(cargo test "${selection[@]}" --doc)
+build_real_tests=(cargo build "${selection[@]}" --bin kedge --test real --example class_archives)
+class_archives=$target_dir/debug/examples/class_archives
+real_tests=(env "KEDGE_BIN=$kedge" "$KEDGE_NEXTEST" nextest run --profile "$real_profile" "${selection[@]}" --test real)
+# Followed by a function of scripts/lib/setup.sh, this runs it as a program, which a stage needs.
+set_up=(bash -c 'set -euo pipefail; source scripts/lib/setup.sh; "$@"' set-up)
 
-runs_part() { [ "$part" = all ] || [ "$part" = "$1" ]; }
-needs_last_release() { [ -n "${KEDGE_LONG:-}" ] && [[ $part = all || $part = chaos-* ]]; }
+set_up_everything() {
+    setup_fast_tests
+    setup_real_tests
+    if [ -n "${KEDGE_LONG:-}" ]; then setup_last_release; fi
+}
 
-style_and_fast_tests() {
-    stage clippy cargo clippy --workspace --exclude kedge-codec-differential --all-targets --features "$clippy_features" -- -D warnings
-    stage tidy "$target_dir/debug/xtask" tidy
-    stage codegen "$target_dir/debug/xtask" codegen --check
-    stage fast-tests cargo test "${selection[@]}" --lib --bins --test it
-    stage doc-tests cargo test "${selection[@]}" --doc
+begin() {
+    stages_begin test "${KEDGE_TEST_MINUTES:-85}"
+    stage tools "${set_up[@]}" setup_fast_tests
+}
+
+end() {
+    stages_end
+    check_skips "$stage_logs"/*.log
+}
+
+# prepare_real_tests BUILD...: fetches the real parts while the build runs.
+prepare_real_tests() {
+    background_stage set-up "${set_up[@]}" setup_real_tests
+    stage build "$@"
+    wait_for_background_stage
+    stage class-archives "$class_archives"
+}
+
+test_changed() {
+    local base directories directory packages=() targets=()
+    base=$(changed_base "$@")
+    directories=$(changed_packages "$base")
+    echo "Comparing with $(git log -1 --format='%h (%s)' "$base")"
+    for directory in $directories; do
+        if [ "$directory" = compat-tests/codec-differential ] && [ -z "${KEDGE_LONG:-}" ]; then continue; fi
+        packages+=(--package "$(sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$directory/Cargo.toml")")
+        if [ -f "$directory/src/lib.rs" ]; then targets+=(--lib); fi
+        if [ -f "$directory/src/main.rs" ]; then targets+=(--bins); fi
+        if [ -d "$directory/tests/it" ]; then targets+=(--test=it); fi
+    done
+    begin
+    rust_style_stages
+    if [ ${#targets[@]} -eq 0 ]; then
+        echo "No package with fast tests has changed."
+    else
+        mapfile -t targets < <(printf '%s\n' "${targets[@]}" | sort -u)
+        packages+=(--package kedge-test-features --features kedge-test-features/real-parts)
+        stage fast-tests "${fast_tests[@]}" --no-tests=pass "${packages[@]}" "${targets[@]}"
+        if [[ " ${targets[*]} " == *" --lib "* ]]; then stage doc-tests cargo test "${packages[@]}" --doc; fi
+    fi
+    end
+}
+
+# A failed part does not keep the others from running.
+test_long() {
+    local parts part group command failed=0
+    parts=$(long_parts "$@")
+    [ -n "$parts" ] || usage
+    begin
+    if grep -q '^fast-' <<<"$parts"; then
+        stage build-fast cargo test --no-run "${selection[@]}" --lib --bins --test it
+        stage doc-tests "${doc_tests[@]}"
+    fi
+    if grep -qv '^fast-' <<<"$parts"; then
+        prepare_real_tests "${build_real_tests[@]}"
+        stage build-kedge "${build_kedge[@]}"
+    fi
+    if grep -q '^chaos-' <<<"$parts"; then stage last-release "${set_up[@]}" setup_last_release; fi
+    for part in $parts; do
+        group=${part%-*}
+        case "$group" in
+            fast) command=("${all_fast_tests[@]}" --partition "$(long_slice "$part")") ;;
+            # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.
+            zookeeper) command=(cargo test "${selection[@]}" --test real -- real_ensemble:: --test-threads=1) ;;
+            *) command=("${real_tests[@]}" --filterset "$(long_filter "$group")" --partition "$(long_slice "$part")") ;;
+        esac
+        stages_limit "${KEDGE_TEST_MINUTES:-$PART_MINUTES}"
+        stage_run "$part" "${command[@]}" || failed=1
+    done
+    if [ "$failed" -ne 0 ]; then stages_failed; fi
+    end
 }
 
 case "$mode" in
-    setup)
-        kedge_setup_tests
-        setup_test_tools
-        if needs_last_release; then setup_last_release; fi
-        bash scripts/lint.sh --setup
-        ;;
+    changed) test_changed "$@" ;;
+    long) test_long "$@" ;;
+    parts) long_parts ;;
+    setup) set_up_everything ;;
     real)
-        kedge_setup_tests
-        setup_real_test_tools
-        if needs_last_release; then setup_last_release; fi
-        cargo build "${selection[@]}" --bin kedge --test real --example class_archives
+        set_up_everything
+        "${build_real_tests[@]}"
         "${build_kedge[@]}"
         "$class_archives"
         exec "${real_tests[@]}" --ignore-default-filter "$@"
         ;;
     fast)
-        stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
-        stage format cargo fmt --all --check
-        stage build-tests cargo test "${selection[@]}" --no-run
-        style_and_fast_tests
-        stages_end
+        begin
+        stage fast-tests "${all_fast_tests[@]}"
+        stage doc-tests "${doc_tests[@]}"
+        end
         ;;
-    full | long)
-        stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
-        stage format cargo fmt --all --check
-        background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_test_tools; bash scripts/lint.sh --setup'
+    short)
+        begin
         # Clippy checks the other examples, and no test runs them.
-        stage build-tests cargo build "${selection[@]}" --bins --tests --example class_archives
-        wait_for_background_stage
-
-        # At the lowest priority, the build uses the processor time that the next stages leave.
-        if [ "$part" != fast ]; then background_stage build-kedge nice -n 19 "${build_kedge[@]}"; fi
-        if runs_part fast; then
-            stage lint-scripts bash scripts/lint.sh
-            stage dependencies scripts/dependencies.sh
-            stage manual scripts/manual.sh
-            style_and_fast_tests
-        fi
-        if [ "$part" != fast ]; then
-            stage class-archives "$class_archives"
-            if needs_last_release; then stage last-release bash -c 'set -euo pipefail; source scripts/lib/setup.sh; setup_last_release'; fi
-            # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.
-            if runs_part versions; then
-                stage zookeeper-contract cargo test "${selection[@]}" --test real -- real_ensemble:: --test-threads=1
-            fi
-            wait_for_background_stage
-            stage real-tests "${real_tests[@]}" --filterset "$filter" -- --skip real_ensemble::
-        fi
-        stages_end
+        prepare_real_tests cargo build "${selection[@]}" --bins --tests --example class_archives
+        stage fast-tests "${all_fast_tests[@]}"
+        stage doc-tests "${doc_tests[@]}"
+        stage real-tests "${real_tests[@]}"
+        end
         ;;
 esac

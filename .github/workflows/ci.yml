@@ -15,7 +15,9 @@ jobs:
   test:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 90
+    env:
+      KEDGE_REQUIRE_RIGHTS: "1"
     # The set-up installs Debian packages, and the tests create network namespaces and loop devices.
     container:
       image: rust:1.95-bookworm

@@ -1,7 +1,14 @@
 # shellcheck shell=bash
-# Cargo settings of scripts/test.sh and scripts/demo.sh. Source it.
+# How scripts/test.sh and scripts/lint.sh call cargo. Source it.
 #
-# Both usually compile the whole workspace once, and incremental compilation and debug information only make that slower.
-# Panic messages still name the file and line, and backtraces still name the functions.
-export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
-export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-false}"
+# Every command selects kedge-test-features, so all of them compile the same code with the same features, and share the results.
+
+# The comparison with the crate kafka-protocol compiles a second, far larger codec.
+workspace=(--workspace --exclude kedge-codec-differential)
+
+# The formatter, tidy and Clippy. Clippy compiles every target, so it also shows whether the dependents of a change still compile.
+rust_style_stages() {
+    stage format cargo fmt --all --check
+    stage tidy cargo xtask tidy
+    stage clippy cargo clippy "${workspace[@]}" --features long --lib --bins --tests --examples -- -D warnings
+}

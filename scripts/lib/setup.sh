@@ -191,17 +191,18 @@ setup_tool() (
     echo "$prefix/bin/$name"
 )
 
-# The tools of scripts/test.sh.
-setup_test_tools() {
-    setup_tool cargo-deny >/dev/null && setup_real_test_tools
-}
+setup_kerberos_build() (setup_lock && setup_install "${KEDGE_KERBEROS_BUILD[@]}")
 
-# Those that its real-process tests need. One of the tests builds the manual.
-setup_real_test_tools() {
-    local name
-    for name in lychee mdbook; do setup_tool "$name" >/dev/null || return; done
+# What the fast tests need.
+setup_fast_tests() {
+    setup_kerberos_build || return
     if [ "$KEDGE_NEXTEST" = "$KEDGE_NEXTEST_OF_CACHE" ]; then setup_tool cargo-nextest >/dev/null || return; fi
     command -v "$KEDGE_NEXTEST" >/dev/null || setup_fail "KEDGE_NEXTEST is $KEDGE_NEXTEST, which is not a program"
+}
+
+# What the real-process tests need beyond that. One of them builds the manual.
+setup_real_tests() {
+    kedge_setup_tests && setup_tool lychee >/dev/null && setup_tool mdbook >/dev/null
 }
 
 # Builds the last release, from which some chaos runs upgrade.

@@ -1,12 +1,8 @@
-# Runs the stages of scripts/test.sh: a log for each, the time of each, one limit for all. Source it.
+# Runs the stages of scripts/test.sh and scripts/lint.sh: a log for each, the time of each, one limit for all. Source it.
 
 target_dir="${CARGO_TARGET_DIR:-target}"
 mkdir -p "$target_dir"
 target_dir="$(cd "$target_dir" && pwd)"
-stage_logs="$target_dir/test-logs"
-# A line for each stage that has ended: seconds, how busy the processors were in percent, name.
-stage_times="$stage_logs/times"
-stage_failures="$stage_logs/failures"
 FAILURE_TAIL_LINES=300
 
 # Stops the stages that still run. Each has a process group of its own, so an interrupt does not reach it by itself.
@@ -24,14 +20,24 @@ stages_interrupted() {
 # Time that the machine's processors worked and time that they had, in ticks since the boot.
 processor_ticks() { awk '/^cpu / { for (i = 2; i <= 9; i++) all += $i; print all - $5 - $6, all; exit }' /proc/stat; }
 
-# stages_begin MINUTES: forgets earlier logs and starts the clock.
+# stages_begin NAME MINUTES: forgets the earlier logs of this name and starts the clock.
 stages_begin() {
+    stage_logs="$target_dir/$1-logs"
+    # A line for each stage that has ended: seconds, how busy the processors were in percent, name.
+    stage_times="$stage_logs/times"
+    stage_failures="$stage_logs/failures"
     rm -rf "$stage_logs"
     mkdir -p "$stage_logs"
     touch "$stage_times"
-    stages_limit_seconds=$(($1 * 60))
     stages_began=$SECONDS
+    stages_limit "$2"
     trap stages_interrupted INT TERM
+}
+
+# stages_limit MINUTES: gives the following stages this long, together.
+stages_limit() {
+    stages_limit_seconds=$(($1 * 60))
+    stages_deadline=$((SECONDS + stages_limit_seconds))
 }
 
 # stage NAME COMMAND...: runs one stage; ends the whole run if it fails or if the time is up.
@@ -49,7 +55,7 @@ stage_run() {
     local name=$1 began=$SECONDS status=0 left log busy_before all_before busy all
     shift
     log="$stage_logs/$name.log"
-    left=$((stages_limit_seconds - (SECONDS - stages_began)))
+    left=$((stages_deadline - SECONDS))
     if [ "$left" -le 0 ]; then
         echo "FAILED: no time left for $name, the limit is $((stages_limit_seconds / 60)) minutes" >>"$stage_failures"
         return 1
@@ -91,21 +97,6 @@ stages_table() {
     echo
 }
 
-# stages_check_skips FILE: fails if a stage has skipped something that no pattern in FILE matches.
-stages_check_skips() {
-    local patterns pattern skip status=0
-    mapfile -t patterns <"$1" || return
-    while IFS= read -r skip; do
-        for pattern in "${patterns[@]}"; do
-            # shellcheck disable=SC2053 # The right side is a pattern.
-            if [[ $skip == $pattern ]]; then continue 2; fi
-        done
-        echo "FAILED: $1 does not allow this skip: $skip"
-        status=1
-    done < <(sed -n 's/^ *SKIPPED: //p' "$stage_logs"/*.log | sort -u)
-    return "$status"
-}
-
 # Prints the times, what was left out, and the closing line of every test program that ran a test.
 stages_end() {
     local name log closing_line='^test result:|^ *Summary \['
@@ -118,5 +109,4 @@ stages_end() {
             grep -E "$closing_line" "$log" | grep -v ' 0 passed; 0 failed' || true
         fi
     done <"$stage_times"
-    if [ -n "${KEDGE_ALLOWED_SKIPS:-}" ]; then stages_check_skips "$KEDGE_ALLOWED_SKIPS"; fi
 }

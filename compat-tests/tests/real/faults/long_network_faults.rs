@@ -28,7 +28,7 @@ fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Networ
     let site = TestSite::new(name).unwrap();
     let network = Network::create(name);
     if let Some(reason) = network.hosts.refused() {
-        return skipped(name, reason);
+        return skipped("hosts in network namespaces", reason);
     }
     let settings = Properties::new()
         .with("min.insync.replicas", 2)

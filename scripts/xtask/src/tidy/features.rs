@@ -1,12 +1,15 @@
 //! Users get what the tests have run: cargo builds each dependency once for a whole selection of packages, with the features that any of
 //! them wants, so a binary that is built by itself may lack what the same code had in every test.
+//!
+//! For the same reason, `kedge-test-features` has to ask for all features of the tests. Otherwise `scripts/test.sh --changed` compiles
+//! dependencies again for each selection of packages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
 use super::Finding;
-use super::arrows::SERVER;
+use super::arrows::{SERVER, TEST_FEATURES};
 
 /// Features that only add functions and types: code that needs one does not compile without it.
 const HARMLESS: &[(&str, &str)] = &[
@@ -30,7 +33,8 @@ pub(crate) fn check(root: &Path) -> Result<Vec<Finding>, String> {
     // What scripts/test.sh selects, and so has downloaded.
     let selection = ["--workspace", "--exclude", "kedge-codec-differential", "--edges", "normal,dev,no-proc-macro"];
     let tested = resolved(root, &selection)?;
-    Ok(missing(&released, &tested))
+    let fixed = resolved(root, &["--package", TEST_FEATURES, "--edges", "normal,dev,no-proc-macro"])?;
+    Ok([missing(&released, &tested), not_fixed(&fixed, &tested)].concat())
 }
 
 fn resolved(root: &Path, selection: &[&str]) -> Result<Features, String> {
@@ -81,6 +85,15 @@ fn missing(released: &Features, tested: &Features) -> Vec<Finding> {
     findings
 }
 
+fn not_fixed(fixed: &Features, tested: &Features) -> Vec<Finding> {
+    let finding = |(package, has): (&String, &BTreeSet<String>)| {
+        let lacking: Vec<&str> = tested.get(package)?.difference(has).map(String::as_str).collect();
+        let what = format!("the tests build {package} with {}: add the dependency that asks for it", lacking.join(", "));
+        (!lacking.is_empty()).then(|| Finding::new("scripts/features/Cargo.toml", 1, "features", what))
+    };
+    fixed.iter().filter_map(finding).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,5 +107,14 @@ mod tests {
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("regex v1.0.0 has unicode-case in tests"), "{found:?}");
         assert!(missing(&released, &released).is_empty());
+    }
+
+    #[test]
+    fn a_feature_that_a_single_package_would_lack_is_found() {
+        let fixed = parse("tokio v1.0.0|net|\n");
+        let tested = parse("tokio v1.0.0|net,test-util|\ninsta v1.0.0|json|\n");
+        let found: Vec<String> = not_fixed(&fixed, &tested).iter().map(ToString::to_string).collect();
+        assert!(matches!(&found[..], [only] if only.contains("tokio v1.0.0 with test-util")), "{found:?}");
+        assert!(not_fixed(&tested, &tested).is_empty());
     }
 }

@@ -24,7 +24,7 @@ fn start(name: &str, shape: Shape, ids_with_disks: &[i32]) -> Option<(Disks, Clu
     let disks = Disks::new(&site, ids_with_disks);
     let cluster = disks.builder(Route::KRaft, shape).start();
     if !disks.are_mounted() {
-        skipped(name, "it needs a real power loss");
+        skipped("power loss", &format!("{name} needs a real one"));
         return None;
     }
     Some((disks, cluster))

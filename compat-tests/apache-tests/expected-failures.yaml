@@ -1,7 +1,7 @@
 # The tests of Apache Kafka that do not pass against Kedge, and why. A run fails if another test fails, if a listed test passes, or if
 # one fails in another way than its entry says.
 #
-#   kind        wording, difference, limit, jvm or not-run. `Kind` in compat-tests/src/apache_tests/expected.rs describes them.
+#   kind        wording, difference, limit, jvm or not-run. `Kind` in compat-tests/harness/src/apache_tests/expected.rs describes them.
 #   fails_with  The reported failure must contain one of these texts.
 #   assertions  With `wording`: the assertions that compare the text of a message. A test continues after them, and all others must hold.
 #   tests       Class#method, or Class#method[1,3] for some of its parameter sets.

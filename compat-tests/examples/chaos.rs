@@ -3,12 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, ValueEnum, error::ErrorKind};
-use kedge_compat_tests::chaos::{
-    scenario::Scenario,
-    schedule::{LogLosses, Schedule},
-    set,
-};
-use kedge_harness::{chaos::Plant, network::NoNamespaces};
+use kedge_harness::{chaos::{Plant, scenario::Scenario, schedule::{LogLosses, Schedule}, set}, network::NoNamespaces};
 use kedge_real_parts::TestSite;
 
 const ABOUT: &str = "Takes a cluster along one route to KRaft, under faults and operator errors, and checks what its clients saw. \
@@ -20,7 +15,7 @@ struct Arguments {
     /// Decides the faults, their targets and their times, and each value of the scenario that no flag gives
     #[arg(long, value_name = "N", required_unless_present = "run")]
     seed: Option<u64>,
-    /// Takes the seed and the scenario from this row of compat-tests/src/chaos/set.txt
+    /// Takes the seed and the scenario from this row of compat-tests/harness/src/chaos/set.txt
     #[arg(long, value_name = "N", conflicts_with_all = ["seed", "minutes", "data_loss", "Scenario"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=set::size() as u64))]
     run: Option<u64>,

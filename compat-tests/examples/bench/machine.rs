@@ -8,7 +8,7 @@ use std::{
 };
 
 use chrono::{DateTime, Utc};
-use kedge_compat_tests::benchmark::{Usage, foreign_share};
+use kedge_harness::benchmark::{Usage, foreign_share};
 use sha2::{Digest, Sha256};
 
 /// More than any case writes between two calls of [`prepare_memory`], at its usual size.

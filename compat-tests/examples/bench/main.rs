@@ -24,9 +24,7 @@ use clap::{
     Parser, ValueEnum,
     builder::{PathBufValueParser, TypedValueParser},
 };
-use kedge_compat_tests::benchmark::{
-    CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg,
-};
+use kedge_harness::benchmark::{CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg};
 use kedge_real_parts::{KedgeProcess, TestSite};
 
 use self::{

@@ -2,8 +2,7 @@
 
 use std::process::Command;
 
-use kedge_compat_tests::benchmark::System;
-use kedge_harness::{SOON, node::Node, partitions::Topics};
+use kedge_harness::{SOON, benchmark::System, node::Node, partitions::Topics};
 use kedge_real_parts::{KafkaConfig, ManagedProcess};
 
 use crate::cases::Subject;

@@ -6,19 +6,7 @@
 
 use std::process::ExitCode;
 
-use kedge_compat_tests::report::Scenario;
-use kedge_harness::{
-    SOON,
-    builder::{ClusterBuilder, Route},
-    cluster::{FIRST_CONTROLLER_ID, Shape},
-    hooked::{Hooked, show_event},
-    many_topics::{create_topics, set_broker_config},
-    migration::MigrationCluster,
-    partitions::{Producer, Topics, metadata, poll},
-    recorder::{Output, Recorder, scenario},
-    topics::wait_for_full_isr,
-    walk::walk,
-};
+use kedge_harness::{SOON, builder::{ClusterBuilder, Route}, cluster::{FIRST_CONTROLLER_ID, Shape}, hooked::{Hooked, show_event}, many_topics::{create_topics, set_broker_config}, migration::MigrationCluster, partitions::{Producer, Topics, metadata, poll}, recorder::{Output, Recorder, scenario}, report::Scenario, topics::wait_for_full_isr, walk::walk};
 use kedge_real_parts::{Properties, TestSite};
 
 use crate::{

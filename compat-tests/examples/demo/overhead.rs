@@ -1,7 +1,6 @@
 //! Logs how much time `kedge migrate run` has added to the restarts. The figures depend on the machine, so nothing is asserted.
 
-use kedge_compat_tests::report::TimestampMs;
-use kedge_harness::restart_watch::Restart;
+use kedge_harness::{report::TimestampMs, restart_watch::Restart};
 use serde_json::Value;
 
 /// The default of `--quiet-period`. The demos run with 0.

@@ -5,13 +5,7 @@ use std::{
     process::ExitCode,
 };
 
-use kedge_compat_tests::report::{Report, figure_label, to_html};
-use kedge_harness::{
-    SOON,
-    load::{Library, Load},
-    recorder::{Output, Recorded},
-    topics::create_on_the_wire,
-};
+use kedge_harness::{SOON, load::{Library, Load}, recorder::{Output, Recorded}, report::{Report, figure_label, to_html}, topics::create_on_the_wire};
 use kedge_real_parts::TestSite;
 
 use crate::console::Console;

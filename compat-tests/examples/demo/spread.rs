@@ -8,17 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::report::Scenario;
-use kedge_harness::{
-    Kedge, SOON,
-    cluster::{Cluster, Mode, Shape, broker_properties, with_all},
-    many_topics::create_topics,
-    node_calls::active_status,
-    recorder::{Output, Recorder, scenario},
-    shares::{SharesWatch, all_topics, shares},
-    topics::wait_for_full_isr,
-    wait_for,
-};
+use kedge_harness::{Kedge, SOON, cluster::{Cluster, Mode, Shape, broker_properties, with_all}, many_topics::create_topics, node_calls::active_status, recorder::{Output, Recorder, scenario}, report::Scenario, shares::{SharesWatch, all_topics, shares}, topics::wait_for_full_isr, wait_for};
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 use serde_json::{Value, json};
 

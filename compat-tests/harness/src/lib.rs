@@ -1,15 +1,24 @@
-//! Test clusters for the real-process tests, the benchmarks and the demos. Most functions panic if the cluster does not behave as expected.
+//! Test clusters for the real-process tests, the benchmarks and the demos, and the code that judges their results. Most functions panic if
+//! the cluster does not behave as expected. `docs/HACKING.md` explains how to run the tests.
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
-//! [`conductor`] runs one with crashes. [`load`] runs clients whose records the oracle of `kedge_compat_tests` checks. [`chaos`] and
-//! [`matrix`] run the fault schedules and the compatibility matrix, and [`apache_tests`] runs Apache Kafka's own tests.
-//! [`hooked`] lets `kedge migrate run` manage the nodes.
-//! A test acts on a cluster with [`tools`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are
-//! started by `kedge_real_parts`.
+//! [`conductor`] runs one with crashes. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with [`tools`],
+//! [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
+//!
+//! - [`load`] runs clients, and [`reports`] parses their output. The [`oracle`] checks that every acknowledged record was read once, in
+//!   order, at its offset.
+//! - [`recorder`] follows a migration under load, and [`report`] builds its JSON and HTML report.
+//! - [`page`] runs the commands of a page in `docs/`.
+//! - [`promises`] compares the current interface with `released/promises.txt`, the list of what users may rely on.
+//! - [`benchmark`] turns measurements into ratios.
+//! - [`matrix`] defines and runs the compatibility matrix.
+//! - [`chaos`] plans, runs and checks migrations under random faults.
+//! - [`apache_tests`] runs Apache Kafka's own tests.
 
 pub mod apache_move;
 pub mod apache_tests;
 mod background;
+pub mod benchmark;
 pub mod builder;
 pub mod chaos;
 pub mod cluster;
@@ -31,12 +40,16 @@ pub mod network;
 pub mod node;
 pub mod node_calls;
 pub mod offline;
+pub mod oracle;
 pub mod page;
 pub mod pair;
 pub mod partitions;
 pub mod prometheus;
+pub mod promises;
 pub mod recorder;
 pub mod recovery;
+pub mod report;
+pub mod reports;
 pub mod requests;
 pub mod restart_watch;
 pub mod secured;

@@ -7,11 +7,9 @@ use std::{
     time::Duration,
 };
 
-use kedge_compat_tests::{
-    oracle::{self, Observation, RecordName, Verdict},
-    reports::{LatencySample, Report, ReportFollower},
-};
 use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, Python, TestSite, eventually};
+
+use crate::{oracle::{Observation, RecordName, Verdict, self}, reports::{LatencySample, Report, ReportFollower}};
 
 /// A client library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,7 @@
-//! Runs the commands of a page in `docs/` as they are written (`kedge_compat_tests::page` says how blocks are marked). The page's example
+//! Runs the commands of a page in `docs/` as they are written (`page/blocks.rs` says how blocks are marked). The page's example
 //! values, such as hosts, directories and the cluster ID, are replaced with those of the test.
+
+mod blocks;
 
 use std::{
     path::{Path, PathBuf},
@@ -7,10 +9,10 @@ use std::{
     time::Duration,
 };
 
-use kedge_compat_tests::page::{self, Block};
 use kedge_real_parts::{KedgeProcess, TestSite, eventually};
 
 use super::{SOON, wait_for};
+pub use blocks::{Block, NODES};
 
 /// Seconds that a command may take.
 const COMMAND_SECONDS: &str = "180";
@@ -32,7 +34,7 @@ impl Page {
 
     /// Reads a page with marked blocks from any path.
     pub fn at(site: &TestSite, file: PathBuf) -> Page {
-        let blocks = page::blocks(&std::fs::read_to_string(&file).unwrap());
+        let blocks = blocks::blocks(&std::fs::read_to_string(&file).unwrap());
         Page { site: site.clone(), file, blocks, names: Vec::new() }
     }
 
@@ -85,7 +87,7 @@ impl Page {
         let wanted = block.attribute("exit").unwrap_or("0");
         let expected = block.expected.as_ref().map(|expected| self.real(expected));
         let is_right = wanted.split(',').any(|code| output.status.code() == Some(code.parse().expect("a code")))
-            && expected.as_ref().is_none_or(|expected| page::is_expected(expected, &stdout));
+            && expected.as_ref().is_none_or(|expected| blocks::is_expected(expected, &stdout));
         if is_right {
             return Ok(());
         }

@@ -5,19 +5,10 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use kedge_compat_tests::report::{
-    BrokerIdentity, ConnectionCount, Evidence, Mark, OracleLine, Phase, Report, Scenario, Shares, TimestampMs,
-    VerifyRun,
-};
 use kedge_real_parts::TestSite;
 use serde_json::Value;
 
-use super::{
-    Kedge,
-    cluster::Shape,
-    load::Load,
-    many_topics::{differences, dump},
-};
+use super::{Kedge, cluster::Shape, load::Load, many_topics::{differences, dump}, report::{BrokerIdentity, ConnectionCount, Evidence, Mark, OracleLine, Phase, Report, Scenario, Shares, TimestampMs, VerifyRun}};
 
 /// The rate that the report requires of each producer.
 const RECORDS_PER_SECOND: u32 = 200;

@@ -8,13 +8,12 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use kedge_compat_tests::report::TimestampMs;
 use kedge_protocol::messages::{
     DescribeQuorumRequest, MetadataRequest,
     describe_quorum_request::{PartitionData, TopicData},
 };
 
-use crate::{background::Background, hooked::Hooked, recorder::now_ms, wire};
+use crate::{background::Background, hooked::Hooked, recorder::now_ms, report::TimestampMs, wire};
 
 const PAUSE: Duration = Duration::from_millis(25);
 /// A node that is starting may accept a connection long before it answers.

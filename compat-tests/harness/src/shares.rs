@@ -2,10 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_compat_tests::report::{Share, Shares};
 use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 
-use super::{background::Background, node_calls::ASK_TIMEOUT, recorder::now_ms, wire};
+use super::{background::Background, node_calls::ASK_TIMEOUT, recorder::now_ms, report::{Share, Shares}, wire};
 
 const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;

@@ -1,17 +1,8 @@
 //! The default demo's scenario (`walk`) on a smaller scale, with Java and librdkafka clients.
 
-use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
 
-use super::{
-    SOON,
-    builder::{ClusterBuilder, Route},
-    cluster::Shape,
-    load::{Library, Load},
-    many_topics::{create_topics, set_broker_config},
-    recorder::{PlainOutput, Recorder, scenario},
-    walk::walk,
-};
+use super::{SOON, builder::{ClusterBuilder, Route}, cluster::Shape, load::{Library, Load}, many_topics::{create_topics, set_broker_config}, recorder::{PlainOutput, Recorder, scenario}, report::Scenario, walk::walk};
 
 const N_TOPICS: usize = 10;
 const PARTITIONS: usize = 5;

@@ -5,15 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::report::figure_label;
 use serde_json::{Value, json};
 
-use super::{
-    SOON,
-    hooked::{Events, Hooked, show_event},
-    migration::{MigrationCluster, Status},
-    recorder::Recorder,
-};
+use super::{SOON, hooked::{Events, Hooked, show_event}, migration::{MigrationCluster, Status}, recorder::Recorder, report::figure_label};
 
 /// How long one migration command may take to complete.
 const ORDER_DEADLINE: Duration = Duration::from_secs(90);

@@ -1,6 +1,6 @@
 //! The runbook of a plan, in Markdown. Pure.
 //!
-//! Its code blocks have the marks that `kedge_compat_tests::page` describes, so that a test can follow it. The phases are `prepare`,
+//! Its code blocks have the marks that `kedge_harness::page` describes, so that a test can follow it. The phases are `prepare`,
 //! `migrate`, `back`, `dismiss`, `finish` and `handover`. Markdown viewers do not show the marks.
 
 mod handover;

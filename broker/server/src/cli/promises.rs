@@ -9,7 +9,7 @@ use kedge_node::{admin_http::ROUTES, metrics::families::FAMILIES};
 
 use super::Cli;
 
-#[path = "../../../../compat-tests/src/promises.rs"]
+#[path = "../../../../compat-tests/harness/src/promises.rs"]
 #[allow(unreachable_pub, dead_code, reason = "another crate's module")]
 mod list;
 

@@ -1,7 +1,6 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{SOON, partitions::Topics, wait_for, wire};
+use kedge_harness::{SOON, benchmark::{Figure, System, grouped}, partitions::Topics, wait_for, wire};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
 use kedge_real_parts::KafkaConfig;

@@ -2,11 +2,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    node::Node,
-    partitions::{TIMEOUT, seconds},
-};
+use kedge_harness::{benchmark::{Figure, System, grouped}, node::Node, partitions::{TIMEOUT, seconds}};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::KafkaConfig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

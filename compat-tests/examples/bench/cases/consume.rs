@@ -1,6 +1,6 @@
 //! Records given out by one broker for each second of a processor that it uses, from cached pages.
 
-use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{

@@ -2,11 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{
-    partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
-    requests, wire,
-};
+use kedge_harness::{benchmark::{Figure, System}, partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds}, requests, wire};
 use kedge_protocol::ErrorCode;
 
 use super::{Case, Measure, Subject};

@@ -2,8 +2,7 @@
 
 use std::time::Instant;
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, node::Node, topics::all_in_sync, wait_for, wire};
+use kedge_harness::{SOON, benchmark::{Figure, System}, node::Node, topics::all_in_sync, wait_for, wire};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 
 use super::{Case, Measure, Subject, transactions::three_nodes};

@@ -1,10 +1,6 @@
 //! How long partitions have no leader when the broker that leads them all is killed.
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    partitions::{Producer, Topics, metadata, poll, seconds},
-    topics::all_in_sync,
-};
+use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{Producer, Topics, metadata, poll, seconds}, topics::all_in_sync};
 
 use super::{Case, Measure, Subject};
 use crate::trio::{Store, Trio};

@@ -1,11 +1,6 @@
 //! Three nodes with more partitions than Apache Kafka has descriptors for.
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    combined_configs,
-    node::Node,
-    partitions::{Producer, Topics, seconds},
-};
+use kedge_harness::{benchmark::{Figure, System, grouped}, combined_configs, node::Node, partitions::{Producer, Topics, seconds}};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};

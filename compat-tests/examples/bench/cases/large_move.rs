@@ -6,16 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    Kedge,
-    cluster::Shape,
-    load::{Library, Load},
-    migration::MigrationCluster,
-    node_calls::{self, ASK_TIMEOUT},
-    partitions::{Producer, TIMEOUT, Topics, poll, seconds},
-    recorder::now_ms,
-};
+use kedge_harness::{Kedge, benchmark::{Figure, System, grouped}, cluster::Shape, load::{Library, Load}, migration::MigrationCluster, node_calls::{ASK_TIMEOUT, self}, partitions::{Producer, TIMEOUT, Topics, poll, seconds}, recorder::now_ms};
 use kedge_real_parts::{Properties, TestSite};
 
 use super::{Case, Measure, Subject};

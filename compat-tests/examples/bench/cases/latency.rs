@@ -2,12 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{
-    SOON, combined_configs,
-    partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
-    topics::wait_for_full_isr,
-};
+use kedge_harness::{SOON, benchmark::{Figure, System}, combined_configs, partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll}, topics::wait_for_full_isr};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};

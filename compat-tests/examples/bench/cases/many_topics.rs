@@ -1,10 +1,6 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    partitions::{TIMEOUT, Topics, poll, seconds},
-    wire,
-};
+use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{TIMEOUT, Topics, poll, seconds}, wire};
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};

@@ -30,7 +30,7 @@ mod topics;
 mod transactions;
 
 use clap::ValueEnum;
-use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::benchmark::{Figure, System};
 use kedge_real_parts::TestSite;
 
 const MAIN: &[Case] = &[

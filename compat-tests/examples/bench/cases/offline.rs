@@ -5,12 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    Kedge,
-    cluster::{CHROOT, cluster_id},
-    partitions::{TIMEOUT, Topics},
-};
+use kedge_harness::{Kedge, benchmark::{Figure, System, grouped}, cluster::{CHROOT, cluster_id}, partitions::{TIMEOUT, Topics}};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};

@@ -1,7 +1,6 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{SOON, partitions::Topics, requests, wire};
+use kedge_harness::{SOON, benchmark::{Figure, System}, partitions::Topics, requests, wire};
 use kedge_protocol::{batch::BatchIter, wire::Records};
 
 use super::{Case, Measure, Subject, Turn};

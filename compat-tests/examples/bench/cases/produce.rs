@@ -1,6 +1,6 @@
 //! Records taken in by one broker for each second of a processor that it uses.
 
-use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{

@@ -2,13 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::{
-    load::{Library, Load},
-    migration::MigrationCluster,
-    partitions::{Producer, TIMEOUT, Topics},
-    recorder::now_ms,
-};
+use kedge_harness::{benchmark::{Figure, System, grouped}, load::{Library, Load}, migration::MigrationCluster, partitions::{Producer, TIMEOUT, Topics}, recorder::now_ms};
 
 use super::{
     Case, Measure, Subject,

@@ -5,8 +5,7 @@ use std::{
     net::TcpStream,
 };
 
-use kedge_compat_tests::benchmark::{Figure, System, grouped};
-use kedge_harness::partitions::{Producer, Topics, seconds};
+use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{Producer, Topics, seconds}};
 use kedge_real_parts::{ClassPath, Parts};
 
 use super::{Case, Measure, Subject, Turn};

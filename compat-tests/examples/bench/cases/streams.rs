@@ -1,10 +1,6 @@
 //! What an exactly-once application of Kafka Streams costs its broker.
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::{
-    SOON,
-    streams::{SMOKE_TOPICS, create_topics, program},
-};
+use kedge_harness::{SOON, benchmark::{Figure, System}, streams::{SMOKE_TOPICS, create_topics, program}};
 
 use super::{Case, Measure, Subject};
 

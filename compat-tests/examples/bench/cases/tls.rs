@@ -1,7 +1,6 @@
 //! Records taken in and given out over TLS by one broker for each second of a processor that it uses.
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::Topics;
+use kedge_harness::{benchmark::{Figure, System}, partitions::Topics};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{

@@ -1,7 +1,6 @@
 //! How fast topics are there on ZooKeeper: from the request until every partition answers.
 
-use kedge_compat_tests::benchmark::{Figure, System};
-use kedge_harness::partitions::Topics;
+use kedge_harness::{benchmark::{Figure, System}, partitions::Topics};
 
 use super::{Case, Measure, Subject};
 

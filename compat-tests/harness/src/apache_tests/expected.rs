@@ -69,7 +69,7 @@ impl ExpectedFailures {
     /// # Panics
     /// If it is malformed, which a fast test rules out.
     pub fn of_kedge() -> ExpectedFailures {
-        serde_yaml_ng::from_str(include_str!("../../apache-tests/expected-failures.yaml")).expect("a valid list")
+        serde_yaml_ng::from_str(include_str!("../../../apache-tests/expected-failures.yaml")).expect("a valid list")
     }
 
     /// The tests that must not be run.

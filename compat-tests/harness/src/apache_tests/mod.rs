@@ -1,8 +1,9 @@
-//! Judges a run of Apache Kafka's own integration tests. `compat-tests/apache-tests` has the lists and the Java code that runs them.
+//! Runs Apache Kafka's own integration tests, and judges the results. `compat-tests/apache-tests` has the lists and the Java code.
 //!
-//! Start with [`Verdict::of`]. A run passes only if its failures are exactly those of [`ExpectedFailures`].
+//! Start with [`Run`] and [`Verdict::of`]. A run passes only if its failures are exactly those of [`ExpectedFailures`].
 
 mod expected;
+mod run;
 #[cfg(test)]
 mod tests;
 
@@ -11,10 +12,11 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use serde::Deserialize;
 
 pub use expected::{ExpectedFailures, Kind};
+pub use run::Run;
 
 /// The counts that `docs/compatibility.md` shows. A complete run that passes records them.
-pub const RECORDED_COUNTS: &str = include_str!("../../apache-tests/counts.md");
-const CLASSES: &str = include_str!("../../apache-tests/classes.txt");
+pub const RECORDED_COUNTS: &str = include_str!("../../../apache-tests/counts.md");
+const CLASSES: &str = include_str!("../../../apache-tests/classes.txt");
 
 fn classes_with_package() -> impl Iterator<Item = (&'static str, &'static str)> {
     CLASSES.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once('.'))

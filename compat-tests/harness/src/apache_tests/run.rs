@@ -10,10 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::apache_tests::{ExpectedFailures, TestResult, Verdict, qualified};
 use kedge_real_parts::{ClassPath, HostNetwork, KedgeProcess, ManagedProcess, Parts, TestSite};
 
 use crate::network::NoNamespaces;
+use super::{ExpectedFailures, TestResult, Verdict, qualified};
 
 const BUILD_DEADLINE: Duration = Duration::from_secs(120);
 const RUN_DEADLINE: Duration = Duration::from_secs(2 * 60 * 60);

@@ -7,12 +7,11 @@ use std::{
     time::Duration,
 };
 
-use kedge_compat_tests::chaos::{checks::Anomaly, command::Command};
 use kedge_real_parts::{Host, KedgeProcess, ManagedProcess, TEST_CLUSTER_ID, TestSite, ToolOutput};
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::{Checked, log, server::Setup};
+use super::{Checked, checks::Anomaly, command::Command, log, server::Setup};
 use crate::dynamic_quorum::Described;
 
 /// Longer than any timeout of a command itself.

@@ -7,7 +7,6 @@ use std::{
     path::Path,
 };
 
-use kedge_compat_tests::chaos::damage::{Damage, DamageKind, pick};
 use kedge_protocol::{
     messages::{
         ListOffsetsRequest,
@@ -17,11 +16,7 @@ use kedge_protocol::{
 };
 use kedge_real_parts::PartsError;
 
-use super::{
-    clients, inspect,
-    server::Server,
-    verdict::{COMPACTED_TOPICS, DATA_TOPICS},
-};
+use super::{clients, inspect, segment_damage::{Damage, DamageKind, pick}, server::Server, verdict::{COMPACTED_TOPICS, DATA_TOPICS}};
 use crate::{cluster::ask_each, recovery::PARTITIONS, requests};
 
 /// A segment can be too small, and a running broker can delete it at any time.

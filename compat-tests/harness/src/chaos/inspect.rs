@@ -2,10 +2,6 @@
 
 use std::{collections::BTreeMap, fs, io, path::PathBuf, time::Duration};
 
-use kedge_compat_tests::chaos::{
-    checks::{BrokerView, PartitionView, Probe, TopicView, Views},
-    history::History,
-};
 use kedge_protocol::{
     ErrorCode,
     batch::BatchBuilder,
@@ -18,7 +14,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{clients::PROBE_TOPIC, server::Server, verdict::DATA_TOPICS};
+use super::{checks::{BrokerView, PartitionView, Probe, TopicView, Views}, clients::PROBE_TOPIC, history::History, server::Server, verdict::DATA_TOPICS};
 use crate::{recorder::now_ms, requests, shares::all_topics, topics::describe, wire};
 
 /// The resource type of a topic in the config APIs.

@@ -7,19 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{
-    checks::Anomaly,
-    schedule::{LogLoss, State},
-};
 use kedge_protocol::split_mix::Random;
 
-use super::{
-    Checked, Run,
-    commands::Call,
-    not_recovered, poll,
-    server::{Program, Server, Setup},
-    verdict::check_metadata,
-};
+use super::{Checked, Run, checks::Anomaly, commands::Call, not_recovered, poll, schedule::{LogLoss, State}, server::{Program, Server, Setup}, verdict::check_metadata};
 use crate::SOON;
 
 const OLD_BACKUP: &str = "metadata.backup";

@@ -1,5 +1,10 @@
-//! Carries a schedule out on real processes, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
+//! Migrations under random faults, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
 //!
+//! The public modules are pure. A [`scenario`] says which cluster takes which route under which faults, and the fixed [`set`] of scenarios
+//! covers every pair of values. The [`schedule`] has the tasks of one run, among them the operator's [`command`]s. The clients record a
+//! [`history`], on which the [`checks`] work, and the [`summary`] has the result.
+//!
+//! [`run`] carries a schedule out on real processes, with the private modules of the table.
 //! After each task the cluster has to recover fully, and its metadata is checked. Records, offsets and replicas are checked at the
 //! end. The first task with an anomaly ends the schedule, because the next one needs a healthy cluster.
 //!
@@ -10,21 +15,29 @@
 //! | `clients` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
+pub mod checks;
 mod clients;
 mod clock;
+pub mod command;
 mod commands;
 mod damage;
 mod elections;
+pub mod history;
 mod inspect;
 mod log_loss;
 mod nodes;
 mod operator;
 mod plant;
 mod restarts;
+pub mod scenario;
+pub mod schedule;
 mod security;
+pub mod segment_damage;
 mod server;
+pub mod set;
 mod setup;
 mod status;
+pub mod summary;
 mod verdict;
 
 use std::{
@@ -35,22 +48,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::{
-    chaos::{
-        checks::Anomaly,
-        command::Command,
-        schedule::{Action, Schedule, State, Step, Task, Work},
-        summary::Summary,
-    },
-    reports::ReportFollower,
-};
 use kedge_real_parts::TestSite;
 
-use crate::{
-    SOON,
-    network::{CLIENTS, Network, NoNamespaces},
-    recorder::now_ms,
-};
+use crate::{SOON, network::{CLIENTS, Network, NoNamespaces}, recorder::now_ms, reports::ReportFollower};
+use self::{checks::Anomaly, command::Command, schedule::{Action, Schedule, State, Step, Task, Work}, summary::Summary};
 use clients::Clients;
 use nodes::Nodes;
 use operator::Operator;

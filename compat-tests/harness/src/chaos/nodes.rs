@@ -2,14 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kedge_compat_tests::chaos::{
-    damage::DamageKind,
-    scenario::Scenario,
-    schedule::{Action, Cut, Node, State},
-};
 use kedge_real_parts::{KafkaConfig, LinkFault, ManagedProcess, ZooKeeperEnsemble};
 
-use super::{Checked, commands::Commands, damage::Target, log, security::Secrets, server::Server};
+use super::{Checked, commands::Commands, damage::Target, log, scenario::Scenario, schedule::{Action, Cut, Node, State}, security::Secrets, segment_damage::DamageKind, server::Server};
 use crate::{
     network::{Network, ZOOKEEPER_SERVERS},
     shares::all_topics,

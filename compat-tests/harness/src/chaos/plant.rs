@@ -2,10 +2,6 @@
 
 use std::{fs::File, ops::Range, os::unix::fs::FileExt};
 
-use kedge_compat_tests::chaos::{
-    history::{History, Outcome},
-    scenario::Scenario,
-};
 use kedge_protocol::batch::BatchIter;
 use kedge_protocol::messages::{
     DeleteRecordsRequest, IncrementalAlterConfigsRequest,
@@ -14,11 +10,7 @@ use kedge_protocol::messages::{
 };
 use kedge_real_parts::LinkFault;
 
-use super::{
-    clients::{TRANSACTIONAL_TOPIC, UNCHANGED_TOPIC},
-    inspect::{LIMIT_KEY, TOPIC_RESOURCE},
-    nodes::Nodes,
-};
+use super::{clients::{TRANSACTIONAL_TOPIC, UNCHANGED_TOPIC}, history::{History, Outcome}, inspect::{LIMIT_KEY, TOPIC_RESOURCE}, nodes::Nodes, scenario::Scenario};
 use crate::{
     cluster::ask_each,
     network::BROKERS,

@@ -6,17 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{
-    checks::Anomaly,
-    scenario::Mistake,
-    schedule::{Restart, Setup as Planned, State},
-};
 use kedge_real_parts::ClassPath;
 
-use super::{
-    Checked, Run, inspect, not_recovered, poll,
-    server::{Program, Server, Setup},
-};
+use super::{Checked, Run, checks::Anomaly, inspect, not_recovered, poll, scenario::Mistake, schedule::{Restart, Setup as Planned, State}, server::{Program, Server, Setup}};
 use crate::SOON;
 
 const APACHE_4: Program = Program::Apache(ClassPath::Kafka4_4_0);

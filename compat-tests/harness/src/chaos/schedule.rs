@@ -20,7 +20,7 @@ use std::{fmt, time::Duration};
 
 use super::{
     command::Command,
-    damage::DamageKind,
+    segment_damage::DamageKind,
     scenario::{self, Mistake, Scenario},
 };
 pub use kedge_plan::steps::Setup;

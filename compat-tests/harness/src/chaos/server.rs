@@ -7,13 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{
-    checks::Anomaly,
-    scenario::{LaterStep, Scenario},
-};
 use kedge_real_parts::{ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use super::{Checked, clock::Clock};
+use super::{Checked, checks::Anomaly, clock::Clock, scenario::{LaterStep, Scenario}};
 use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.

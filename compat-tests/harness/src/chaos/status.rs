@@ -2,11 +2,10 @@
 
 use std::{process::Command, time::Duration};
 
-use kedge_compat_tests::chaos::schedule::State;
 use kedge_real_parts::KedgeProcess;
 use serde_json::Value;
 
-use super::{commands::Commands, log};
+use super::{commands::Commands, log, schedule::State};
 
 /// A suggested command only reads, so on a healthy cluster it has nothing to wait for.
 const SUGGESTION_DEADLINE: Duration = Duration::from_secs(20);

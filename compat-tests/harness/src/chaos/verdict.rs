@@ -7,23 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::chaos::{
-    checks::{self, Anomaly, BrokerView},
-    history::{History, Outcome},
-    schedule::State,
-};
-
-use super::{
-    Checked, Run,
-    clients::TRANSACTIONAL_TOPIC,
-    inspect,
-    nodes::Nodes,
-    not_recovered,
-    operator::Operator,
-    poll, require_none,
-    server::{Program, Server},
-    status,
-};
+use super::{Checked, Run, checks::{Anomaly, BrokerView, self}, clients::TRANSACTIONAL_TOPIC, history::{History, Outcome}, inspect, nodes::Nodes, not_recovered, operator::Operator, poll, require_none, schedule::State, server::{Program, Server}, status};
 use crate::{
     SOON,
     recovery::{PARTITIONS, TOPIC},

@@ -2,19 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_compat_tests::{
-    matrix::{
-        Seen,
-        axes::{GROUP_OF_TWO, is_at_least},
-    },
-    oracle::{self, Fault, Observation, RecordName},
-};
 use kedge_real_parts::eventually;
 
-use super::{
-    driver::{Driver, TIMEOUT},
-    probe::Probe,
-};
+use super::{Seen, axes::{GROUP_OF_TWO, is_at_least}, driver::{Driver, TIMEOUT}, probe::Probe};
+use crate::oracle::{Fault, Observation, RecordName, self};
 
 const ACKS: [&str; 3] = ["0", "1", "all"];
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];

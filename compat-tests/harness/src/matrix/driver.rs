@@ -9,12 +9,10 @@ use std::{
     time::Duration,
 };
 
-use kedge_compat_tests::{
-    matrix::axes::Client,
-    oracle::{Observation, Place, RecordName},
-    reports::ReportFollower,
-};
 use kedge_real_parts::{ManagedProcess, TestSite, eventually};
+
+use super::axes::Client;
+use crate::{oracle::{Observation, Place, RecordName}, reports::ReportFollower};
 
 /// Longer than the session timeout of a member that stopped without leaving its group.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,10 +1,15 @@
-//! The compatibility matrix, as data: its [`axes`], what is recorded of it (`docs/compatibility.json`), and the [`page`] made of that.
-//! `kedge_harness::matrix` runs it.
+//! The compatibility matrix: its [`axes`], what is recorded of it (`docs/compatibility.json`), and the [`page`] made of that.
+//! [`tour`] and [`probe`] run its cells, for `cargo xtask compat` and for the subset in `tests/real/clients/matrix.rs`.
 
 pub mod axes;
+mod body;
+mod driver;
 pub mod page;
+pub mod probe;
+mod routes;
 #[cfg(test)]
 mod tests;
+pub mod tour;
 
 use std::collections::BTreeMap;
 
@@ -137,7 +142,7 @@ impl Matrix {
 
     /// The one that lies in the repository.
     pub fn recorded() -> Matrix {
-        serde_json::from_str(include_str!("../../../docs/compatibility.json")).expect("it was written by to_json")
+        serde_json::from_str(include_str!("../../../../docs/compatibility.json")).expect("it was written by to_json")
     }
 
     /// Puts the cells of a tour in the place of those that it had.

@@ -1,9 +1,8 @@
 //! The cluster of a tour that `kedge migrate run` migrates.
 
-use kedge_compat_tests::matrix::{Phase, axes::Route};
 use kedge_real_parts::{ClassPath, TestSite, ZooKeeperVersion};
 
-use super::tour::{SHAPE, properties};
+use super::{Phase, axes::Route, tour::{SHAPE, properties}};
 use crate::{
     builder::{self, ClusterBuilder, Nodes},
     cluster::FIRST_CONTROLLER_ID,

@@ -10,8 +10,8 @@ fn the_page_is_that_of_the_recorded_cells_and_none_is_absent() {
     let matrix = Matrix::recorded();
     let absent: Vec<String> = tours(matrix.seed).into_iter().filter(|it| !matrix.has(it)).map(|it| it.name).collect();
     assert_eq!(absent, [""; 0], "run cargo xtask compat");
-    assert_eq!(matrix.to_json(), include_str!("../../../docs/compatibility.json"));
-    assert_eq!(page::to_markdown(&matrix), include_str!("../../../docs/compatibility.md"));
+    assert_eq!(matrix.to_json(), include_str!("../../../../docs/compatibility.json"));
+    assert_eq!(page::to_markdown(&matrix), include_str!("../../../../docs/compatibility.md"));
 }
 
 #[test]

@@ -5,22 +5,12 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use kedge_compat_tests::matrix::{
-    Cell, Outcome, Phase, Reference, Seen,
-    axes::{self, Client, OLDEST_KEPT_BROKER, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
-    differences,
-};
 use kedge_real_parts::{
     ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 use parking_lot::Mutex;
 
-use super::{
-    body::{self, Standing},
-    driver::{Driver, program},
-    probe::Probe,
-    routes::RouteCluster,
-};
+use super::{Cell, Outcome, Phase, Reference, Seen, axes::{Client, OLDEST_KEPT_BROKER, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS, self}, body::{Standing, self}, differences, driver::{Driver, program}, probe::Probe, routes::RouteCluster};
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},

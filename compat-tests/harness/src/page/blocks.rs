@@ -46,7 +46,7 @@ impl Block {
 ///
 /// # Panics
 /// On a command that is not marked, and on an expectation without a command.
-pub fn blocks(page: &str) -> Vec<Block> {
+pub(super) fn blocks(page: &str) -> Vec<Block> {
     let mut blocks: Vec<Block> = Vec::new();
     let mut open: Option<Block> = None;
     for (index, line) in page.lines().enumerate() {
@@ -81,7 +81,7 @@ pub fn blocks(page: &str) -> Vec<Block> {
 }
 
 /// Whether a text is the expected one: blanks and line ends count as one blank, `…` as anything.
-pub fn is_expected(expected: &str, actual: &str) -> bool {
+pub(super) fn is_expected(expected: &str, actual: &str) -> bool {
     let normal = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (expected, actual) = (normal(expected), normal(actual));
     let pieces: Vec<&str> = expected.split(WILDCARD).map(str::trim).collect();

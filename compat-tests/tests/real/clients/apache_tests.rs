@@ -1,7 +1,6 @@
 //! Apache Kafka's own integration tests. `compat-tests/apache-tests` lists the classes and the expected failures.
 
-use kedge_compat_tests::apache_tests::Verdict;
-use kedge_harness::{apache_tests::Run, network::NoNamespaces};
+use kedge_harness::{apache_tests::{Run, Verdict}, network::NoNamespaces};
 use kedge_real_parts::{TestSite, skipped};
 
 /// Runs the tests, and asserts that they fail only as listed. Returns `None` if this machine cannot run them.
@@ -46,7 +45,7 @@ fn a_sample_fails_only_as_listed() {
 #[cfg(feature = "long")]
 #[test]
 fn all_classes_fail_only_as_listed() {
-    use kedge_compat_tests::apache_tests::{RECORDED_COUNTS, classes};
+    use kedge_harness::apache_tests::{RECORDED_COUNTS, classes};
 
     if let Some(verdict) = run(&classes().collect::<Vec<_>>(), Run::JVMS) {
         assert_eq!(verdict.table(), RECORDED_COUNTS, "`cargo xtask apache-tests` records the counts");

@@ -1,6 +1,6 @@
 //! A subset of the compatibility matrix that needs no extra downloads. Every cell that is recorded as passing must still pass.
 
-use kedge_compat_tests::matrix::{Matrix, Outcome, axes::Tour};
+use kedge_harness::matrix::{Matrix, Outcome, axes::Tour};
 use kedge_real_parts::skipped;
 
 const CLIENTS: [&str; 6] =
@@ -28,21 +28,21 @@ fn clients() {
 #[cfg(feature = "long")]
 #[test]
 fn the_newest_apache_kafka_as_broker_and_controller() {
-    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    let tours = kedge_harness::matrix::axes::tours(0);
     still_passes(tours.iter().rfind(|tour| tour.name.starts_with("handover")).unwrap());
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn an_old_server_and_an_old_peer() {
-    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    let tours = kedge_harness::matrix::axes::tours(0);
     tours.iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn the_other_routes() {
-    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    let tours = kedge_harness::matrix::axes::tours(0);
     let names = ["combined-3.9.2", "apache-brokers-3.9.2", "offline-3.9.2"];
     names.iter().for_each(|name| still_passes(tours.iter().find(|tour| tour.name == *name).unwrap()));
 }

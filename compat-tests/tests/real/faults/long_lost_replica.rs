@@ -2,14 +2,7 @@
 
 use std::fs;
 
-use kedge_compat_tests::oracle::Fault;
-use kedge_harness::{
-    Kedge, SOON,
-    cluster::{short_sessions, with_all},
-    load::Load,
-    recovery::{TOPIC, segment, write_records},
-    topics::{create_in_sync, wait_for_full_isr, wait_for_partitions},
-};
+use kedge_harness::{Kedge, SOON, cluster::{short_sessions, with_all}, load::Load, oracle::Fault, recovery::{TOPIC, segment, write_records}, topics::{create_in_sync, wait_for_full_isr, wait_for_partitions}};
 use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, ManagedProcess, TEST_CLUSTER_ID, TestSite};
 
 #[derive(Clone, Copy, Debug)]

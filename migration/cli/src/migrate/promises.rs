@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use super::{census, offline, preflight, rehearse, safe_to_restart, tests};
 use crate::output::CommandResult;
 
-#[path = "../../../../compat-tests/src/promises.rs"]
+#[path = "../../../../compat-tests/harness/src/promises.rs"]
 #[allow(unreachable_pub, reason = "another crate's module")]
 mod list;
 

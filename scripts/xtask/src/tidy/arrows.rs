@@ -214,9 +214,9 @@ const ARROWS: &[(&str, &[&str])] = &[
             ZOOKEEPER,
         ],
     ),
-    // The tests of the first use the second, which uses the library of the first.
-    (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, PLAN, RUN, HARNESS]),
-    (HARNESS, &[COMPAT_TESTS, PROTOCOL, SECURITY, NET, REAL_PARTS]),
+    (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),
+    // A chaos schedule takes its steps from the engine of `kedge migrate run`.
+    (HARNESS, &[PROTOCOL, STATE, PLAN, RUN, REAL_PARTS]),
     ("kedge-codec-differential", &[PROTOCOL]),
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
     ("kedge-reference-loop", &[PROTOCOL]),

@@ -5,7 +5,7 @@ use std::{ops::Range, time::Duration};
 use kedge_protocol::split_mix::Random;
 
 use super::{Action, Cut, Node, Step};
-use crate::chaos::damage::DamageKind;
+use crate::chaos::segment_damage::DamageKind;
 
 /// When a round's main fault begins, unless it waits for a change of state. The time before it is for a command.
 const MAIN_FAULT_MS: u64 = 1_500;

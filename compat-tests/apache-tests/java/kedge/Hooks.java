@@ -1,5 +1,6 @@
 package kedge;
 
+import java.io.IOException;
 import kafka.server.BrokerServer;
 import kafka.server.ControllerServer;
 import org.apache.kafka.common.requests.AbstractResponse;
@@ -34,6 +35,11 @@ public final class Hooks {
             }
         }
         return null;
+    }
+
+    /** Replaces {@code TestUtils.totalMetricValue}, which would return 0 for a metric that does not exist. */
+    public static long totalMetricValue(Object broker, String name) throws IOException {
+        return new Authentications(Node.of(broker)).total(name);
     }
 
     /** Sees every response that a Java client receives. */

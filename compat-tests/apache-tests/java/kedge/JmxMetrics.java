@@ -1,5 +1,6 @@
 package kedge;
 
+import com.yammer.metrics.core.Gauge;
 import com.yammer.metrics.core.Histogram;
 import com.yammer.metrics.core.Meter;
 import com.yammer.metrics.core.Metric;
@@ -11,8 +12,12 @@ import java.util.Map;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
-/** The few JMX metrics of a server that tests read in the middle of a scenario. */
+/** The few JMX metrics of a server that tests read. */
 final class JmxMetrics {
+    private interface Counter {
+        long of(Node node) throws IOException;
+    }
+
     private JmxMetrics() {}
 
     /** Some tests clear the registry, so every start of a node repeats this. */
@@ -25,20 +30,48 @@ final class JmxMetrics {
 
         registry.computeIfAbsent(
                 new MetricName("kafka.controller", "ControllerStats", "UncleanLeaderElectionsPerSec"),
-                name -> Call.standIn(Meter.class, call -> call.method().equals("count") ? uncleanElections() : null));
+                name -> meter(JmxMetrics::uncleanElections));
+        registry.computeIfAbsent(
+                beanName("kafka.server", "BrokerTopicMetrics", "FetchMessageConversionsPerSec", ""),
+                name -> meter(JmxMetrics::fetchConversions));
+        registry.computeIfAbsent(
+                beanName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount", ""),
+                name -> Call.standIn(Gauge.class, Call.only("value", value -> (double) sum(JmxMetrics::expired))));
         Map.of("Produce", ApiKeys.PRODUCE, "FetchConsumer", ApiKeys.FETCH).forEach((request, api) -> {
-            String bean = "kafka.network:type=RequestMetrics,name=ThrottleTimeMs,request=" + request;
             Call.Handler longest = Call.only("max", max -> QuotaParts.longestThrottleTime(api));
             registry.computeIfAbsent(
-                    new MetricName("kafka.network", "RequestMetrics", "ThrottleTimeMs", null, bean),
+                    beanName("kafka.network", "RequestMetrics", "ThrottleTimeMs", ",request=" + request),
                     name -> Call.standIn(Histogram.class, longest));
         });
     }
 
-    private static long uncleanElections() throws IOException {
+    private static MetricName beanName(String group, String type, String name, String tags) {
+        return new MetricName(group, type, name, null, group + ":type=" + type + ",name=" + name + tags);
+    }
+
+    /** The registry also calls {@code stop} when a test clears it. */
+    private static Meter meter(Counter counter) {
+        return Call.standIn(Meter.class, call -> call.method().equals("count") ? sum(counter) : null);
+    }
+
+    private static long expired(Node node) throws IOException {
+        return node.isBroker() ? new Authentications(node).expiredSessions() : 0;
+    }
+
+    private static long uncleanElections(Node node) throws IOException {
+        return node.metrics.find("kafka_controller_controllerstats_uncleanleaderelections_total").orElse(0L);
+    }
+
+    private static long fetchConversions(Node node) throws IOException {
+        String name = "kafka_server_brokertopicmetrics_fetchmessageconversions_total";
+        return node.metrics.samples(name, "topic=").stream().mapToLong(Long::longValue).sum();
+    }
+
+    /** In Kafka's tests, all servers share the JVM's one registry. */
+    private static long sum(Counter counter) throws IOException {
         long sum = 0;
         for (Node node : Recorder.current().nodes) {
-            sum += node.metrics.find("kafka_controller_controllerstats_uncleanleaderelections_total").orElse(0L);
+            sum += counter.of(node);
         }
         return sum;
     }

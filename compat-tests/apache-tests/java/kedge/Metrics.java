@@ -6,6 +6,7 @@ import java.net.Proxy;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Optional;
 import org.apache.kafka.common.TopicPartition;
 
@@ -19,8 +20,13 @@ final class Metrics {
 
     /** The first sample with this name and these labels. There is none if the node does not run. */
     Optional<Long> find(String name, String... labels) throws IOException {
+        return samples(name, labels).stream().findFirst();
+    }
+
+    /** All samples with this name whose labels contain these texts. */
+    List<Long> samples(String name, String... labels) throws IOException {
         if (!node.isReady()) {
-            return Optional.empty();
+            return List.of();
         }
         URI address = URI.create("http://127.0.0.1:" + node.properties.adminPort + "/metrics");
         try (InputStream page = address.toURL().openConnection(Proxy.NO_PROXY).getInputStream()) {
@@ -29,7 +35,7 @@ final class Metrics {
                     .filter(line -> line.startsWith(name + " ") || line.startsWith(name + "{"))
                     .filter(line -> Arrays.stream(labels).allMatch(line::contains))
                     .map(line -> (long) Double.parseDouble(line.substring(line.lastIndexOf(' ') + 1)))
-                    .findFirst();
+                    .toList();
         }
     }
 

@@ -158,6 +158,9 @@ final class Node {
         }
         ProcessBuilder builder = new ProcessBuilder(Plan.CURRENT.kedge(), "server", file.toString());
         builder.environment().put("KAFKA_OPTS", jvmOptions());
+        if (properties.limitsSessions()) {
+            builder.environment().put("KEDGE_LOG", Authentications.LOG_LEVELS);
+        }
         process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
         logs.add(log);
         Recorder.current().nodes.add(this);
@@ -239,15 +242,15 @@ final class Node {
         return logs;
     }
 
-    /** The lines of this node's logs that report a panic. */
-    List<String> panics() throws IOException {
-        List<String> panics = new ArrayList<>();
+    /** The lines of this node's logs that contain the text, each after the path of its file. */
+    List<String> logLines(String text) throws IOException {
+        List<String> found = new ArrayList<>();
         for (Path log : logs) {
             try (Stream<String> lines = Files.lines(log, StandardCharsets.ISO_8859_1)) {
-                lines.filter(line -> line.contains("panicked")).forEach(line -> panics.add(log + ": " + line));
+                lines.filter(line -> line.contains(text)).forEach(line -> found.add(log + ": " + line));
             }
         }
-        return panics;
+        return found;
     }
 
     /** Sends a request to this broker. For a controller, it goes to a running broker of the same cluster. */

@@ -61,6 +61,11 @@ final class NodeProperties {
         return !original(AUTHORIZER).isEmpty() && !permitsEverything();
     }
 
+    /** Whether SASL clients have to authenticate again and again. */
+    boolean limitsSessions() {
+        return config.getLong("connections.max.reauth.ms") > 0;
+    }
+
     /** Opens a connection to this broker on which every request is authorized. */
     Connection connect() throws IOException {
         Integer open = openPort();
@@ -172,6 +177,8 @@ final class NodeProperties {
         String prefix = "listener.name." + listener.toLowerCase(Locale.ROOT) + ".";
         String module = "org.apache.kafka.common.security.plain.PlainLoginModule";
         file.put(prefix + "sasl.enabled.mechanisms", "PLAIN");
+        // A Connection authenticates only once.
+        file.put(prefix + "connections.max.reauth.ms", "0");
         String option = "user_" + user + "=" + Connection.PASSWORD;
         file.put(prefix + "plain.sasl.jaas.config", module + " required " + option + ";");
     }

@@ -52,6 +52,13 @@ public final class Patcher {
         CtClass client = pool.get("org.apache.kafka.clients.NetworkClient");
         client.getDeclaredMethod("maybeThrottle").insertBefore("kedge.Hooks.responseReceived($1);");
         client.writeFile(output);
+
+        CtClass utilities = pool.get("kafka.utils.TestUtils$");
+        // It has been written once already.
+        utilities.defrost();
+        CtClass[] parameters = pool.get(new String[] {"kafka.server.KafkaBroker", "java.lang.String"});
+        utilities.getDeclaredMethod("totalMetricValue", parameters).setBody("return kedge.Hooks.totalMetricValue($$);");
+        utilities.writeFile(output);
     }
 
     private static boolean needsRunningServer(String server, CtMethod method) {

@@ -150,7 +150,7 @@ final class Recorder implements TestExecutionListener {
         String failure = describe(failures);
         List<String> panics = new ArrayList<>();
         for (Node node : nodes) {
-            panics.addAll(node.panics());
+            panics.addAll(node.logLines("panicked"));
         }
         long milliseconds = (System.nanoTime() - startedAt) / 1_000_000;
         String line = Plan.JSON.writeValueAsString(new Result(name, mode(), milliseconds, failure, panics));

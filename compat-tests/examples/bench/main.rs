@@ -49,7 +49,7 @@ struct Arguments {
     #[arg(long, value_name = "BINARY", conflicts_with = "alone")]
     #[arg(value_parser = PathBufValueParser::new().try_map(Binary::read))]
     baseline: Option<Binary>,
-    /// Makes each Kedge broker scrub all the time, at up to this many MiB per second; not in migrations and the handover
+    /// Makes each Kedge broker scrub all the time, at up to this many MiB per second; not in migrations, the handover, topics-by-mode and the disk faults
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u16).range(1..))]
     scrub: Option<u16>,
     /// Rounds of each case that count; by default what the case says

@@ -43,16 +43,22 @@ impl Subject {
         (zookeeper, self.start(vec![config]).remove(0))
     }
 
-    fn spawn(&self, config: KafkaConfig) -> Node {
-        let program = match self.system {
+    /// What this system's nodes run.
+    pub(crate) fn program(&self) -> Program {
+        match self.system {
             // The reference loop passes most requests on to a broker.
-            System::Kedge | System::Baseline | System::Loop => {
-                return Node::spawn(&self.site, Program::Kedge, self.with_scrub(config), TEST_CLUSTER_ID);
-            }
+            System::Kedge | System::Baseline | System::Loop => Program::Kedge,
             System::Apache3 => Program::Apache(ClassPath::Kafka3_9_2),
             System::Apache4 => Program::Apache(ClassPath::Kafka4_4_0),
+        }
+    }
+
+    fn spawn(&self, config: KafkaConfig) -> Node {
+        let config = match self.program() {
+            Program::Kedge => self.with_scrub(config),
+            Program::Apache(_) => config.as_shipped(),
         };
-        Node::spawn(&self.site, program, config.as_shipped(), TEST_CLUSTER_ID)
+        Node::spawn(&self.site, self.program(), config, TEST_CLUSTER_ID)
     }
 
     fn with_scrub(&self, config: KafkaConfig) -> KafkaConfig {

@@ -13,6 +13,7 @@
 //! - [`benchmark`] turns measurements into ratios.
 //! - [`matrix`] defines and runs the compatibility matrix.
 //! - [`chaos`] plans, runs and checks migrations under random faults.
+//! - [`disk_faults`] damages, fills and freezes the disks of either program.
 //! - [`apache_tests`] runs Apache Kafka's own tests.
 
 pub mod apache_move;
@@ -25,6 +26,7 @@ pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
 pub mod disk;
+pub mod disk_faults;
 pub mod dynamic_quorum;
 pub mod guard;
 pub mod handover;

@@ -6,6 +6,8 @@ mod connections;
 mod consume;
 mod controller;
 mod coordinator;
+mod disk_faults;
+mod empty;
 mod failover;
 mod handover;
 mod large;
@@ -27,6 +29,7 @@ mod scrape;
 mod streams;
 mod tls;
 mod topics;
+mod topics_by_mode;
 mod transactions;
 
 use clap::ValueEnum;
@@ -51,7 +54,9 @@ const OTHER: &[Case] = &[
     coordinator::CASE,
     streams::CASE,
     topics::CASE,
+    topics_by_mode::CASE,
     many_topics::CASE,
+    empty::CASE,
     restart::CASE,
     large::CASE,
     failover::CASE,
@@ -67,6 +72,11 @@ const OTHER: &[Case] = &[
     log_ins::CASE,
     acls::CASE,
     scrape::CASE,
+    disk_faults::DAMAGED_LEADER,
+    disk_faults::DAMAGED_LAST_REPLICA,
+    disk_faults::DAMAGED_REPLICAS,
+    disk_faults::FULL_DISKS,
+    disk_faults::HUNG_DISK,
 ];
 
 /// Cases whose results are published together, from one run.

@@ -1,165 +1,53 @@
 //! The same damaged, full and hung disks under Kedge and Apache Kafka, for the table in `docs/durability.md`.
 //!
-//! Every test prints what it measured. Only Kedge's results are asserted, because Apache Kafka's depend on timing.
+//! Each scenario returns what it has observed, and panics if the cluster does not recover. The tests in `long_disk_faults.rs` assert
+//! Kedge's results. Apache Kafka's depend on timing, so `cargo xtask bench` measures them.
+
+mod client;
+mod nodes;
 
 use std::{
-    fs, thread,
+    fs,
+    os::unix::fs::FileExt,
+    path::Path,
+    thread,
     time::{Duration, Instant},
 };
 
-use kedge_harness::{
+use kedge_protocol::batch::BatchIter;
+use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, eventually};
+
+use crate::{
     SOON,
     cluster::with_two_log_dirs,
     disk::{disk_at_or_skip, disk_or_skip},
+    node::Program,
     recovery::{TOPIC, assert_equal_segments, segment},
-    requests,
-    topics::{create_on_brokers, describe, wait_for_full_isr, wait_for_preferred_leaders},
-    wait_for, wire,
+    topics::{describe, wait_for_full_isr},
+    wait_for,
 };
-use kedge_protocol::{
-    ErrorCode,
-    batch::{BatchBuilder, validate_crc},
-    wire::Records,
-};
-use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, TestSite, eventually};
+use client::Client;
+pub use client::Tally;
+pub use nodes::{brokers_and_controller, stop_brokers_3_and_2};
 
-use super::{
-    long_lost_replica::{Program, brokers_and_controller, stop_brokers_3_and_2},
-    scrub::flip,
-};
-
-const RECORDS: usize = 100;
-const SMALL_VALUE_BYTES: usize = 100;
 const LARGE_VALUE_BYTES: usize = 900_000;
 /// A byte of a batch that is inside its record's value.
 const VALUE_BYTE: u64 = 100;
-/// The Java producer's default. Faster retries would use up Apache Kafka's request threads sooner than real clients do.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Writes count as stopped after this time, which is more than three broker sessions.
-const OUTAGE: Duration = Duration::from_secs(20);
+pub const OUTAGE: Duration = Duration::from_secs(20);
 /// Enough for the default `kedge.log.dir.io.timeout.ms`, and then for a request to time out.
 const HANG: Duration = Duration::from_secs(100);
 
-/// What a consumer gets for the acknowledged records.
-#[derive(Debug, Default, PartialEq)]
-struct Tally {
-    intact: usize,
-    /// Served with a wrong CRC.
-    corrupt: usize,
-    /// Replaced by another record, or beyond the high watermark.
-    lost: usize,
-    /// Answered with an error, or not at all.
-    unavailable: usize,
-}
-
-/// A client of a topic with one partition. It reads each record by itself, because a real consumer stops at the first damage.
-struct Client {
-    topic: String,
-    brokers: Vec<String>,
-    bootstrap: String,
-    /// The offset and the CRC of each batch.
-    acknowledged: Vec<(i64, u32)>,
-}
-
-impl Client {
-    /// Creates the topic, and writes [`RECORDS`] batches of one record.
-    fn with_records(configs: &[KafkaConfig], topic: &str, replicas: [i32; 3]) -> Client {
-        let brokers: Vec<_> = configs[..3].iter().map(KafkaConfig::bootstrap).collect();
-        // Broker 1 is asked last, because a hung disk can make its metadata stale.
-        let bootstrap = brokers.iter().rev().cloned().collect::<Vec<_>>().join(",");
-        create_on_brokers(&bootstrap, topic, &replicas, &[("retention.ms", "-1")]);
-        wait_for_full_isr(&bootstrap, topic, SOON);
-        let mut client = Client { topic: topic.to_owned(), brokers, bootstrap, acknowledged: Vec::new() };
-        for _ in 0..RECORDS {
-            wait_for("a record", || client.write(SMALL_VALUE_BYTES, REQUEST_TIMEOUT));
-        }
-        wait_for_preferred_leaders(&client.bootstrap, topic, SOON);
-        client
-    }
-
-    fn leader(&self) -> Result<&str, String> {
-        let id = describe(&self.bootstrap, &self.topic)?[0].leader.ok_or("no leader")?;
-        Ok(&self.brokers[id as usize - 1])
-    }
-
-    fn write(&mut self, value_bytes: usize, timeout: Duration) -> Result<(), String> {
-        // The key tells a record from a later one that reuses its offset.
-        let key = self.acknowledged.len().to_be_bytes();
-        let mut builder = BatchBuilder::new(0);
-        builder.append(1, Some(&key), Some(&vec![b'v'; value_bytes]), &[]);
-        let batch = builder.build();
-        let request = requests::produce(&self.topic, 0, &batch, timeout.as_millis() as i32);
-        let response = wire::call(self.leader()?, 9, &request, timeout)?;
-        let partition = &response.responses[0].partition_responses[0];
-        if partition.error_code != 0 {
-            return Err(format!("{:?}", ErrorCode(partition.error_code)));
-        }
-        self.acknowledged.push((partition.base_offset, validate_crc(&batch).unwrap().crc));
-        Ok(())
-    }
-
-    /// The batch at this offset, which is empty beyond the end of the log. `None` after an error.
-    fn fetch(&self, offset: i64) -> Option<Vec<u8>> {
-        let request = requests::fetch(&self.topic, 0, offset, 1);
-        let response = wire::call(self.leader().ok()?, 11, &request, REQUEST_TIMEOUT).ok()?;
-        let topic = response.responses.iter().next()?;
-        let partition = &topic.partitions[0];
-        match (ErrorCode(partition.error_code), &partition.records) {
-            (ErrorCode::NONE, Some(Records::Bytes(bytes))) => Some(bytes.to_vec()),
-            (ErrorCode::NONE | ErrorCode::OFFSET_OUT_OF_RANGE, _) => Some(Vec::new()),
-            _ => None,
-        }
-    }
-
-    fn read(&self) -> Tally {
-        let mut tally = Tally::default();
-        for written in &self.acknowledged {
-            match self.fetch(written.0) {
-                None => tally.unavailable += 1,
-                Some(batch) if batch.is_empty() => tally.lost += 1,
-                Some(batch) => match validate_crc(&batch) {
-                    Ok(header) if (header.base_offset, header.crc) == *written => tally.intact += 1,
-                    Ok(_) => tally.lost += 1,
-                    Err(_) => tally.corrupt += 1,
-                },
-            }
-        }
-        tally
-    }
-
-    /// Prints what is left once the partition works again. Kedge must have kept everything.
-    fn judge(&mut self, program: Program, when: &str) {
-        // Until a new record is committed, a lagging high watermark could look like a loss.
-        wait_for("a new record", || self.write(SMALL_VALUE_BYTES, REQUEST_TIMEOUT));
-        self.acknowledged.pop();
-        let tally = wait_for("an answer for every record", || {
-            let tally = self.read();
-            if tally.unavailable == 0 { Ok(tally) } else { Err(format!("{tally:?}")) }
-        });
-        println!("{program:?}, {}, {when}: {tally:?}", self.topic);
-        if program.is_kedge() {
-            assert_eq!(tally, self.all_intact());
-        }
-    }
-
-    fn all_intact(&self) -> Tally {
-        Tally { intact: self.acknowledged.len(), ..Tally::default() }
-    }
-
-    /// Writes until `end`. Returns the longest time without an acknowledgement, and the time since the last one.
-    fn write_until(&mut self, end: Instant) -> (Duration, Duration) {
-        let mut last = Instant::now();
-        let mut longest = Duration::ZERO;
-        while let Some(left) = end.checked_duration_since(Instant::now()) {
-            if self.write(SMALL_VALUE_BYTES, left.min(REQUEST_TIMEOUT)).is_ok() {
-                longest = longest.max(last.elapsed());
-                last = Instant::now();
-            }
-            // This sets the rate of the load.
-            thread::sleep(Duration::from_millis(500));
-        }
-        (longest.max(last.elapsed()), last.elapsed())
-    }
+/// Flips a bit in one byte of a segment's batch, without touching the rest of the file.
+pub fn flip(path: &Path, batch_index: usize, byte: u64) {
+    let bytes = fs::read(path).unwrap();
+    let position = BatchIter::new(&bytes).nth(batch_index).unwrap().unwrap().position as u64 + byte;
+    fs::File::options()
+        .write(true)
+        .open(path)
+        .unwrap()
+        .write_all_at(&[bytes[position as usize] ^ 1], position)
+        .unwrap();
 }
 
 fn damage(broker: &KafkaConfig, batch_index: usize) {
@@ -177,28 +65,32 @@ fn wait_for_checkpoints(brokers: &[KafkaConfig], client: &Client) {
     }
 }
 
-fn judge_repair(program: Program, brokers: &[KafkaConfig], mut client: Client) {
+/// Waits until all replicas are in sync, and Kedge's also until they are equal.
+fn read_after_repair(program: Program, brokers: &[KafkaConfig], mut client: Client) -> Tally {
     wait_for_full_isr(&client.bootstrap, TOPIC, SOON);
-    client.judge(program, "in the end");
-    if program.is_kedge() {
+    let tally = client.read_after_recovery();
+    if program == Program::Kedge {
         assert_equal_segments(&brokers.iter().collect::<Vec<_>>(), TOPIC, 1);
     }
+    tally
 }
 
-fn damaged_running_leader(site: &TestSite, program: Program) {
+/// A bit flips in a record of the running leader. Returns what is served before any scrub, and what is served in the end.
+pub fn damaged_running_leader(site: &TestSite, program: Program) -> (Tally, Tally) {
     let configs = brokers_and_controller(site);
     let _processes = program.format_and_start(site, &configs);
     let client = Client::with_records(&configs, TOPIC, [1, 2, 3]);
     damage(&configs[0], 10);
-    println!("{program:?}, before any scrub: {:?}", client.read());
+    let before_scrub = client.read();
     // Apache Kafka has no scrub.
-    if program.is_kedge() {
+    if program == Program::Kedge {
         KedgeProcess::run(site, ["scrub", "--bootstrap-server", &client.bootstrap], SOON).unwrap().success().unwrap();
     }
-    judge_repair(program, &configs[..3], client);
+    (before_scrub, read_after_repair(program, &configs[..3], client))
 }
 
-fn damaged_last_in_sync_replica(site: &TestSite, program: Program) {
+/// Two brokers stop cleanly. The third is killed, has a flipped bit, and starts first.
+pub fn damaged_last_in_sync_replica(site: &TestSite, program: Program) -> Tally {
     let configs = brokers_and_controller(site);
     let mut processes = program.format_and_start(site, &configs);
     let client = Client::with_records(&configs, TOPIC, [1, 2, 3]);
@@ -208,10 +100,11 @@ fn damaged_last_in_sync_replica(site: &TestSite, program: Program) {
     damage(&configs[0], 10);
     processes.extend(program.start(site, &configs[..1]));
     processes.extend(program.start(site, &configs[1..3]));
-    judge_repair(program, &configs[..3], client);
+    read_after_repair(program, &configs[..3], client)
 }
 
-fn every_replica_damaged(site: &TestSite, program: Program) {
+/// All brokers are killed, and each has a flipped bit in a different batch.
+pub fn every_replica_damaged(site: &TestSite, program: Program) -> Tally {
     let configs = brokers_and_controller(site);
     let brokers = &configs[..3];
     let mut processes = program.format_and_start(site, &configs);
@@ -225,44 +118,67 @@ fn every_replica_damaged(site: &TestSite, program: Program) {
         damage(broker, batch_index);
     }
     processes.extend(program.start(site, brokers));
-    judge_repair(program, brokers, client);
+    read_after_repair(program, brokers, client)
 }
 
-fn full_disks(site: &TestSite, program: Program) {
+/// What [`full_disks`] has observed.
+#[derive(Debug)]
+pub struct FullDisks {
+    /// The number of brokers that still run when the disks are full.
+    pub running_brokers: usize,
+    pub while_full: Tally,
+    /// The answer to one more record at that time.
+    pub next_write: Result<(), String>,
+    /// How long after space was freed a record was accepted. `None` if that did not happen without a restart.
+    pub resumed_after: Option<Duration>,
+    pub in_the_end: Tally,
+}
+
+/// A producer fills the disks, and space is freed later. Reports a skip and returns `None` where loop devices are not permitted.
+pub fn full_disks(site: &TestSite, program: Program) -> Option<FullDisks> {
     let configs = brokers_and_controller(site);
-    let Some(disks) = configs[..3].iter().map(|config| disk_or_skip(site, config)).collect::<Option<Vec<_>>>() else {
-        return;
-    };
+    let disks = configs[..3].iter().map(|config| disk_or_skip(site, config)).collect::<Option<Vec<_>>>()?;
     // A little more than Kedge's default reserve, so that the test writes little.
     disks.iter().for_each(|disk| disk.leave_free(0.12).unwrap());
     let mut processes = program.format_and_start(site, &configs);
     let mut client = Client::with_records(&configs, TOPIC, [1, 2, 3]);
     let write = |client: &mut Client| eventually(OUTAGE, "a record", || client.write(LARGE_VALUE_BYTES, OUTAGE));
-    let refusal = (0..400).find_map(|_| write(&mut client).err()).expect("the disks are smaller than this");
+    assert!((0..400).any(|_| write(&mut client).is_err()), "the disks are smaller than this");
     let while_full = client.read();
     let exited: Vec<_> =
         (0..3).filter(|index| !processes[*index].is_running()).map(|index| configs[index].clone()).collect();
-    println!("{program:?}, while full: {} brokers have exited, {while_full:?}, {refusal}", exited.len());
-    if program.is_kedge() {
-        assert_eq!((exited.len(), while_full), (0, client.all_intact()));
-        assert_eq!(client.write(LARGE_VALUE_BYTES, OUTAGE), Err(format!("{:?}", ErrorCode::KAFKA_STORAGE_ERROR)));
-    }
+    let next_write = client.write(LARGE_VALUE_BYTES, OUTAGE);
 
     disks.iter().for_each(|disk| disk.leave_free(1.0).unwrap());
     let freed = Instant::now();
-    let resumed = write(&mut client).map(|()| freed.elapsed());
-    println!("{program:?}, time until writes resume without a restart: {resumed:.1?}");
-    if program.is_kedge() {
-        resumed.unwrap();
-    }
+    let resumed_after = write(&mut client).ok().map(|()| freed.elapsed());
     processes.extend(program.start(site, &exited));
-    judge_repair(program, &configs[..3], client);
+    let in_the_end = read_after_repair(program, &configs[..3], client);
+    Some(FullDisks { running_brokers: 3 - exited.len(), while_full, next_write, resumed_after, in_the_end })
 }
 
-fn hung_log_directory(site: &TestSite, program: Program) {
+/// What [`hung_log_directory`] has observed of one partition.
+#[derive(Debug)]
+pub struct DuringHang {
+    /// Whether broker 1 was its leader, and not a follower.
+    pub is_led: bool,
+    /// Whether broker 1 has it in the directory that hangs.
+    pub is_hung: bool,
+    /// The longest time without an acknowledgement.
+    pub longest_pause: Duration,
+    /// The time from the last acknowledgement to the end of the hang.
+    pub last_pause: Duration,
+    /// Whether broker 1 was in the ISR at the end of the hang.
+    pub is_in_sync: bool,
+    pub in_the_end: Tally,
+}
+
+/// One of the two log directories of broker 1 hangs. The broker leads one partition and follows another in each directory. Reports a skip
+/// and returns `None` where loop devices are not permitted.
+pub fn hung_log_directory(site: &TestSite, program: Program) -> Option<[DuringHang; 4]> {
     let mut configs = brokers_and_controller(site);
     let (config, second) = with_two_log_dirs(configs.remove(0));
-    let Some(disk) = disk_at_or_skip(site, &config, &second) else { return };
+    let disk = disk_at_or_skip(site, &config, &second)?;
     configs.insert(0, config);
     let _processes = program.format_and_start(site, &configs);
     let topics = [("led-a", [1, 2, 3]), ("led-b", [1, 2, 3]), ("followed-a", [2, 3, 1]), ("followed-b", [2, 3, 1])];
@@ -276,55 +192,14 @@ fn hung_log_directory(site: &TestSite, program: Program) {
         let writers = clients.each_mut().map(|client| scope.spawn(move || client.write_until(end)));
         writers.map(|writer| writer.join().unwrap())
     });
-    for ((client, is_hung), (longest, last)) in clients.iter().zip(hangs).zip(pauses) {
-        let topic = &client.topic;
-        let directory = if is_hung { "hung" } else { "healthy" };
-        let state = describe(&client.bootstrap, topic).unwrap().remove(0);
-        println!(
-            "{program:?}, {topic}, {directory}: longest pause {longest:.1?}, last write {last:.1?} ago, {state:?}"
-        );
-        if program.is_kedge() {
-            assert!(last < OUTAGE, "{topic} has not resumed");
-            assert!(is_hung || longest < OUTAGE, "{topic} stopped in the healthy directory");
-            assert_eq!(state.isr.contains(&1), !is_hung, "{topic}");
-        }
-    }
+    let in_sync = topics.map(|(topic, _)| describe(&clients[0].bootstrap, topic).unwrap()[0].isr.contains(&1));
     drop(freeze);
-    clients.iter_mut().for_each(|client| client.judge(program, "after the hang"));
+    Some(std::array::from_fn(|index| DuringHang {
+        is_led: topics[index].1[0] == 1,
+        is_hung: hangs[index],
+        longest_pause: pauses[index].0,
+        last_pause: pauses[index].1,
+        is_in_sync: in_sync[index],
+        in_the_end: clients[index].read_after_recovery(),
+    }))
 }
-
-/// One test for each cell of the table, so that a cell can be measured by itself.
-macro_rules! on_every_program {
-    ($($scenario:ident),*) => {$(
-        mod $scenario {
-            use super::{ClassPath, Program, TestSite};
-
-            fn run(program: Program) {
-                super::$scenario(&TestSite::new(stringify!($scenario)).unwrap(), program);
-            }
-
-            #[test]
-            fn kedge() {
-                run(Program::Kedge);
-            }
-
-            #[test]
-            fn apache_kafka_3_9() {
-                run(Program::Apache(ClassPath::Kafka3_9_2));
-            }
-
-            #[test]
-            fn apache_kafka_4_4() {
-                run(Program::Apache(ClassPath::Kafka4_4_0));
-            }
-        }
-    )*};
-}
-
-on_every_program!(
-    damaged_running_leader,
-    damaged_last_in_sync_replica,
-    every_replica_damaged,
-    full_disks,
-    hung_log_directory
-);

@@ -8,6 +8,7 @@ use std::{
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, short_sessions, with_all},
+    disk_faults::flip,
     load::client_source,
     recovery::segment,
     tools::{produce_lines, run_tool, try_tool},
@@ -16,8 +17,6 @@ use kedge_harness::{
 };
 use kedge_protocol::batch::BatchIter;
 use kedge_real_parts::{KafkaConfig, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
-
-use super::scrub::flip;
 
 const APACHE: i32 = 1;
 const KEDGE: i32 = 2;

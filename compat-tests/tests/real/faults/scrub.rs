@@ -1,10 +1,11 @@
 //! `kedge scrub` on real brokers whose logs are damaged while they run.
 
-use std::{fs, os::unix::fs::FileExt, path::Path};
+use std::fs;
 
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape},
+    disk_faults::flip,
     recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
     requests,
     tools::try_balance,
@@ -21,18 +22,6 @@ use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput};
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 /// Bytes of a batch: in its offset, in its length, and in its first record.
 const BYTES: [u64; 3] = [6, 10, 66];
-
-/// Flips a bit in one byte of a segment's batch, without touching the rest of the file.
-pub(super) fn flip(path: &Path, batch_index: usize, byte: u64) {
-    let bytes = fs::read(path).unwrap();
-    let position = BatchIter::new(&bytes).nth(batch_index).unwrap().unwrap().position as u64 + byte;
-    fs::File::options()
-        .write(true)
-        .open(path)
-        .unwrap()
-        .write_all_at(&[bytes[position as usize] ^ 1], position)
-        .unwrap();
-}
 
 fn scrub(cluster: &Cluster, flags: &[&str]) -> ToolOutput {
     let bootstrap = cluster.bootstrap();

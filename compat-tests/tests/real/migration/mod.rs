@@ -15,8 +15,6 @@ mod long_apache_in_dual;
 #[cfg(feature = "long")]
 mod long_deleted_topics;
 #[cfg(feature = "long")]
-mod long_figures;
-#[cfg(feature = "long")]
 mod long_large_move;
 #[cfg(feature = "long")]
 mod long_offline;

@@ -8,6 +8,7 @@ import java.util.List;
  *
  * <p>The first authentications of connections come from Kedge's metrics. Kedge has no metrics for expired sessions and
  * failed re-authentications, but it logs each connection that it closes for these reasons, so those lines are counted.
+ * A test in {@code tests/real/clients/apache_tests.rs} provokes both lines, so that a new wording cannot hide them.
  */
 record Authentications(Node node) {
     /** Kedge logs an expired session only at this level. */

@@ -147,7 +147,7 @@ final class Recorder implements TestExecutionListener {
 
     private void write(TestIdentifier test, List<Throwable> failures) throws IOException {
         String name = Runner.testName(test.getUniqueId());
-        String failure = describe(failures);
+        String failure = describe(name, failures);
         List<String> panics = new ArrayList<>();
         for (Node node : nodes) {
             panics.addAll(node.logLines("panicked"));
@@ -168,14 +168,25 @@ final class Recorder implements TestExecutionListener {
         }
     }
 
-    private String describe(List<Throwable> failures) {
+    private String describe(String test, List<Throwable> failures) {
         if (failures.isEmpty()) {
             return wordingDifferences.isEmpty() ? null : "only the wording of a message differs";
         }
         Throwable first = failures.get(0);
         String known = causes.stream().sorted().map(cause -> cause + "; ").collect(Collectors.joining());
-        String text = (known + location(first) + ": " + first).replaceAll("[\\s\\p{Cntrl}]+", " ");
+        String whole = known + location(first) + ": " + first + lineOfTest(test, first);
+        String text = whole.replaceAll("[\\s\\p{Cntrl}]+", " ");
         return text.substring(0, Math.min(text.length(), MAX_FAILURE_LENGTH));
+    }
+
+    /** Where the test's own class was. An exception such as {@code EOFException} says nothing without that. */
+    private static String lineOfTest(String test, Throwable error) {
+        String className = "." + test.split("#")[0];
+        return Arrays.stream(error.getStackTrace())
+                .filter(frame -> frame.getClassName().endsWith(className))
+                .map(frame -> " (from " + frame.getFileName() + ":" + frame.getLineNumber() + ")")
+                .findFirst()
+                .orElse("");
     }
 
     private String mode() {

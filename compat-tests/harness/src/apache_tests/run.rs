@@ -12,8 +12,8 @@ use std::{
 
 use kedge_real_parts::{ClassPath, HostNetwork, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use crate::network::NoNamespaces;
 use super::{ExpectedFailures, TestResult, Verdict, qualified};
+use crate::network::NoNamespaces;
 
 const BUILD_DEADLINE: Duration = Duration::from_secs(120);
 const RUN_DEADLINE: Duration = Duration::from_secs(2 * 60 * 60);

@@ -7,8 +7,9 @@ use super::*;
 const LIST: &str = "
 - kind: limit
   reason: No plugins.
-  fails_with: [cannot load]
-  tests: ['A#plugin[1,3]', 'B#plugin']
+  fails_with:
+    cannot load: ['A#plugin[1,3]']
+    no such class: ['B#plugin']
 - kind: wording
   reason: Other words.
   assertions: ['A.scala:7']
@@ -34,7 +35,7 @@ fn as_listed() -> Vec<TestResult> {
 }
 
 fn verdict(selected: &[&str], results: &[TestResult]) -> Verdict {
-    Verdict::of(selected, results, &serde_yaml_ng::from_str(LIST).unwrap())
+    Verdict::of(selected, results, &ExpectedFailures::parse(LIST).unwrap())
 }
 
 #[test]
@@ -52,6 +53,7 @@ fn any_other_result_fails_the_run() {
         (1, result("A#plugin[2]", Some("cannot load")), "A#plugin[2] failed: cannot load"),
         (0, result("A#plugin[1]", None), "A#plugin[1] passed"),
         (0, result("A#plugin[1]", Some("timeout")), "A#plugin[1] is listed with the reason \"No plugins.\""),
+        (0, result("A#plugin[1]", Some("no such class")), "A#plugin[1] is listed with"),
         (3, result("A#words", Some("A.scala:9: another code")), "A#words is listed with"),
         (3, result("A#renamed", None), "A#words did not run"),
         (1, panicked, "a node panicked: at x.rs"),
@@ -65,15 +67,25 @@ fn any_other_result_fails_the_run() {
 }
 
 #[test]
-fn the_list_names_each_test_once_and_only_from_classes_that_run() {
-    let mut seen = BTreeSet::new();
-    for entry in ExpectedFailures::of_kedge().0 {
-        let needs_text = !matches!(entry.kind, Kind::Wording | Kind::NotRun);
-        assert_eq!(!entry.fails_with.is_empty(), needs_text, "{}", entry.reason);
-        for name in entry.tests {
-            assert!(qualified(&name).is_some(), "classes.txt does not have the class of {name}");
-            assert!(seen.insert(name.clone()), "{name} is listed twice");
-        }
+fn a_list_that_lets_a_test_fail_in_several_ways_is_refused() {
+    for (fields, problem) in [
+        ("fails_with: [one, two], tests: ['A#a', 'A#b']", "expected a map"),
+        ("fails_with: {one: ['A#a']}, tests: ['A#b']", "`fails_with` instead"),
+        ("tests: ['A#a']", "`fails_with` instead"),
+        ("fails_with: {'': ['A#a']}", "an empty text"),
+        ("fails_with: {one: ['A#a'], two: ['A#a']}", "A#a is listed twice"),
+        ("fails_with: {one: ['A#a'], two: ['A#a[2]']}", "A#a[2] is listed twice"),
+        ("fails_with: {one: ['A#a[1,2]'], two: ['A#a']}", "A#a is listed twice"),
+    ] {
+        let error = ExpectedFailures::parse(&format!("- {{kind: limit, reason: Why, {fields}}}")).unwrap_err();
+        assert!(error.to_string().contains(problem), "{fields}: {error}");
+    }
+}
+
+#[test]
+fn the_list_names_only_tests_of_classes_that_run() {
+    for listed in ExpectedFailures::of_kedge().tests {
+        assert!(qualified(&listed.test).is_some(), "classes.txt does not have the class of {}", listed.test);
     }
     let simple_names: BTreeSet<_> = classes().collect();
     assert_eq!(simple_names.len(), classes().count(), "results name a class without its package");

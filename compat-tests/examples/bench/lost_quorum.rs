@@ -2,7 +2,13 @@
 
 use std::{net::TcpStream, time::Instant};
 
-use kedge_harness::{Kedge, benchmark::Figure, migration::MigrationCluster, node_calls, partitions::{TIMEOUT, metadata, poll, seconds}};
+use kedge_harness::{
+    Kedge,
+    benchmark::Figure,
+    migration::MigrationCluster,
+    node_calls,
+    partitions::{TIMEOUT, metadata, poll, seconds},
+};
 use kedge_real_parts::{KedgeProcess, TestSite};
 
 /// A recovery adds this to every leader epoch. A broker that shows less still has the full ISRs from before the loss.

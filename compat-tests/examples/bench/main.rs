@@ -24,7 +24,9 @@ use clap::{
     Parser, ValueEnum,
     builder::{PathBufValueParser, TypedValueParser},
 };
-use kedge_harness::benchmark::{CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg};
+use kedge_harness::benchmark::{
+    CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg,
+};
 use kedge_real_parts::{KedgeProcess, TestSite};
 
 use self::{
@@ -49,7 +51,7 @@ struct Arguments {
     #[arg(long, value_name = "BINARY", conflicts_with = "alone")]
     #[arg(value_parser = PathBufValueParser::new().try_map(Binary::read))]
     baseline: Option<Binary>,
-    /// Makes each Kedge broker scrub all the time, at up to this many MiB per second; not in migrations, the handover, topics-by-mode and the disk faults
+    /// Makes each Kedge broker scrub all the time, at up to this many MiB per second; not in migrations, the handover, topics-* and the disk faults
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u16).range(1..))]
     scrub: Option<u16>,
     /// Rounds of each case that count; by default what the case says

@@ -2,7 +2,13 @@
 
 use std::time::Duration;
 
-use kedge_harness::{SOON, benchmark::System, node::{Node, Program}, partitions::{metadata, poll}, wait_for, wire};
+use kedge_harness::{
+    SOON,
+    benchmark::System,
+    node::{Node, Program},
+    partitions::{metadata, poll},
+    wait_for, wire,
+};
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},

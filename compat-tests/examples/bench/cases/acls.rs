@@ -1,6 +1,11 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
-use kedge_harness::{SOON, benchmark::{Figure, System, grouped}, partitions::Topics, wait_for, wire};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System, grouped},
+    partitions::Topics,
+    wait_for, wire,
+};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
 use kedge_real_parts::KafkaConfig;

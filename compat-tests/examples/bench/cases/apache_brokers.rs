@@ -3,7 +3,14 @@
 
 use std::time::Instant;
 
-use kedge_harness::{apache_move::{ApacheMove, Start}, benchmark::{Figure, System, grouped}, load::{Library, Load}, node_calls, partitions::{Producer, TIMEOUT, Topics, poll}, recorder::now_ms};
+use kedge_harness::{
+    apache_move::{ApacheMove, Start},
+    benchmark::{Figure, System, grouped},
+    load::{Library, Load},
+    node_calls,
+    partitions::{Producer, TIMEOUT, Topics, poll},
+    recorder::now_ms,
+};
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties};
 
 use super::{Case, Measure, Subject};

@@ -2,7 +2,11 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, node::Node, partitions::{TIMEOUT, seconds}};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    node::Node,
+    partitions::{TIMEOUT, seconds},
+};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::KafkaConfig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use kedge_harness::{benchmark::{Figure, System}, partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds}, requests, wire};
+use kedge_harness::{
+    benchmark::{Figure, System},
+    partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
+    requests, wire,
+};
 use kedge_protocol::ErrorCode;
 
 use super::{Case, Measure, Subject};

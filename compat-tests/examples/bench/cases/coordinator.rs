@@ -2,7 +2,13 @@
 
 use std::time::Instant;
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, node::Node, topics::all_in_sync, wait_for, wire};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    node::Node,
+    topics::all_in_sync,
+    wait_for, wire,
+};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 
 use super::{Case, Measure, Subject, transactions::three_nodes};

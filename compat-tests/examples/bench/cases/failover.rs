@@ -1,6 +1,10 @@
 //! How long partitions have no leader when the broker that leads them all is killed.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{Producer, Topics, metadata, poll, seconds}, topics::all_in_sync};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    partitions::{Producer, Topics, metadata, poll, seconds},
+    topics::all_in_sync,
+};
 
 use super::{Case, Measure, Subject};
 use crate::trio::{Store, Trio};

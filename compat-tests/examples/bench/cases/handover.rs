@@ -1,6 +1,11 @@
 //! How long metadata changes pause when the quorum goes to Apache Kafka 4, and when Kedge takes it back.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, cluster::{Cluster, Mode, Shape}, handover::Handover, partitions::Topics};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    cluster::{Cluster, Mode, Shape},
+    handover::Handover,
+    partitions::Topics,
+};
 use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID};
 
 use super::{Case, Measure, Subject};

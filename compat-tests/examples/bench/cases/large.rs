@@ -1,6 +1,11 @@
 //! Three nodes with more partitions than Apache Kafka has descriptors for.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, combined_configs, node::Node, partitions::{Producer, Topics, seconds}};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    combined_configs,
+    node::Node,
+    partitions::{Producer, Topics, seconds},
+};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};

@@ -6,7 +6,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::{Kedge, benchmark::{Figure, System, grouped}, cluster::Shape, load::{Library, Load}, migration::MigrationCluster, node_calls::{ASK_TIMEOUT, self}, partitions::{Producer, TIMEOUT, Topics, poll, seconds}, recorder::now_ms};
+use kedge_harness::{
+    Kedge,
+    benchmark::{Figure, System, grouped},
+    cluster::Shape,
+    load::{Library, Load},
+    migration::MigrationCluster,
+    node_calls::{self, ASK_TIMEOUT},
+    partitions::{Producer, TIMEOUT, Topics, poll, seconds},
+    recorder::now_ms,
+};
 use kedge_real_parts::{Properties, TestSite};
 
 use super::{Case, Measure, Subject};

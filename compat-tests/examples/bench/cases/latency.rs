@@ -2,7 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, combined_configs, partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll}, topics::wait_for_full_isr};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    combined_configs,
+    partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
+    topics::wait_for_full_isr,
+};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};

@@ -1,6 +1,10 @@
 //! Clients that one broker lets in for each second of a processor that it uses. Each connects, logs in, asks once and leaves.
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, secured::SCRAM};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    secured::SCRAM,
+};
 use kedge_net::{client::NodeConnection, connector};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::JavaTool;

@@ -1,6 +1,10 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{TIMEOUT, Topics, poll, seconds}, wire};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    partitions::{TIMEOUT, Topics, poll, seconds},
+    wire,
+};
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};

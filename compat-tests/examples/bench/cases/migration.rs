@@ -6,7 +6,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::{SOON, apache_move::ApacheMove, benchmark::{Figure, System, grouped}, builder::{Nodes, Unstarted}, cluster::FIRST_CONTROLLER_ID, load::{Library, Load}, migration::{MigrationCluster, in_kraft_mode, unarmed}, node::{Node, Program}, partitions::Topics, recorder::now_ms, topics::all_in_sync};
+use kedge_harness::{
+    SOON,
+    apache_move::ApacheMove,
+    benchmark::{Figure, System, grouped},
+    builder::{Nodes, Unstarted},
+    cluster::FIRST_CONTROLLER_ID,
+    load::{Library, Load},
+    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    node::{Node, Program},
+    partitions::Topics,
+    recorder::now_ms,
+    topics::all_in_sync,
+};
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite};
 
 use super::{Case, Measure, Subject};

@@ -5,7 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::{Kedge, benchmark::{Figure, System, grouped}, cluster::{CHROOT, cluster_id}, partitions::{TIMEOUT, Topics}};
+use kedge_harness::{
+    Kedge,
+    benchmark::{Figure, System, grouped},
+    cluster::{CHROOT, cluster_id},
+    partitions::{TIMEOUT, Topics},
+};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};

@@ -1,6 +1,11 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, partitions::Topics, requests, wire};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    partitions::Topics,
+    requests, wire,
+};
 use kedge_protocol::{batch::BatchIter, wire::Records};
 
 use super::{Case, Measure, Subject, Turn};

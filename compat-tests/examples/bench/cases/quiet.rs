@@ -2,7 +2,13 @@
 
 use std::time::Duration;
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, load::{Library, Load}, migration::MigrationCluster, partitions::{Producer, TIMEOUT, Topics}, recorder::now_ms};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    load::{Library, Load},
+    migration::MigrationCluster,
+    partitions::{Producer, TIMEOUT, Topics},
+    recorder::now_ms,
+};
 
 use super::{
     Case, Measure, Subject,

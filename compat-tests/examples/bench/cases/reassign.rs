@@ -3,7 +3,16 @@
 
 use std::time::Duration;
 
-use kedge_harness::{SOON, benchmark::{Figure, System, grouped}, combined_configs, load::client_source, partitions::{Topics, poll, seconds}, requests, topics::{delete_on_the_wire, wait_for_full_isr}, wire};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System, grouped},
+    combined_configs,
+    load::client_source,
+    partitions::{Topics, poll, seconds},
+    requests,
+    topics::{delete_on_the_wire, wait_for_full_isr},
+    wire,
+};
 use kedge_protocol::messages::ListPartitionReassignmentsRequest;
 use kedge_real_parts::{JavaProgram, Properties, TestSite};
 

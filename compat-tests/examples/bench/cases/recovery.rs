@@ -1,6 +1,11 @@
 //! How long replicated partitions reject records after all their brokers have crashed.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, node::Node, partitions::{Producer, Topics, seconds}, topics::all_in_sync};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    node::Node,
+    partitions::{Producer, Topics, seconds},
+    topics::all_in_sync,
+};
 use rustix::process::Signal;
 
 use super::{Case, Measure, Subject, Turn};

@@ -1,6 +1,11 @@
 //! The CPU time that three brokers need for records with three replicas and acks=all.
 
-use kedge_harness::{benchmark::{Figure, System}, combined_configs, partitions::Topics, topics::all_in_sync};
+use kedge_harness::{
+    benchmark::{Figure, System},
+    combined_configs,
+    partitions::Topics,
+    topics::all_in_sync,
+};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};

@@ -1,7 +1,11 @@
 //! One node on its own quorum with many partitions: what it takes to make them, to write to each and to keep them, and how long it
 //! is away when it stops and starts.
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, node::Node, partitions::{Producer, Topics, seconds}};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    node::Node,
+    partitions::{Producer, Topics, seconds},
+};
 
 use super::{Case, Measure, Subject};
 use crate::nodes::idle_percents;

@@ -5,7 +5,10 @@ use std::{
     net::TcpStream,
 };
 
-use kedge_harness::{benchmark::{Figure, System, grouped}, partitions::{Producer, Topics, seconds}};
+use kedge_harness::{
+    benchmark::{Figure, System, grouped},
+    partitions::{Producer, Topics, seconds},
+};
 use kedge_real_parts::{ClassPath, Parts};
 
 use super::{Case, Measure, Subject, Turn};

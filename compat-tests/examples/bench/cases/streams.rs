@@ -1,6 +1,10 @@
 //! What an exactly-once application of Kafka Streams costs its broker.
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, streams::{SMOKE_TOPICS, create_topics, program}};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    streams::{SMOKE_TOPICS, create_topics, program},
+};
 
 use super::{Case, Measure, Subject};
 

@@ -1,6 +1,9 @@
 //! Records taken in and given out over TLS by one broker for each second of a processor that it uses.
 
-use kedge_harness::{benchmark::{Figure, System}, partitions::Topics};
+use kedge_harness::{
+    benchmark::{Figure, System},
+    partitions::Topics,
+};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{

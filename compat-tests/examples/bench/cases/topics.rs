@@ -1,6 +1,9 @@
 //! How fast topics are there on ZooKeeper: from the request until every partition answers.
 
-use kedge_harness::{benchmark::{Figure, System}, partitions::Topics};
+use kedge_harness::{
+    benchmark::{Figure, System},
+    partitions::Topics,
+};
 
 use super::{Case, Measure, Subject};
 

@@ -10,20 +10,22 @@ use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
 
-pub(crate) const CASE: Case =
-    Case { name: "topics-by-mode", rounds: 3, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
+pub(crate) const ZOOKEEPER: Case =
+    case("topics-zookeeper", |subject| measure(subject, Mode::ZooKeeper, "on ZooKeeper"));
+pub(crate) const KRAFT: Case = case("topics-kraft", |subject| measure(subject, Mode::KRaft, "in KRaft mode"));
+pub(crate) const DUAL: Case = case("topics-dual", |subject| measure(subject, Mode::Dual, "in `dual`"));
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 200;
 const PARTITIONS: usize = 5;
 
-fn measure(subject: &Subject) -> Vec<Figure> {
-    let n_topics = subject.part_of(TOPICS);
-    let figure = |(mode, words): (Mode, &str)| {
-        let cluster = Cluster::start(&subject.site, mode, SHAPE, &Properties::new());
-        let bootstrap = cluster.bootstrap();
-        let create = || drop(create_topics(&subject.site, &bootstrap, "made", n_topics, PARTITIONS, SHAPE.n_brokers));
-        Figure::more(format!("topics created per second, {words}"), n_topics as f64 / seconds(create))
-    };
-    [(Mode::ZooKeeper, "on ZooKeeper"), (Mode::KRaft, "in KRaft mode"), (Mode::Dual, "in `dual`")].map(figure).into()
+const fn case(name: &'static str, measure: fn(&Subject) -> Vec<Figure>) -> Case {
+    Case { name, rounds: 3, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) }
+}
+
+fn measure(subject: &Subject, mode: Mode, words: &str) -> Vec<Figure> {
+    let cluster = Cluster::start(&subject.site, mode, SHAPE, &Properties::new());
+    let (bootstrap, n_topics) = (cluster.bootstrap(), subject.part_of(TOPICS));
+    let create = || drop(create_topics(&subject.site, &bootstrap, "made", n_topics, PARTITIONS, SHAPE.n_brokers));
+    vec![Figure::more(format!("replicated topics created per second, {words}"), n_topics as f64 / seconds(create))]
 }

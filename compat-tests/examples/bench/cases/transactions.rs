@@ -1,6 +1,13 @@
 //! How many transactions one producer commits in a second on three nodes, and how long the slow ones take.
 
-use kedge_harness::{SOON, benchmark::{Figure, System}, combined_configs, load::client_source, partitions::Topics, topics::wait_for_full_isr};
+use kedge_harness::{
+    SOON,
+    benchmark::{Figure, System},
+    combined_configs,
+    load::client_source,
+    partitions::Topics,
+    topics::wait_for_full_isr,
+};
 use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};

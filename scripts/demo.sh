@@ -15,7 +15,8 @@
 #
 # The demo writes a log, and a report as HTML and JSON. KEDGE_REPORT sets their path, without the extension. The exit code is 0 only if
 # no record was lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly,
-# and no client lost a connection unexpectedly.
+# and no client lost a connection unexpectedly. The producers slow down to what the cluster accepts. A demo that fails prints the cause,
+# and keeps the logs of its nodes and clients.
 set -euo pipefail
 usage() { echo "usage: scripts/demo.sh [--combined | --spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
 partitions=

@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -19,7 +20,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Load for the oracle, through Apache Kafka's Java client. It speaks what load.py speaks: `produce BOOTSTRAP TOPICS NAME RATE` and
+ * Load for the oracle, through Apache Kafka's Java client. It speaks what load.py speaks: `produce BOOTSTRAP TOPICS NAME RATE [WINDOW]` and
  * `consume BOOTSTRAP TOPICS GROUP N`, one line per record on stdout, until SIGTERM.
  */
 public final class Load {
@@ -30,6 +31,7 @@ public final class Load {
     private static final CountDownLatch DONE = new CountDownLatch(1);
     private static final StringBuilder OUTPUT = new StringBuilder();
     private static final Map<String, double[]> CONNECTIONS = new ConcurrentHashMap<>();
+    private static final AtomicLong ANSWERED = new AtomicLong();
 
     public static void main(String[] args) throws Exception {
         Runtime.getRuntime().addShutdownHook(new Thread(Load::stopAndWait));
@@ -39,7 +41,8 @@ public final class Load {
         try {
             List<String> topics = List.of(args[2].split(","));
             switch (args[0]) {
-                case "produce" -> produce(args[1], topics, args[3], Double.parseDouble(args[4]));
+                case "produce" -> produce(args[1], topics, args[3], Double.parseDouble(args[4]),
+                    args.length > 5 ? Integer.parseInt(args[5]) : 0);
                 case "consume" -> consume(args[1], topics, args[3], Integer.parseInt(args[4]));
                 default -> throw new IllegalArgumentException("role " + args[0] + " is not produce or consume");
             }
@@ -111,7 +114,7 @@ public final class Load {
         CONNECTIONS.put(client, new double[] {created, closed});
     }
 
-    private static void produce(String bootstrap, List<String> topics, String name, double rate) throws Exception {
+    private static void produce(String bootstrap, List<String> topics, String name, double rate, int window) throws Exception {
         Properties properties = common(bootstrap, name);
         properties.put("acks", "all");
         properties.put("enable.idempotence", "true");
@@ -124,6 +127,11 @@ public final class Load {
             long sequence = 0;
             while (!stopping) {
                 long due = (long) ((System.nanoTime() - started) / 1e9 * rate);
+                long allowed = ANSWERED.get() + window;
+                if (window > 0 && due > allowed) {
+                    due = allowed;
+                    started = System.nanoTime() - (long) (due / rate * 1e9);
+                }
                 for (; sequence < due && !stopping; sequence++) {
                     send(producer, topics.get((int) (sequence / RECORDS_IN_A_ROW % topics.size())), name, sequence);
                 }
@@ -140,6 +148,7 @@ public final class Load {
     private static void send(KafkaProducer<String, String> producer, String topic, String name, long sequence) {
         long sent = System.nanoTime();
         producer.send(new ProducerRecord<>(topic, name + ":" + sequence), (metadata, error) -> {
+            ANSWERED.incrementAndGet();
             if (error != null) {
                 say("failed " + name + " " + sequence + " " + error);
                 return;

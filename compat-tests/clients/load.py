@@ -8,6 +8,8 @@
 TOPICS is a list with commas. `produce` and `consume` (N members of one group) run until SIGTERM; a producer then flushes. They also
 say `connections CREATED CLOSED` every two seconds. The last line of all three is `end`. Load.java speaks the same.
 
+`produce` takes an optional WINDOW after RATE. It then pauses while that many records are unanswered, and does not make up for the pause.
+
 CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to log in, or `acks`.
 """
 
@@ -86,7 +88,7 @@ def common(bootstrap, client_id):
     }
 
 
-def produce(bootstrap, topics, name, rate):
+def produce(bootstrap, topics, name, rate, window):
     acks = settings.get("acks", "all")
     producer = confluent_kafka.Producer(
         common(bootstrap, name)
@@ -105,12 +107,18 @@ def produce(bootstrap, topics, name, rate):
         }
     )
     sequence = 0
+    answered = 0
     started = time.monotonic()
     while not stopping.is_set():
         due = int((time.monotonic() - started) * rate)
+        if window and due > answered + window:
+            due = answered + window
+            started = time.monotonic() - due / rate
         while sequence < due and not stopping.is_set():
 
             def delivered(error, message, sequence=sequence, sent=time.monotonic()):
+                nonlocal answered
+                answered += 1
                 if error is not None:
                     say("failed", name, sequence, error)
                     return
@@ -229,7 +237,7 @@ signal.signal(signal.SIGTERM, stop)
 signal.signal(signal.SIGINT, stop)
 role, bootstrap, topics = sys.argv[1], sys.argv[2], sys.argv[3].split(",")
 if role == "produce":
-    produce(bootstrap, topics, sys.argv[4], float(sys.argv[5]))
+    produce(bootstrap, topics, sys.argv[4], float(sys.argv[5]), int(sys.argv[6]) if len(sys.argv) > 6 else 0)
 elif role == "consume":
     consume(bootstrap, topics, sys.argv[4], int(sys.argv[5]))
 else:

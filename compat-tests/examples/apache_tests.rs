@@ -3,7 +3,10 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use kedge_harness::{apache_tests::{RECORDED_COUNTS, Run, classes, qualified}, network::NoNamespaces};
+use kedge_harness::{
+    apache_tests::{RECORDED_COUNTS, Run, classes, qualified},
+    network::NoNamespaces,
+};
 use kedge_real_parts::TestSite;
 
 const COUNTS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/apache-tests/counts.md");

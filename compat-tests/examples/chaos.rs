@@ -3,7 +3,15 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, ValueEnum, error::ErrorKind};
-use kedge_harness::{chaos::{Plant, scenario::Scenario, schedule::{LogLosses, Schedule}, set}, network::NoNamespaces};
+use kedge_harness::{
+    chaos::{
+        Plant,
+        scenario::Scenario,
+        schedule::{LogLosses, Schedule},
+        set,
+    },
+    network::NoNamespaces,
+};
 use kedge_real_parts::TestSite;
 
 const ABOUT: &str = "Takes a cluster along one route to KRaft, under faults and operator errors, and checks what its clients saw. \

@@ -8,7 +8,17 @@ use std::{
 };
 
 use clap::Parser;
-use kedge_harness::{cluster::with_all, matrix::{Cell, Matrix, Outcome, axes::{CLIENTS, FRAMEWORKS, Tour, tours}, differences, page, probe::Probe, reference_of, tour::{NEWEST, build, once, properties, side_by_side, walk}}};
+use kedge_harness::{
+    cluster::with_all,
+    matrix::{
+        Cell, Matrix, Outcome,
+        axes::{CLIENTS, FRAMEWORKS, Tour, tours},
+        differences, page,
+        probe::Probe,
+        reference_of,
+        tour::{NEWEST, build, once, properties, side_by_side, walk},
+    },
+};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 use parking_lot::Mutex;
 

@@ -2,6 +2,7 @@
 //! lost. Begin with `migration`, the default.
 
 mod console;
+mod failure;
 mod migration;
 mod offline;
 mod overhead;
@@ -50,11 +51,11 @@ fn main() -> ExitCode {
         }
     };
     console.print(&format!("The details go to {}", log.display()));
-    match arguments {
-        Arguments { spread: true, .. } => spread::run(&console),
-        Arguments { to_apache: true, .. } => to_apache::run(&to_apache::KEDGE_BROKERS, &console),
-        Arguments { apache_brokers: true, .. } => to_apache::run(&to_apache::APACHE_BROKERS, &console),
-        Arguments { offline: true, .. } => offline::run(&console),
-        Arguments { partitions, combined, .. } => migration::run(partitions, combined, &console),
-    }
+    failure::explain(&console, &log, |site| match arguments {
+        Arguments { spread: true, .. } => spread::run(site, &console),
+        Arguments { to_apache: true, .. } => to_apache::run(site, &to_apache::KEDGE_BROKERS, &console),
+        Arguments { apache_brokers: true, .. } => to_apache::run(site, &to_apache::APACHE_BROKERS, &console),
+        Arguments { offline: true, .. } => offline::run(site, &console),
+        Arguments { partitions, combined, .. } => migration::run(site, partitions, combined, &console),
+    })
 }

@@ -6,7 +6,19 @@
 
 use std::process::ExitCode;
 
-use kedge_harness::{SOON, builder::{ClusterBuilder, Route}, cluster::{FIRST_CONTROLLER_ID, Shape}, hooked::{Hooked, show_event}, many_topics::{create_topics, set_broker_config}, migration::MigrationCluster, partitions::{Producer, Topics, metadata, poll}, recorder::{Output, Recorder, scenario}, report::Scenario, topics::wait_for_full_isr, walk::walk};
+use kedge_harness::{
+    SOON,
+    builder::{ClusterBuilder, Route},
+    cluster::{FIRST_CONTROLLER_ID, Shape},
+    hooked::{Hooked, show_event},
+    many_topics::{create_topics, set_broker_config},
+    migration::MigrationCluster,
+    partitions::{Producer, Topics, metadata, poll},
+    recorder::{Output, Recorder, scenario},
+    report::Scenario,
+    topics::wait_for_full_isr,
+    walk::walk,
+};
 use kedge_real_parts::{Properties, TestSite};
 
 use crate::{
@@ -22,17 +34,16 @@ const PARTITIONS_PER_TOPIC: usize = 5;
 /// Applies to the topics without load that `--partitions` adds.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
-pub(crate) fn run(partitions: Option<u32>, is_combined: bool, console: &Console) -> ExitCode {
+pub(crate) fn run(site: &TestSite, partitions: Option<u32>, is_combined: bool, console: &Console) -> ExitCode {
     let n_partitions = partitions.map_or(TOPICS * PARTITIONS_PER_TOPIC, |count| count as usize);
-    let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), console);
+    let (mut subject, topics) = prepare(site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), console);
     let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, console);
     let bootstrap = subject.cluster.bootstrap();
     shared::create_canary_topic(&bootstrap);
-    let load = shared::load(&site, &bootstrap, &topics, console);
+    let load = shared::load(site, &bootstrap, &topics, console);
     let (plan, admin_address) = write_plan(&subject, is_combined, console);
 
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, console.clone());
+    let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, console.clone());
     recorder.phase(if is_combined { "the brokers become the voters" } else { "the controllers start" });
     let options = if is_combined { "--until prepare" } else { "--until start-controllers" };
     console.progress(&format!("kedge migrate run {options}"));
@@ -48,7 +59,7 @@ pub(crate) fn run(partitions: Option<u32>, is_combined: bool, console: &Console)
     let loaded = scenario(SHAPE, topics.len(), PARTITIONS_PER_TOPIC);
     let scenario = Scenario { n_topics: topics.len() + n_extra_topics, n_partitions, ..loaded };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
-    let exit_code = show(&recorded, REPORT, &site, console);
+    let exit_code = show(&recorded, REPORT, console);
     console.print(&format!("         {name}.html"));
     exit_code
 }

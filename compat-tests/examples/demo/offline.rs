@@ -19,16 +19,15 @@ use crate::console::Console;
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 
-pub(crate) fn run(console: &Console) -> ExitCode {
-    let site = TestSite::new("offline").unwrap();
+pub(crate) fn run(site: &TestSite, console: &Console) -> ExitCode {
     console.step("Start ZooKeeper 3.4 and 3 Apache Kafka 2.0 brokers");
-    let mut cluster = OfflineCluster::start(&site, ClassPath::Kafka2_0_0, 3, &BROKERS, |config| config);
+    let mut cluster = OfflineCluster::start(site, ClassPath::Kafka2_0_0, 3, &BROKERS, |config| config);
     console.step("Write records in the formats v0, v1 and v2, and commit offsets");
     cluster.fill();
     let (records, offsets) = cluster.counts();
 
     console.step("Plan: kedge migrate plan --route offline");
-    let mut plan = Hooked::new(&site, &cluster.bootstrap());
+    let mut plan = Hooked::new(site, &cluster.bootstrap());
     plan.install_apache(ClassPath::Kafka2_0_0);
     (1..).zip(&mut cluster.brokers).for_each(|(id, broker)| plan.adopt(id, broker.process()));
     let addresses = cluster.voters.split(',').map(|voter| voter.split_once('@').unwrap().1);

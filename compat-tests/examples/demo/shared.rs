@@ -3,27 +3,43 @@
 use std::{
     path::{Path, PathBuf},
     process::ExitCode,
+    time::Duration,
 };
 
-use kedge_harness::{SOON, load::{Library, Load}, recorder::{Output, Recorded}, report::{Report, figure_label, to_html}, topics::create_on_the_wire};
+use kedge_harness::{
+    load::{Library, Load},
+    recorder::{Output, Recorded, now_ms},
+    report::{Report, figure_label, to_html},
+    topics::create_on_the_wire,
+    wait_for,
+};
 use kedge_real_parts::TestSite;
 
 use crate::console::Console;
 
-/// A little more than the report requires of each producer.
+/// The records per second of each producer, if the cluster accepts that many.
 const PRODUCER_RATE: u32 = 240;
-/// The records that each producer writes in each steady phase.
+/// On a busy machine, the clients need long to start and to join their groups.
+const START_DEADLINE: Duration = Duration::from_secs(180);
+/// The report has the others.
+const SHOWN_VIOLATIONS: usize = 10;
+/// The records that each producer writes in each steady phase, at its full rate.
 pub(crate) const RECORDS_PER_PHASE: usize = 2_000;
 
-/// Starts two producers and two consumer groups, and waits until records are acknowledged.
+/// Starts two producers and two consumer groups, and waits until they have run for some seconds.
 pub(crate) fn load(site: &TestSite, bootstrap: &str, topics: &[String], console: &Console) -> Load {
     console.step("Start Java and librdkafka producers (acks=all) and consumer groups");
-    let mut load = Load::new(site, bootstrap, topics);
+    let mut load = Load::new(site, bootstrap, topics).adaptive();
     load.add_producer(Library::Java, PRODUCER_RATE);
     load.add_producer(Library::Librdkafka, PRODUCER_RATE);
     load.add_group(Library::Java, "java-readers", 2);
     load.add_group(Library::Librdkafka, "librdkafka-readers", 2);
-    load.wait_for_more(RECORDS_PER_PHASE, SOON);
+    load.wait_until_all_work(START_DEADLINE);
+    let stretch = load.begin_stretch(RECORDS_PER_PHASE / 2);
+    wait_for("steady load", || {
+        load.update();
+        stretch.check(load.latencies(), now_ms())
+    });
     load
 }
 
@@ -33,18 +49,14 @@ pub(crate) fn create_canary_topic(bootstrap: &str) {
 }
 
 /// Writes the report as `NAME.json` and `NAME.html`, and prints the result. The exit code says whether its checks passed.
-pub(crate) fn show(recorded: &Recorded, name: &str, site: &TestSite, console: &Console) -> ExitCode {
+pub(crate) fn show(recorded: &Recorded, name: &str, console: &Console) -> ExitCode {
     let [json_file, html_file] = ["json", "html"].map(|extension| report_name(name).with_extension(extension));
     std::fs::write(&json_file, recorded.report.to_json()).unwrap();
     std::fs::write(&html_file, to_html(&recorded.report, recorded.load.latencies())).unwrap();
     log_figures(&recorded.report, console);
     print_result(&recorded.report, console);
     console.print(&format!("Report:  {}", html_file.display()));
-    if recorded.report.is_good {
-        return ExitCode::SUCCESS;
-    }
-    console.log(&site.log_tails());
-    ExitCode::FAILURE
+    if recorded.report.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// The report's path without an extension: `target/NAME`, or what `KEDGE_REPORT` says.
@@ -79,6 +91,12 @@ fn log_figures(report: &Report, console: &Console) {
 
 fn print_result(report: &Report, console: &Console) {
     console.print("");
+    let milliseconds: u64 = report.evidence.phases.iter().map(|phase| phase.ended_ms - phase.began_ms).sum();
+    for (producer, phases) in &report.latencies {
+        let acknowledged: usize = phases.iter().map(|latencies| latencies.acknowledged).sum();
+        let rate = acknowledged as f64 * 1000.0 / milliseconds as f64;
+        console.print(&format!("producer {producer}: {rate:.0} records/s, of at most {PRODUCER_RATE}"));
+    }
     for line in &report.evidence.oracle {
         console.print(&format!(
             "{}: {} records acknowledged, {} read, {} errors",
@@ -92,7 +110,10 @@ fn print_result(report: &Report, console: &Console) {
         console.print("PASSED");
         report.passed_checks().iter().for_each(|check| console.print(&format!("  {check}")));
     }
-    for violation in report.violations.iter().take(50) {
+    for violation in report.violations.iter().take(SHOWN_VIOLATIONS) {
         console.print(&format!("FAILED: {violation}"));
+    }
+    if report.violations.len() > SHOWN_VIOLATIONS {
+        console.print(&format!("  and {} more, which the report lists", report.violations.len() - SHOWN_VIOLATIONS));
     }
 }

@@ -8,7 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_harness::{Kedge, SOON, cluster::{Cluster, Mode, Shape, broker_properties, with_all}, many_topics::create_topics, node_calls::active_status, recorder::{Output, Recorder, scenario}, report::Scenario, shares::{SharesWatch, all_topics, shares}, topics::wait_for_full_isr, wait_for};
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{Cluster, Mode, Shape, broker_properties, with_all},
+    many_topics::create_topics,
+    node_calls::active_status,
+    recorder::{Output, Recorder, scenario},
+    report::Scenario,
+    shares::{SharesWatch, all_topics, shares},
+    topics::wait_for_full_isr,
+    wait_for,
+};
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 use serde_json::{Value, json};
 
@@ -26,19 +36,18 @@ const STOCK_RECORDS: usize = 150_000;
 /// How long the filling of that topic, or one rebalancing, may take.
 const ORDER_DEADLINE: Duration = Duration::from_secs(180);
 
-pub(crate) fn run(console: &Console) -> ExitCode {
-    let site = TestSite::new("spread").unwrap();
+pub(crate) fn run(site: &TestSite, console: &Console) -> ExitCode {
     console.step("Start 3 Kedge controllers and 3 Kedge brokers in KRaft mode");
-    let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &extra_properties());
+    let cluster = Cluster::start(site, Mode::KRaft, SHAPE, &extra_properties());
     let bootstrap = cluster.bootstrap();
     console.step(&format!("Create {TOPICS} topics with {} partitions, and fill one", TOPICS * PARTITIONS_PER_TOPIC));
-    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, REPLICATION_FACTOR);
+    let topics = create_topics(site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, REPLICATION_FACTOR);
     wait_for_full_isr(&bootstrap, &topics[TOPICS - 1], SOON);
-    stock(&site, &bootstrap, &topics[0]);
-    let load = shared::load(&site, &bootstrap, &topics[1..], console);
+    stock(site, &bootstrap, &topics[0]);
+    let load = shared::load(site, &bootstrap, &topics[1..], console);
 
     // The first two brokers stay for the whole time.
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &cluster.brokers[..2], console.clone());
+    let mut recorder = Recorder::begin(site, load, &bootstrap, &cluster.brokers[..2], console.clone());
     recorder.brokers_come_and_go();
     let watch = SharesWatch::begin(&bootstrap);
     let controllers = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
@@ -48,7 +57,7 @@ pub(crate) fn run(console: &Console) -> ExitCode {
     console.step("Stop the clients, and check every acknowledged record");
     let scenario = Scenario { n_loaded_topics: TOPICS - 1, ..scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC) };
     let recorded = recorder.end(scenario, TEST_CLUSTER_ID, &spread.bootstrap(), &spread.cluster.brokers[..2]);
-    show(&recorded, "spread-report", &site, console)
+    show(&recorded, "spread-report", console)
 }
 
 /// Properties for every node. The disk limit is lifted, so that the demo does not depend on this machine's free space.

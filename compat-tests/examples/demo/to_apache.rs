@@ -31,7 +31,7 @@ use crate::{
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
-/// The records that each producer writes after each restart and each run.
+/// The records that each producer writes after each restart and each run, at its full rate.
 const RECORDS_PER_STEP: usize = 500;
 
 /// What differs between the demos.
@@ -86,16 +86,15 @@ struct Demo {
     times: RunTimes,
 }
 
-pub(crate) fn run(variant: &Variant, console: &Console) -> ExitCode {
-    let site = TestSite::new(variant.name).unwrap();
+pub(crate) fn run(site: &TestSite, variant: &Variant, console: &Console) -> ExitCode {
     console.step(&format!("Start ZooKeeper and 3 {} brokers, and create {TOPICS} topics", variant.program));
-    let (mut operator, mut brokers) = start_cluster(&site, variant.version);
+    let (mut operator, mut brokers) = start_cluster(site, variant.version);
     let bootstrap = brokers.iter().map(Node::bootstrap).collect::<Vec<_>>().join(",");
-    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
+    let topics = create_topics(site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
     shared::create_canary_topic(&bootstrap);
-    let load = shared::load(&site, &bootstrap, &topics, console);
+    let load = shared::load(site, &bootstrap, &topics, console);
 
-    let mut cluster = Hooked::new(&site, &bootstrap);
+    let mut cluster = Hooked::new(site, &bootstrap);
     cluster.install_apache(variant.version);
     (1..).zip(&mut brokers).for_each(|(id, broker)| cluster.adopt(id, broker.process()));
     let options = format!("--route {} --to apache-4", variant.route);
@@ -103,7 +102,7 @@ pub(crate) fn run(variant: &Variant, console: &Console) -> ExitCode {
     cluster.plan(&operator.connect, (FIRST_CONTROLLER_ID..).zip(operator.controllers.split(',')), &options);
 
     let watch = RestartWatch::start(&cluster);
-    let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], console.clone());
+    let mut recorder = Recorder::begin(site, load, &bootstrap, &[], console.clone());
     recorder.brokers_restart();
     recorder.steady_phase(&format!("{} on ZooKeeper", variant.program));
     recorder.steady(RECORDS_PER_STEP, SOON, "");
@@ -116,7 +115,7 @@ pub(crate) fn run(variant: &Variant, console: &Console) -> ExitCode {
     console.step("Stop the clients, and check every acknowledged record");
     let scenario = scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC);
     let recorded = demo.recorder.end(scenario, &operator.cluster_id, &bootstrap, &[]);
-    show(&recorded, &format!("{}-report", variant.name), &site, console)
+    show(&recorded, &format!("{}-report", variant.name), console)
 }
 
 /// Returns ZooKeeper with the operator's commands, and the brokers.

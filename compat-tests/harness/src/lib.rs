@@ -58,6 +58,7 @@ pub mod secured;
 pub mod shares;
 pub mod small_walk;
 pub mod streams;
+pub mod stretch;
 pub mod tools;
 pub mod topics;
 pub mod walk;

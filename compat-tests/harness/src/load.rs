@@ -9,7 +9,12 @@ use std::{
 
 use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, Python, TestSite, eventually};
 
-use crate::{oracle::{Observation, RecordName, Verdict, self}, reports::{LatencySample, Report, ReportFollower}};
+use crate::{
+    oracle::{self, Observation, RecordName, Verdict},
+    recorder::now_ms,
+    reports::{LatencySample, Report, ReportFollower},
+    stretch::Stretch,
+};
 
 /// A client library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +24,9 @@ pub enum Library {
     /// librdkafka, through Python.
     Librdkafka,
 }
+
+/// The most records that a producer of an [adaptive](Load::adaptive) load has sent without an answer.
+pub const WINDOW: usize = 100;
 
 /// A process of the load and what it has reported so far.
 struct Client {
@@ -33,6 +41,7 @@ pub struct Load {
     site: TestSite,
     host: Host,
     settings: String,
+    is_adaptive: bool,
     log_prefix: String,
     bootstrap: String,
     topics: String,
@@ -71,6 +80,7 @@ impl Load {
             site: site.clone(),
             host: Host::loopback(),
             settings: "{}".to_owned(),
+            is_adaptive: false,
             log_prefix: String::new(),
             bootstrap: bootstrap.to_owned(),
             topics: topics.join(","),
@@ -106,6 +116,13 @@ impl Load {
         self
     }
 
+    /// Lets the producers follow what the cluster accepts. Their rate becomes a maximum: each pauses while [`WINDOW`] records are
+    /// unanswered, and does not make up for the pause. A slow cluster then gets fewer records instead of a growing backlog.
+    pub fn adaptive(mut self) -> Load {
+        self.is_adaptive = true;
+        self
+    }
+
     /// Starts another producer, with `rate` records a second.
     pub fn add_producer(&mut self, library: Library, rate: u32) {
         self.producer_plans.push((library, rate));
@@ -115,7 +132,8 @@ impl Load {
     fn start_producer(&mut self, library: Library, rate: u32) {
         let name = format!("{}-{}", if library == Library::Java { "java" } else { "librdkafka" }, self.producer_runs);
         self.producer_runs += 1;
-        let args = ["produce", &self.bootstrap, &self.topics, &name, &rate.to_string()].map(str::to_owned);
+        let mut args = ["produce", &self.bootstrap, &self.topics, &name, &rate.to_string()].map(str::to_owned).to_vec();
+        args.extend(self.is_adaptive.then(|| WINDOW.to_string()));
         let client = self.spawn(library, &name, &args);
         self.producers.push(client);
     }
@@ -201,7 +219,7 @@ impl Load {
     pub fn slowest_ms_since(&mut self, since_ms: u64) -> u64 {
         self.update();
         let samples = self.latencies.values().flatten();
-        let sent_since = samples.filter(|sample| sample.acked_at_ms - sample.latency_us / 1000 >= since_ms);
+        let sent_since = samples.filter(|sample| sample.sent_at_ms() >= since_ms);
         sent_since.map(|sample| sample.latency_us / 1000).max().unwrap_or(0)
     }
 
@@ -219,6 +237,24 @@ impl Load {
             if now >= wanted { Ok(()) } else { Err(format!("{} are missing", wanted - now)) }
         })
         .unwrap();
+    }
+
+    /// Waits until every producer has an acknowledged record, and every group has read one.
+    pub fn wait_until_all_work(&mut self, deadline: Duration) {
+        eventually(deadline, "record of every producer and group", || {
+            self.update();
+            let (producers, groups) = (self.latencies.len(), self.read_by_group.len());
+            let all_work = producers == self.producers.len() && groups == self.groups.len();
+            if all_work { Ok(()) } else { Err(format!("{producers} producers and {groups} groups work")) }
+        })
+        .unwrap();
+    }
+
+    /// Begins a stretch in which each producer is to write `records` more records.
+    pub fn begin_stretch(&mut self, records: usize) -> Stretch {
+        self.update();
+        let lowest_rate = self.producer_plans.iter().map(|(_, rate)| *rate).min().filter(|_| self.is_adaptive);
+        Stretch::new(&self.latencies, records, lowest_rate, now_ms())
     }
 
     /// Stops the producers cleanly, so that their records in flight are delivered. Panics if any record has failed.

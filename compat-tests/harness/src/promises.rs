@@ -23,8 +23,7 @@ pub fn hold(kinds: &[&str], found: &BTreeSet<String>) {
     if new.is_empty() {
         return;
     }
-    let command =
-        "KEDGE_PROMISES=add cargo test -p kedge-server -p kedge-migration-cli -p kedge-harness --lib promise";
+    let command = "KEDGE_PROMISES=add cargo test -p kedge-server -p kedge-migration-cli -p kedge-harness --lib promise";
     assert!(std::env::var_os("KEDGE_PROMISES").is_some(), "new, and a promise from now on; `{command}` adds {new:#?}");
     promised.extend(new);
     let lines: String = promised.iter().map(|line| format!("{line}\n")).collect();

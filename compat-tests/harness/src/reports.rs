@@ -18,6 +18,13 @@ pub struct LatencySample {
     pub latency_us: u64,
 }
 
+impl LatencySample {
+    /// When the record was sent, in milliseconds since 1970.
+    pub fn sent_at_ms(&self) -> u64 {
+        self.acked_at_ms.saturating_sub(self.latency_us / 1000)
+    }
+}
+
 /// One line of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {

@@ -4,7 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 
-use super::{background::Background, node_calls::ASK_TIMEOUT, recorder::now_ms, report::{Share, Shares}, wire};
+use super::{
+    background::Background,
+    node_calls::ASK_TIMEOUT,
+    recorder::now_ms,
+    report::{Share, Shares},
+    wire,
+};
 
 const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;

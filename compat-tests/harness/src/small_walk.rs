@@ -2,7 +2,15 @@
 
 use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
 
-use super::{SOON, builder::{ClusterBuilder, Route}, cluster::Shape, load::{Library, Load}, many_topics::{create_topics, set_broker_config}, recorder::{PlainOutput, Recorder, scenario}, report::Scenario, walk::walk};
+use super::{
+    SOON,
+    builder::{ClusterBuilder, Route},
+    cluster::Shape,
+    load::{Library, Load},
+    many_topics::{create_topics, set_broker_config},
+    recorder::{PlainOutput, Recorder, scenario},
+    walk::walk,
+};
 
 const N_TOPICS: usize = 10;
 const PARTITIONS: usize = 5;
@@ -26,8 +34,7 @@ pub fn small_walk(shape: Shape, version: ZooKeeperVersion) {
 
     let mut recorder = Recorder::begin(site, load, &bootstrap, &subject.cluster.brokers, PlainOutput);
     walk(&mut recorder, &mut subject, None, RECORDS_A_PHASE);
-    // Tests may share two busy cores, so they fail on a loss or a hang, but not on a low rate.
-    let scenario = Scenario { records_per_second: 1, ..scenario(shape, N_TOPICS, PARTITIONS) };
+    let scenario = scenario(shape, N_TOPICS, PARTITIONS);
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
     assert_eq!(recorded.report.violations, Vec::<String>::new());
 }

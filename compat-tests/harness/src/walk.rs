@@ -7,7 +7,13 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{SOON, hooked::{Events, Hooked, show_event}, migration::{MigrationCluster, Status}, recorder::Recorder, report::figure_label};
+use super::{
+    SOON,
+    hooked::{Events, Hooked, show_event},
+    migration::{MigrationCluster, Status},
+    recorder::Recorder,
+    report::figure_label,
+};
 
 /// How long one migration command may take to complete.
 const ORDER_DEADLINE: Duration = Duration::from_secs(90);

@@ -11,8 +11,24 @@ use kedge_protocol::messages::InitProducerIdRequest;
 use kedge_real_parts::{ClassPath, JavaProgram, ManagedProcess, Python};
 use serde_json::json;
 
-use super::{Checked, Plant, checks::Anomaly, history::{History, NOT_IDEMPOTENT_PRODUCER}, nodes::Nodes, scenario::{LaterStep, Route}, schedule::Schedule, security::Secrets};
-use crate::{SOON, background::Background, load::{Library, Load, client_source}, recovery::{PARTITIONS, TOPIC}, reports::ReportFollower, topics::{create_in_sync, create_on_brokers}, wait_for, wire};
+use super::{
+    Checked, Plant,
+    checks::Anomaly,
+    history::{History, NOT_IDEMPOTENT_PRODUCER},
+    nodes::Nodes,
+    scenario::{LaterStep, Route},
+    schedule::Schedule,
+    security::Secrets,
+};
+use crate::{
+    SOON,
+    background::Background,
+    load::{Library, Load, client_source},
+    recovery::{PARTITIONS, TOPIC},
+    reports::ReportFollower,
+    topics::{create_in_sync, create_on_brokers},
+    wait_for, wire,
+};
 
 /// The topic of the transactional producers. The others write to [`TOPIC`].
 pub(super) const TRANSACTIONAL_TOPIC: &str = "payments";

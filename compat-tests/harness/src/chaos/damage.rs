@@ -16,7 +16,12 @@ use kedge_protocol::{
 };
 use kedge_real_parts::PartsError;
 
-use super::{clients, inspect, segment_damage::{Damage, DamageKind, pick}, server::Server, verdict::{COMPACTED_TOPICS, DATA_TOPICS}};
+use super::{
+    clients, inspect,
+    segment_damage::{Damage, DamageKind, pick},
+    server::Server,
+    verdict::{COMPACTED_TOPICS, DATA_TOPICS},
+};
 use crate::{cluster::ask_each, recovery::PARTITIONS, requests};
 
 /// A segment can be too small, and a running broker can delete it at any time.

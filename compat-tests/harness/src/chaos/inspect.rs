@@ -14,7 +14,13 @@ use kedge_protocol::{
     },
 };
 
-use super::{checks::{BrokerView, PartitionView, Probe, TopicView, Views}, clients::PROBE_TOPIC, history::History, server::Server, verdict::DATA_TOPICS};
+use super::{
+    checks::{BrokerView, PartitionView, Probe, TopicView, Views},
+    clients::PROBE_TOPIC,
+    history::History,
+    server::Server,
+    verdict::DATA_TOPICS,
+};
 use crate::{recorder::now_ms, requests, shares::all_topics, topics::describe, wire};
 
 /// The resource type of a topic in the config APIs.

@@ -9,7 +9,15 @@ use std::{
 
 use kedge_protocol::split_mix::Random;
 
-use super::{Checked, Run, checks::Anomaly, commands::Call, not_recovered, poll, schedule::{LogLoss, State}, server::{Program, Server, Setup}, verdict::check_metadata};
+use super::{
+    Checked, Run,
+    checks::Anomaly,
+    commands::Call,
+    not_recovered, poll,
+    schedule::{LogLoss, State},
+    server::{Program, Server, Setup},
+    verdict::check_metadata,
+};
 use crate::SOON;
 
 const OLD_BACKUP: &str = "metadata.backup";

@@ -50,8 +50,18 @@ use std::{
 
 use kedge_real_parts::TestSite;
 
-use crate::{SOON, network::{CLIENTS, Network, NoNamespaces}, recorder::now_ms, reports::ReportFollower};
-use self::{checks::Anomaly, command::Command, schedule::{Action, Schedule, State, Step, Task, Work}, summary::Summary};
+use self::{
+    checks::Anomaly,
+    command::Command,
+    schedule::{Action, Schedule, State, Step, Task, Work},
+    summary::Summary,
+};
+use crate::{
+    SOON,
+    network::{CLIENTS, Network, NoNamespaces},
+    recorder::now_ms,
+    reports::ReportFollower,
+};
 use clients::Clients;
 use nodes::Nodes;
 use operator::Operator;

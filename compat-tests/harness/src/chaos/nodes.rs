@@ -4,7 +4,17 @@ use std::collections::BTreeMap;
 
 use kedge_real_parts::{KafkaConfig, LinkFault, ManagedProcess, ZooKeeperEnsemble};
 
-use super::{Checked, commands::Commands, damage::Target, log, scenario::Scenario, schedule::{Action, Cut, Node, State}, security::Secrets, segment_damage::DamageKind, server::Server};
+use super::{
+    Checked,
+    commands::Commands,
+    damage::Target,
+    log,
+    scenario::Scenario,
+    schedule::{Action, Cut, Node, State},
+    security::Secrets,
+    segment_damage::DamageKind,
+    server::Server,
+};
 use crate::{
     network::{Network, ZOOKEEPER_SERVERS},
     shares::all_topics,

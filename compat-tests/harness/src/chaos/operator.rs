@@ -6,7 +6,15 @@ use std::{sync::Arc, thread, time::Duration};
 use kedge_protocol::split_mix::Random;
 use parking_lot::Mutex;
 
-use super::{Checked, checks::Anomaly, command::{Command, towards}, commands::Commands, scenario::Mistake, schedule::State, status};
+use super::{
+    Checked,
+    checks::Anomaly,
+    command::{Command, towards},
+    commands::Commands,
+    scenario::Mistake,
+    schedule::State,
+    status,
+};
 use crate::{SOON, background::Background, network::NEW_VOTER};
 
 const PAUSE: Duration = Duration::from_millis(300);

@@ -10,7 +10,13 @@ use kedge_protocol::messages::{
 };
 use kedge_real_parts::LinkFault;
 
-use super::{clients::{TRANSACTIONAL_TOPIC, UNCHANGED_TOPIC}, history::{History, Outcome}, inspect::{LIMIT_KEY, TOPIC_RESOURCE}, nodes::Nodes, scenario::Scenario};
+use super::{
+    clients::{TRANSACTIONAL_TOPIC, UNCHANGED_TOPIC},
+    history::{History, Outcome},
+    inspect::{LIMIT_KEY, TOPIC_RESOURCE},
+    nodes::Nodes,
+    scenario::Scenario,
+};
 use crate::{
     cluster::ask_each,
     network::BROKERS,

@@ -8,7 +8,14 @@ use std::{
 
 use kedge_real_parts::ClassPath;
 
-use super::{Checked, Run, checks::Anomaly, inspect, not_recovered, poll, scenario::Mistake, schedule::{Restart, Setup as Planned, State}, server::{Program, Server, Setup}};
+use super::{
+    Checked, Run,
+    checks::Anomaly,
+    inspect, not_recovered, poll,
+    scenario::Mistake,
+    schedule::{Restart, Setup as Planned, State},
+    server::{Program, Server, Setup},
+};
 use crate::SOON;
 
 const APACHE_4: Program = Program::Apache(ClassPath::Kafka4_4_0);

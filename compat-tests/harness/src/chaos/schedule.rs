@@ -20,8 +20,8 @@ use std::{fmt, time::Duration};
 
 use super::{
     command::Command,
-    segment_damage::DamageKind,
     scenario::{self, Mistake, Scenario},
+    segment_damage::DamageKind,
 };
 pub use kedge_plan::steps::Setup;
 pub use log_loss::{LogLoss, LogLosses};

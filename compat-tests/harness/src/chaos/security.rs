@@ -7,8 +7,8 @@ use std::net::Ipv4Addr;
 use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 use serde_json::{Value, json};
 
-use crate::secured::{ACL_AUTHORIZER, Credentials, DIGEST, Login, PLAIN, SCRAM};
 use super::scenario::Security;
+use crate::secured::{ACL_AUTHORIZER, Credentials, DIGEST, Login, PLAIN, SCRAM};
 
 pub(super) const MECHANISM: &str = "SCRAM-SHA-512";
 /// The nodes and the operator are super users. The workload's user `app` depends on its ACLs.

@@ -9,7 +9,12 @@ use std::{
 
 use kedge_real_parts::{ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use super::{Checked, checks::Anomaly, clock::Clock, scenario::{LaterStep, Scenario}};
+use super::{
+    Checked,
+    checks::Anomaly,
+    clock::Clock,
+    scenario::{LaterStep, Scenario},
+};
 use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.

@@ -4,7 +4,15 @@ use std::path::PathBuf;
 
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
-use super::{Checked, commands::{Commands, NodeFiles}, nodes::Nodes, scenario::{Faults, LaterStep, Scenario, self}, schedule::Schedule, security::{MECHANISM, Secrets, USERS, password}, server::{Program, Server, Setup}};
+use super::{
+    Checked,
+    commands::{Commands, NodeFiles},
+    nodes::Nodes,
+    scenario::{self, Faults, LaterStep, Scenario},
+    schedule::Schedule,
+    security::{MECHANISM, Secrets, USERS, password},
+    server::{Program, Server, Setup},
+};
 use crate::{
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, controller_properties, node_id, with_all},

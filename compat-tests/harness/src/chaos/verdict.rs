@@ -7,7 +7,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{Checked, Run, checks::{Anomaly, BrokerView, self}, clients::TRANSACTIONAL_TOPIC, history::{History, Outcome}, inspect, nodes::Nodes, not_recovered, operator::Operator, poll, require_none, schedule::State, server::{Program, Server}, status};
+use super::{
+    Checked, Run,
+    checks::{self, Anomaly, BrokerView},
+    clients::TRANSACTIONAL_TOPIC,
+    history::{History, Outcome},
+    inspect,
+    nodes::Nodes,
+    not_recovered,
+    operator::Operator,
+    poll, require_none,
+    schedule::State,
+    server::{Program, Server},
+    status,
+};
 use crate::{
     SOON,
     recovery::{PARTITIONS, TOPIC},

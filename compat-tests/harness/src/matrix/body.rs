@@ -4,8 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_real_parts::eventually;
 
-use super::{Seen, axes::{GROUP_OF_TWO, is_at_least}, driver::{Driver, TIMEOUT}, probe::Probe};
-use crate::oracle::{Fault, Observation, RecordName, self};
+use super::{
+    Seen,
+    axes::{GROUP_OF_TWO, is_at_least},
+    driver::{Driver, TIMEOUT},
+    probe::Probe,
+};
+use crate::oracle::{self, Fault, Observation, RecordName};
 
 const ACKS: [&str; 3] = ["0", "1", "all"];
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];

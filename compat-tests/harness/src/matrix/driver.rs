@@ -12,7 +12,10 @@ use std::{
 use kedge_real_parts::{ManagedProcess, TestSite, eventually};
 
 use super::axes::Client;
-use crate::{oracle::{Observation, Place, RecordName}, reports::ReportFollower};
+use crate::{
+    oracle::{Observation, Place, RecordName},
+    reports::ReportFollower,
+};
 
 /// Longer than the session timeout of a member that stopped without leaving its group.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);

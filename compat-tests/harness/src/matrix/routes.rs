@@ -2,7 +2,11 @@
 
 use kedge_real_parts::{ClassPath, TestSite, ZooKeeperVersion};
 
-use super::{Phase, axes::Route, tour::{SHAPE, properties}};
+use super::{
+    Phase,
+    axes::Route,
+    tour::{SHAPE, properties},
+};
 use crate::{
     builder::{self, ClusterBuilder, Nodes},
     cluster::FIRST_CONTROLLER_ID,

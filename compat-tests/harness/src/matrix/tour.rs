@@ -10,7 +10,15 @@ use kedge_real_parts::{
 };
 use parking_lot::Mutex;
 
-use super::{Cell, Outcome, Phase, Reference, Seen, axes::{Client, OLDEST_KEPT_BROKER, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS, self}, body::{Standing, self}, differences, driver::{Driver, program}, probe::Probe, routes::RouteCluster};
+use super::{
+    Cell, Outcome, Phase, Reference, Seen,
+    axes::{self, Client, OLDEST_KEPT_BROKER, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
+    body::{self, Standing},
+    differences,
+    driver::{Driver, program},
+    probe::Probe,
+    routes::RouteCluster,
+};
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},

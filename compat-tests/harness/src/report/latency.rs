@@ -22,16 +22,11 @@ pub struct Latencies {
     pub longest_gap_ms: u64,
 }
 
-/// When the record was sent. A stall belongs to the phase that it began in.
-pub(super) fn sent_at_ms(sample: &LatencySample) -> TimestampMs {
-    sample.acked_at_ms.saturating_sub(sample.latency_us / 1000)
-}
-
-/// Figures of the records that were sent from `began_ms` until before `ended_ms`.
+/// Figures of the records that were sent from `began_ms` until before `ended_ms`. A stall belongs to the phase that it began in.
 pub fn latencies_between(samples: &[LatencySample], began_ms: TimestampMs, ended_ms: TimestampMs) -> Latencies {
     let in_phase = |at_ms: TimestampMs| (began_ms..ended_ms).contains(&at_ms);
     let mut sorted: Vec<u64> =
-        samples.iter().filter(|sample| in_phase(sent_at_ms(sample))).map(|sample| sample.latency_us).collect();
+        samples.iter().filter(|sample| in_phase(sample.sent_at_ms())).map(|sample| sample.latency_us).collect();
     sorted.sort_unstable();
     let Some(slowest) = sorted.last() else { return Latencies::default() };
     let percentile = |of_100: usize| milliseconds(sorted[(sorted.len() * of_100 / 100).min(sorted.len() - 1)]);

@@ -90,7 +90,7 @@ pub struct Scenario {
     pub n_partitions: usize,
     /// Replicas of each.
     pub replication_factor: usize,
-    /// Records a second that each producer is asked for.
+    /// Records a second that each producer has to reach over the whole run.
     pub records_per_second: u32,
     /// Topics that the load goes to.
     pub n_loaded_topics: usize,
@@ -272,7 +272,7 @@ fn violations(evidence: &Evidence, latencies: &BTreeMap<String, Vec<Latencies>>)
     violations
 }
 
-/// A producer that got through fewer records than it was asked for, over the whole.
+/// A producer that got through fewer records than the scenario requires, over the whole.
 fn too_slow(evidence: &Evidence, producer: &str, phases: &[Latencies]) -> Option<String> {
     let milliseconds: u64 = evidence.phases.iter().map(|phase| phase.ended_ms.saturating_sub(phase.began_ms)).sum();
     let acknowledged: usize = phases.iter().map(|latencies| latencies.acknowledged).sum();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::{Mark, Phase, TimestampMs, latency::sent_at_ms};
+use super::{Mark, Phase, TimestampMs};
 use crate::reports::LatencySample;
 
 pub(super) const WIDTH: f64 = 1160.0;
@@ -33,8 +33,8 @@ struct Bucket {
 fn buckets(samples: &[LatencySample], began_ms: TimestampMs, ended_ms: TimestampMs) -> Vec<Bucket> {
     let mut by_time: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
     // The load runs before the first phase and a little after the last.
-    for sample in samples.iter().filter(|sample| (began_ms..ended_ms).contains(&sent_at_ms(sample))) {
-        let since = sent_at_ms(sample) - began_ms;
+    for sample in samples.iter().filter(|sample| (began_ms..ended_ms).contains(&sample.sent_at_ms())) {
+        let since = sample.sent_at_ms() - began_ms;
         by_time.entry(since / BUCKET_MS).or_default().push(sample.latency_us);
     }
     let figures = by_time.into_iter().map(|(number, mut latencies)| {

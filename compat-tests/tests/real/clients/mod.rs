@@ -1,5 +1,6 @@
 //! Clients, applications and administration tools.
 
+mod adaptive_load;
 mod agents;
 mod apache_tests;
 mod applications;

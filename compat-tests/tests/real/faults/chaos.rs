@@ -1,6 +1,9 @@
 //! Two runs of the fixed set of `cargo xtask chaos`. `long_chaos.rs` has the others.
 
-use kedge_harness::{chaos::{Plant, schedule::Schedule, set, summary::Summary}, network::NoNamespaces};
+use kedge_harness::{
+    chaos::{Plant, schedule::Schedule, set, summary::Summary},
+    network::NoNamespaces,
+};
 use kedge_real_parts::{TestSite, skipped};
 
 /// `None` where the machine does not permit the run.

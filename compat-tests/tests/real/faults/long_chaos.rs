@@ -1,6 +1,9 @@
 //! The runs of the fixed set that CI has no time for. The other tests show that a run fails if its cluster is damaged, and names the damage.
 
-use kedge_harness::{chaos::{Plant, checks::Anomaly, schedule::Schedule, set}, oracle::Fault};
+use kedge_harness::{
+    chaos::{Plant, checks::Anomaly, schedule::Schedule, set},
+    oracle::Fault,
+};
 use kedge_real_parts::TestSite;
 
 use super::chaos::{assert_schedule_passes, run_or_skip};

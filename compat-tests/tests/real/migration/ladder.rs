@@ -1,7 +1,18 @@
 //! From an old Apache Kafka on ZooKeeper 3.4 to KRaft without a Kafka upgrade, under the load of old and new clients. Kedge replaces each
 //! broker in turn, one replacement is reverted, and the cluster migrates. It runs only with `--long`; `plan.rs` has a shorter test.
 
-use kedge_harness::{Kedge, SOON, builder::{ClusterBuilder, Route}, cluster::{CHROOT, Shape, ask_each, wait_for_controller}, load::{Library, Load}, migration::{MigrationCluster, unarmed}, node::Node, oracle::Fault, requests, topics::{create_in_sync, describe, wait_for_full_isr}, wait_for};
+use kedge_harness::{
+    Kedge, SOON,
+    builder::{ClusterBuilder, Route},
+    cluster::{CHROOT, Shape, ask_each, wait_for_controller},
+    load::{Library, Load},
+    migration::{MigrationCluster, unarmed},
+    node::Node,
+    oracle::Fault,
+    requests,
+    topics::{create_in_sync, describe, wait_for_full_isr},
+    wait_for,
+};
 use kedge_protocol::messages::{
     AlterConfigsRequest,
     alter_configs_request::{AlterConfigsResource, AlterableConfig},

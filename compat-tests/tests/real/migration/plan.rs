@@ -8,7 +8,13 @@ mod scram;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use kedge_harness::{SOON, cluster::{CHROOT, broker_properties, with_all}, load::Load, page::{Block, Page}, topics::{create_in_sync, create_on_the_wire}};
+use kedge_harness::{
+    SOON,
+    cluster::{CHROOT, broker_properties, with_all},
+    load::Load,
+    page::{Block, Page},
+    topics::{create_in_sync, create_on_the_wire},
+};
 use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, ZooKeeperEnsemble,
     ZooKeeperVersion,

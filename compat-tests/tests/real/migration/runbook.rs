@@ -1,7 +1,12 @@
 //! Runs `docs/runbook.md` as it is written, under load: the files, commands and expected output of a migration, a rollback and an undo.
 //! `start=broker`, `start=controller` and `stop=zookeeper` are this test's own marks.
 
-use kedge_harness::{SOON, load::Load, page::{Block, NODES, Page}, topics::create_topic_with};
+use kedge_harness::{
+    SOON,
+    load::Load,
+    page::{Block, NODES, Page},
+    topics::create_topic_with,
+};
 use kedge_real_parts::{KedgeProcess, ManagedProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const SHOWN_ZOOKEEPER: &str = "zk1:2181,zk2:2181,zk3:2181";

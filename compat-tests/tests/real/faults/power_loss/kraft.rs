@@ -2,7 +2,16 @@
 
 use std::{collections::BTreeSet, thread::sleep, time::Duration};
 
-use kedge_harness::{Kedge, SOON, builder::Route, cluster::{Cluster, Shape}, load::{Library, Load}, oracle::{Fault, RecordName}, recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load}, tools::run_tool, topics::{all_in_sync, create_in_sync, create_on_the_wire, delete_on_the_wire, wait_for_partitions}};
+use kedge_harness::{
+    Kedge, SOON,
+    builder::Route,
+    cluster::{Cluster, Shape},
+    load::{Library, Load},
+    oracle::{Fault, RecordName},
+    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
+    tools::run_tool,
+    topics::{all_in_sync, create_in_sync, create_on_the_wire, delete_on_the_wire, wait_for_partitions},
+};
 use kedge_real_parts::{Host, TestSite, skipped};
 
 use super::{Disks, SHAPE};

@@ -31,9 +31,12 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers
 const TOPICS: usize = 30;
 const PARTITIONS_PER_TOPIC: usize = 5;
 const REPLICATION_FACTOR: usize = SHAPE.n_brokers;
-/// The number of 1 KiB records that one topic is filled with, so that there is data to reassign.
-const STOCK_RECORDS: usize = 150_000;
-/// How long the filling of that topic, or one rebalancing, may take.
+/// One topic is filled with portions of 1 KiB records, so that there is data to reassign.
+const STOCK_PORTIONS: usize = 5;
+const RECORDS_PER_PORTION: usize = 30_000;
+/// No portion begins after this time, so a slow cluster gets less to move.
+const STOCK_TIME: Duration = Duration::from_secs(45);
+/// How long one portion, or one rebalancing, may take.
 const ORDER_DEADLINE: Duration = Duration::from_secs(180);
 
 pub(crate) fn run(site: &TestSite, console: &Console) -> ExitCode {
@@ -70,8 +73,11 @@ fn extra_properties() -> Properties {
 
 /// Fills a topic, so that its partitions take a while to move.
 fn stock(site: &TestSite, bootstrap: &str, topic: &str) {
-    let tool = JavaTool::producer_performance(site, bootstrap, topic, STOCK_RECORDS, 1024);
-    tool.args(["acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
+    let began = Instant::now();
+    for _ in (0..STOCK_PORTIONS).take_while(|_| began.elapsed() < STOCK_TIME) {
+        let tool = JavaTool::producer_performance(site, bootstrap, topic, RECORDS_PER_PORTION, 1024);
+        tool.args(["acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
+    }
 }
 
 /// The partitions whose ISR is smaller than the replication factor. The extra replica of a running reassignment need not be in sync.

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use encoding_rs::{Encoding, UTF_8, mem::decode_latin1};
+
 use super::{
     directories,
-    text_file::{FileText, decode},
+    text_file::{NotText, decode},
 };
 
 /// The keys of a properties file.
@@ -33,30 +35,37 @@ pub struct Entry {
     pub joined: Vec<String>,
 }
 
-/// An escape that Java refuses too.
+/// Why a properties file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: malformed \\uXXXX escape")]
-pub struct PropertiesError {
-    /// Line of the file, from 1.
-    pub line: usize,
+pub enum PropertiesError {
+    /// An escape that Java refuses too.
+    #[error("line {line}: malformed \\uXXXX escape")]
+    Escape {
+        /// Line of the file, from 1.
+        line: usize,
+    },
+    /// The file is not text.
+    #[error(transparent)]
+    NotText(#[from] NotText),
 }
 
 impl Properties {
     /// Reads a properties file as Java does, and those that Java cannot read but editors write.
     ///
     /// # Errors
-    /// An escape is malformed.
+    /// The file is not text, or an escape is malformed.
     pub fn from_bytes(bytes: &[u8]) -> Result<Properties, PropertiesError> {
-        let (bytes, has_mark) = match decode(bytes) {
-            FileText::Plain { bytes, has_mark } => (bytes, has_mark),
-            FileText::Utf16(text) => {
-                let trouble = "the file is UTF-16, which Apache Kafka cannot read; save it as plain text (UTF-8)";
-                return Ok(Properties { apaches_trouble: Some(trouble), ..Properties::parse(&text)? });
-            }
-        };
-        let mut entries = read(&bytes.iter().copied().map(char::from).collect::<String>())?;
+        let unicode = decode(bytes)?;
+        let (encoding, mark_length) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
+        if encoding != UTF_8 {
+            let trouble = "the file is UTF-16, which Apache Kafka cannot read; save it as plain text (UTF-8)";
+            return Ok(Properties { apaches_trouble: Some(trouble), ..Properties::parse(&unicode)? });
+        }
+        let bytes = &bytes[mark_length..];
+        // The `Encoding` with the label ISO-8859-1 is windows-1252, and would give a log directory another name than Java does.
+        let mut entries = read(&decode_latin1(bytes))?;
         if !bytes.is_ascii() {
-            let as_utf8 = Properties::parse(&String::from_utf8_lossy(bytes))?.entries;
+            let as_utf8 = Properties::parse(&unicode)?.entries;
             for (entry, other) in entries.iter_mut().zip(as_utf8) {
                 entry.has_no_break_space = other.has_no_break_space;
                 if other.key.is_ascii() {
@@ -71,7 +80,7 @@ impl Properties {
         }
         let trouble = "the file begins with a byte order mark, which Apache Kafka reads as part of the first line; \
             save it without the mark";
-        Ok(Properties { apaches_trouble: has_mark.then_some(trouble), ..Properties::of(entries) })
+        Ok(Properties { apaches_trouble: (mark_length > 0).then_some(trouble), ..Properties::of(entries) })
     }
 
     /// Reads the text of a properties file. No-break spaces at the ends of keys and values, as they are copied from web pages, are
@@ -161,7 +170,7 @@ fn read(text: &str) -> Result<Vec<Entry>, PropertiesError> {
             continue;
         }
         let (key, value) = split(&logical);
-        let malformed = || PropertiesError { line: index + 1 };
+        let malformed = || PropertiesError::Escape { line: index + 1 };
         let key = unescape(key).ok_or_else(malformed)?;
         let value = unescape(value).ok_or_else(malformed)?;
         let has_no_break_space = [&key, &value].iter().any(|text| text.trim().len() < trim(text).len());
@@ -293,8 +302,6 @@ mod tests {
             (format!("\u{feff}{text}").into_bytes(), "/donnÃ©es", true),
             (utf16(&[0xff, 0xfe], u16::to_le_bytes, text), "/données", true),
             (utf16(&[0xfe, 0xff], u16::to_be_bytes, text), "/données", true),
-            (utf16(&[], u16::to_le_bytes, text), "/données", true),
-            (utf16(&[], u16::to_be_bytes, text), "/données", true),
         ] {
             let properties = Properties::from_bytes(&bytes).unwrap();
             assert_eq!(
@@ -311,6 +318,22 @@ mod tests {
     }
 
     #[test]
+    fn every_byte_is_the_character_that_java_reads() {
+        // Windows-1252 differs from ISO 8859-1 in the bytes 0x80 to 0x9f, which are common in UTF-8.
+        let properties = Properties::from_bytes("log.dirs=/€/Ü".as_bytes()).unwrap();
+        assert_eq!(properties.get("log.dirs"), Some("/\u{e2}\u{82}\u{ac}/\u{c3}\u{9c}"));
+        assert_eq!(properties.entries()[0].utf8.as_deref(), Some("/€/Ü"));
+    }
+
+    #[test]
+    fn utf_16_without_a_mark_and_utf_32_are_refused() {
+        for bytes in [&b"a\0=\0"[..], b"\0a\0=", b"\xff\xfe\0\0a\0\0\0", b"\0\0\xfe\xff\0\0\0a"] {
+            let error = Properties::from_bytes(bytes).unwrap_err().to_string();
+            assert!(error.contains("save it as UTF-8"), "{bytes:?}: {error}");
+        }
+    }
+
+    #[test]
     fn the_last_of_equal_keys_wins_and_is_named_once() {
         let properties = Properties::parse("a=1\nb=1\na=2\na=3").unwrap();
         assert_eq!(properties.get("a"), Some("3"));
@@ -320,7 +343,7 @@ mod tests {
     #[test]
     fn a_bad_escape_names_its_line() {
         for text in ["a=1\nb=\\u12", "a=1\nb=\\u+123", "a=1\nb=\\u00éé"] {
-            assert_eq!(Properties::parse(text), Err(PropertiesError { line: 2 }), "{text:?}");
+            assert_eq!(Properties::parse(text), Err(PropertiesError::Escape { line: 2 }), "{text:?}");
         }
     }
 }

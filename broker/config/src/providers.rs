@@ -238,15 +238,18 @@ mod tests {
         ];
         for (class, place, text) in providers {
             let (class, value) = (format!("{PACKAGE}{class}ConfigProvider"), format!("${{p:{place}}}"));
-            for saved in [text.to_owned(), format!("\u{feff}{}", text.replace('\n', "\r\n"))] {
-                let wide = |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect();
-                for bytes in [saved.as_bytes().to_vec(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
-                    std::fs::write(&file, &bytes).unwrap();
-                    let keys =
-                        crate::client_keys([(PROVIDERS, "p"), ("config.providers.p.class", &class), ("key", &value)]);
-                    assert_eq!(keys.unwrap().get("key"), Some("tigér"), "{class}: {bytes:?}");
-                }
+            let read = |bytes: &[u8]| {
+                std::fs::write(&file, bytes).unwrap();
+                crate::client_keys([(PROVIDERS, "p"), ("config.providers.p.class", &class), ("key", &value)])
+            };
+            let wide = |text: &str, order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+            let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+            for bytes in [text.into(), wide(&marked, u16::to_le_bytes), wide(&marked, u16::to_be_bytes), marked.into()]
+            {
+                assert_eq!(read(&bytes).unwrap().get("key"), Some("tigér"), "{class}: {bytes:?}");
             }
+            let error = read(&wide(text, u16::to_le_bytes)).unwrap_err().to_string();
+            assert!(error.contains("UTF-16 without a byte order mark"), "{class}: {error}");
         }
     }
 

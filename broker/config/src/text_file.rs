@@ -1,6 +1,7 @@
-//! Reads text files as editors save them: plain, with a byte order mark, or in UTF-16. Writes the files that contain secrets.
+//! Reads text files as editors save them: in UTF-8, or in the encoding that a byte order mark names. Writes the files that contain secrets.
 
 use std::{
+    borrow::Cow,
     fs::File,
     io::{self, Read, Write as _},
     os::unix::fs::OpenOptionsExt as _,
@@ -10,51 +11,29 @@ use std::{
 /// More than anybody writes: a plan that moves all of 200,000 partitions has 30 MB.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// The text of a file.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum FileText<'a> {
-    /// A byte for an ASCII character. What the other bytes mean depends on who reads them.
-    Plain {
-        /// The text, without a byte order mark.
-        bytes: &'a [u8],
-        /// There was one.
-        has_mark: bool,
-    },
-    /// UTF-16, read.
-    Utf16(String),
-}
+/// A file that begins with a NUL character, or has one in second place.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the file is binary, or UTF-16 without a byte order mark; save it as UTF-8")]
+pub struct NotText;
 
-pub(super) fn decode(bytes: &[u8]) -> FileText<'_> {
-    match bytes {
-        [0xef, 0xbb, 0xbf, bytes @ ..] => FileText::Plain { bytes, has_mark: true },
-        [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes),
-        // Without a mark: text begins with an ASCII character, half of which is zero.
-        [1..=255, 0, ..] => utf16(bytes, u16::from_le_bytes),
-        [0, 1..=255, ..] => utf16(bytes, u16::from_be_bytes),
-        _ => FileText::Plain { bytes, has_mark: false },
-    }
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> FileText<'static> {
-    let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-    FileText::Utf16(String::from_utf16_lossy(&units))
+/// Decodes UTF-8, or what the byte order mark names. Malformed bytes become U+FFFD.
+pub(super) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
+    let (text, _, _) = encoding_rs::UTF_8.decode(bytes);
+    // Such a file would otherwise yield unknown keys or a wrong password, and no message would say why.
+    if text.chars().take(2).any(|c| c == '\0') { Err(NotText) } else { Ok(text) }
 }
 
 /// The text of a file that is UTF-8 for Kafka's tools. Properties files are not: [`super::Properties::from_bytes`] reads them.
 ///
 /// # Errors
-/// The file cannot be read, or does not end.
+/// The file cannot be read, does not end, or is not text.
 pub fn read_text(file: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(file)?.take(MAX_BYTES).read_to_end(&mut bytes)?;
     if read as u64 == MAX_BYTES {
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large; the limit is 256 MiB"));
     }
-    Ok(match decode(&bytes) {
-        FileText::Plain { bytes, .. } => String::from_utf8_lossy(bytes).into_owned(),
-        FileText::Utf16(text) => text,
-    })
+    decode(&bytes).map(Cow::into_owned).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
 /// Creates a file that only its owner can read, and syncs its content.

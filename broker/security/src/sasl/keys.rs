@@ -32,13 +32,14 @@ pub fn jaas_sections(jvm_options: &str) -> Result<JaasSections, SaslError> {
     let Some(path) = jaas_file::path(jvm_options).map_err(SaslError::Config)? else { return Ok(BTreeMap::new()) };
     let bytes = std::fs::read(&path)
         .map_err(|problem| SaslError::Config(format!("JAAS file {path} cannot be read: {problem}")))?;
-    if bytes.contains(&0) {
-        return Err(SaslError::Config(format!("JAAS file {path} is UTF-16 or binary; save it as UTF-8")));
+    let (text, _, _) = encoding_rs::UTF_8.decode(&bytes);
+    if text.contains('\0') {
+        return Err(SaslError::Config(format!(
+            "JAAS file {path} is binary, or UTF-16 without a byte order mark; save it as UTF-8"
+        )));
     }
-    jaas::parse_file(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'), |name| {
-        jaas_file::system_property(jvm_options, name)
-    })
-    .map_err(|problem| SaslError::Config(format!("JAAS file {path}, {problem}")))
+    jaas::parse_file(&text, |name| jaas_file::system_property(jvm_options, name))
+        .map_err(|problem| SaslError::Config(format!("JAAS file {path}, {problem}")))
 }
 
 /// The mechanisms that a listener offers.
@@ -361,7 +362,8 @@ mod tests {
         assert_eq!(read(format!("\u{feff}{}", text.replace('\n', "\r\n")).as_bytes()), clean);
         assert_eq!(read(&[b"// f\xfcr ZooKeeper\n", text.as_bytes()].concat()), clean);
         let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert!(read(&wide).unwrap_err().to_string().contains("is UTF-16"));
+        assert_eq!(read(&[b"\xff\xfe", wide.as_slice()].concat()), clean);
+        assert!(read(&wide).unwrap_err().to_string().contains("UTF-16 without a byte order mark"));
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub(super) enum StoreProblem {
          -srcstoretype JCEKS -destkeystore NEW.p12 -deststoretype PKCS12"
     )]
     Jceks,
-    #[error("the file is not in JKS, PKCS12 or PEM format")]
+    #[error("the file is not in JKS, PKCS12 or PEM format; a PEM file must be saved as UTF-8")]
     Unknown,
 }
 
@@ -64,8 +64,7 @@ fn parse(bytes: &[u8], password: Option<&Secret>, key_password: Option<&Secret>)
         _ if bytes.starts_with(&jks::MAGIC) => jks::read(bytes, password, key_password),
         _ if bytes.starts_with(&JCEKS) => Err(StoreProblem::Jceks),
         [SEQUENCE, ..] => pkcs12::read(bytes, password),
-        // PEM is ASCII: in UTF-16 every other byte of it is zero.
-        _ => match String::from_utf8_lossy(bytes).replace('\0', "") {
+        _ => match encoding_rs::UTF_8.decode(bytes).0 {
             text if text.contains(pem::BEGIN) => pem::read(&text, key_password),
             _ => Err(StoreProblem::Unknown),
         },
@@ -246,11 +245,12 @@ mod tests {
         let text = ["a.key", "a.crt"].map(|name| std::fs::read_to_string(format!("{DIR}/{name}")).unwrap()).concat();
         let read = |bytes: &[u8]| parse(bytes, None, None).map(|contents| (contents.keys, contents.certificates));
         let clean = Ok(read(text.as_bytes()).unwrap());
-        for saved in [format!("\u{feff}{}", text.replace('\n', "\r\n")), text] {
-            assert_eq!(read(saved.as_bytes()), clean);
-            for order in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(read(&saved.encode_utf16().flat_map(order).collect::<Vec<u8>>()), clean);
-            }
+        let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        assert_eq!(read(marked.as_bytes()), clean);
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let wide = |text: &str| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+            assert_eq!(read(&wide(&marked)), clean);
+            assert_eq!(read(&wide(&text)), Err(StoreProblem::Unknown));
         }
     }
 

@@ -104,7 +104,7 @@ fn take_environment(args: &mut ServerArgs) -> Result<FromEnvironment, ToolError>
     let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
     let log_dirs =
         LOG_DIRS.into_iter().find(|dir| Path::new(dir).join(META_PROPERTIES).exists()).unwrap_or(LOG_DIRS[0]);
-    let secret = |path: &str| std::fs::read_to_string(path);
+    let secret = |path: &str| kedge_config::read_text(Path::new(path));
     let found = environment::read(&variables, properties.as_ref(), log_dirs, secret).map_err(ToolError)?;
     args.overrides.splice(0..0, found.properties.clone());
     Ok(found)

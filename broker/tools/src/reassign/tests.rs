@@ -85,7 +85,8 @@ fn a_plan_is_read_however_an_editor_saved_it() {
     };
     assert_eq!(files.told(format!("\u{feff}{json}")), wanted);
     assert_eq!(files.told(utf16(u16::to_le_bytes, "\u{feff}")), wanted);
-    assert_eq!(files.told(utf16(u16::to_be_bytes, "")), wanted);
+    assert_eq!(files.told(utf16(u16::to_be_bytes, "\u{feff}")), wanted);
+    assert!(files.told(utf16(u16::to_be_bytes, "")).contains("UTF-16 without a byte order mark"));
     // Without what may be left out.
     let short = r#"{"partitions":[{"topic":"t","partition":3,"replicas":[1],"comment":"mine"}]}"#;
     assert!(files.told(short).ends_with(r#""partition":3,"replicas":[1],"log_dirs":["any"]}]} {}"#));

@@ -4,10 +4,9 @@ use std::path::Path;
 
 use kedge_client::key_values::KeyValues;
 use kedge_config::client_keys;
-use kedge_net::connector::{self, SharedConnector};
-use kedge_security::ListenerKeys;
+use kedge_net::connector::SharedConnector;
 
-use crate::{ToolError, read_properties};
+use crate::{ToolError, connector_with, read_properties};
 
 /// The file, if one is given, with `KEY=VALUE` flags taking precedence. A flag without `=` has an empty value.
 pub(crate) fn read(file: Option<&Path>, flags: &[String]) -> Result<KeyValues, ToolError> {
@@ -19,11 +18,7 @@ pub(crate) fn read(file: Option<&Path>, flags: &[String]) -> Result<KeyValues, T
 
 /// Connects to nodes with the security settings of these properties.
 pub(crate) fn connector(values: &KeyValues) -> Result<SharedConnector, ToolError> {
-    connector_with(&client_keys(values.pairs()).map_err(ToolError::new)?)
-}
-
-pub(crate) fn connector_with(keys: &ListenerKeys) -> Result<SharedConnector, ToolError> {
-    connector::of_client(keys, &std::env::var("KAFKA_OPTS").unwrap_or_default()).map_err(ToolError::new)
+    connector_with(&client_keys(values.pairs()).map_err(ToolError::new)?, None)
 }
 
 #[cfg(test)]

@@ -32,49 +32,14 @@ pub mod scrub;
 pub mod topics;
 pub mod transactions;
 
-use std::{future::Future, path::Path};
+use std::path::Path;
 
 use clap::Args;
-use kedge_client::{admin::AdminClient, peer::PeerError};
-use kedge_config::Properties;
-use kedge_net::connector::SharedConnector;
+pub use kedge_client::tool::{
+    ToolError, block_on, connector_by, connector_with, in_file, read_client_keys, read_properties, refusal,
+};
+use kedge_client::{admin::AdminClient, tool::in_optional_file};
 use kedge_protocol::ErrorCode;
-use kedge_security::ListenerKeys;
-
-/// Why a tool ends with exit code 1: a text for standard error.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct ToolError(pub String);
-
-impl ToolError {
-    /// An error that says this.
-    pub fn new(text: impl std::fmt::Display) -> ToolError {
-        ToolError(text.to_string())
-    }
-}
-
-impl From<std::io::Error> for ToolError {
-    fn from(error: std::io::Error) -> ToolError {
-        ToolError::new(error)
-    }
-}
-
-impl From<kedge_client::Error> for ToolError {
-    fn from(error: kedge_client::Error) -> ToolError {
-        ToolError::new(error)
-    }
-}
-
-impl From<PeerError> for ToolError {
-    fn from(error: PeerError) -> ToolError {
-        ToolError::new(error)
-    }
-}
-
-/// An error that a node answered with, in its own words or in those of the code.
-pub fn refusal(error_code: i16, message: Option<String>) -> ToolError {
-    kedge_client::Error::refused(error_code, message).into()
-}
 
 /// Fails with [`refusal`] unless the code is NONE.
 fn check(error_code: i16, message: Option<String>) -> Result<(), ToolError> {
@@ -84,16 +49,6 @@ fn check(error_code: i16, message: Option<String>) -> Result<(), ToolError> {
 /// A refusal as Apache's tools print it when a future of their client fails: the exception's class and its text.
 fn exception(error_code: i16, message: Option<String>) -> ToolError {
     ToolError(kedge_client::exception_text(ErrorCode(error_code), message.as_deref()))
-}
-
-/// Puts the name of a file before what is wrong with it.
-pub fn in_file<E: std::fmt::Display>(file: &Path) -> impl Fn(E) -> ToolError {
-    move |problem| ToolError(format!("{}: {problem}", file.display()))
-}
-
-/// Reads a properties file as Java does; the error names it.
-pub fn read_properties(file: &Path) -> Result<Properties, ToolError> {
-    Properties::from_bytes(&std::fs::read(file).map_err(in_file(file))?).map_err(in_file(file))
 }
 
 /// How a tool that administers a cluster reaches it.
@@ -131,34 +86,6 @@ impl Connection {
             None => client,
         }))
     }
-}
-
-/// Connects to nodes with the security settings of a client's properties file, or in plaintext without a file.
-pub fn connector_by(file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    connector_with(&read_client_keys(file)?, file)
-}
-
-/// The properties of a client's file, with the references to config providers resolved.
-pub fn read_client_keys(file: Option<&Path>) -> Result<ListenerKeys, ToolError> {
-    let Some(file) = file else { return Ok(ListenerKeys::default()) };
-    kedge_config::client_keys(read_properties(file)?.iter()).map_err(in_file(file))
-}
-
-/// [`connector_by`] for a file that was read already.
-pub fn connector_with(keys: &ListenerKeys, file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    client_properties::connector_with(keys).map_err(in_optional_file(file))
-}
-
-fn in_optional_file(file: Option<&Path>) -> impl Fn(ToolError) -> ToolError {
-    move |error| match file {
-        Some(file) => in_file(file)(error),
-        None => error,
-    }
-}
-
-/// Runs a tool's requests on this thread.
-pub fn block_on<T>(work: impl Future<Output = Result<T, ToolError>>) -> Result<T, ToolError> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
 }
 
 /// A wrong combination of flags: the text, and where the flags are explained. Kafka's tools print their whole table here.

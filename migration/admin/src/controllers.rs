@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_client::{peer::Peer, servers};
+use kedge_client::{peer::Peer, servers, tool::ToolError};
 use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_migration::{
     handover::ClusterFacts,
@@ -18,7 +18,6 @@ use kedge_net::{
 };
 use kedge_protocol::ErrorCode;
 use kedge_report::view;
-use kedge_tools::ToolError;
 use tokio::time::Instant;
 
 use crate::logins::Logins;
@@ -49,7 +48,7 @@ pub struct Active {
 
 impl Controllers {
     /// The search for the active controller starts at `addresses`, and gives up after `timeout`.
-    pub(crate) fn new(logins: Logins, addresses: Vec<String>, timeout: Duration) -> Controllers {
+    pub fn new(logins: Logins, addresses: Vec<String>, timeout: Duration) -> Controllers {
         Controllers { logins, addresses, timeout }
     }
 
@@ -104,7 +103,7 @@ impl Controllers {
     }
 
     /// Asks the active controller for its brokers, its voters, and the problems that Apache Kafka 4 would have.
-    pub(crate) async fn cluster_facts(&self) -> Result<ClusterFacts, ToolError> {
+    pub async fn cluster_facts(&self) -> Result<ClusterFacts, ToolError> {
         match self.ask(&NodeRequest::HandoverCluster).await? {
             NodeReply::HandoverCluster(cluster) => Ok(cluster),
             other => Err(unexpected(&other)),
@@ -135,7 +134,7 @@ impl Controllers {
 }
 
 /// A node's answer during the search for the active controller.
-pub(crate) enum Heard<T> {
+pub enum Heard<T> {
     /// The node is the active controller, and this is its answer.
     Answer(T),
     /// The node redirects to these addresses, which are asked next.
@@ -149,7 +148,7 @@ pub(crate) enum Heard<T> {
 /// # Errors
 /// No node answered as the active controller in time; the error lists each one's answer. A rejected login ends the search at once, unless
 /// other nodes accept the login and may still elect one of themselves.
-pub(crate) async fn search<T>(
+pub async fn search<T>(
     logins: &Logins,
     named: &[String],
     timeout: Duration,

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::{
     Found, create_private_file,
     kraft::{Converted, Node, NodeFile, ZooKeeperBroker},
@@ -11,35 +12,32 @@ use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_report::view;
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};
-use kedge_tools::{ToolError, in_file, read_properties};
 use serde::Serialize;
 
-use super::jvm_options;
-
 #[derive(Debug, Serialize)]
-pub(crate) struct WrittenFile {
+pub struct WrittenFile {
     path: String,
     changes: Vec<String>,
 }
 
 impl WrittenFile {
     /// The path, and one line for each change.
-    pub(crate) fn screen(&self) -> String {
+    pub fn screen(&self) -> String {
         let mut text = format!("wrote    {}\n", view::printable(&self.path));
         text.extend(self.changes.iter().map(|change| format!("         {}\n", view::printable(change))));
         text
     }
 }
 
-pub(crate) struct ConvertedNode {
-    pub(crate) id: i32,
-    pub(crate) converted: Converted,
+pub struct ConvertedNode {
+    pub id: i32,
+    pub converted: Converted,
     /// A warning, if the log directories do not confirm the ID.
-    pub(crate) id_warning: Option<ProblemView>,
+    pub id_warning: Option<ProblemView>,
 }
 
 /// Converts the file `from`.
-pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, ToolError> {
+pub fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, ToolError> {
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
@@ -66,12 +64,12 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNo
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
-pub(crate) fn problems(converted: &Converted) -> Vec<ProblemView> {
+pub fn problems(converted: &Converted) -> Vec<ProblemView> {
     converted_file::problems(converted.review(&own_jaas_sections())).iter().map(ProblemView::from).collect()
 }
 
 /// The sections of the JAAS file that `KAFKA_OPTS` names.
-pub(super) fn own_jaas_sections() -> JaasSections {
+pub fn own_jaas_sections() -> JaasSections {
     jaas_sections(&jvm_options()).unwrap_or_else(|problem| {
         eprintln!("WARNING: the login modules of the JAAS file in KAFKA_OPTS are not checked: {problem}");
         JaasSections::new()
@@ -79,7 +77,7 @@ pub(super) fn own_jaas_sections() -> JaasSections {
 }
 
 /// Writes a converted file. An existing file is never replaced, and is accepted if it has that content.
-pub(crate) fn write(converted: Converted, to: &Path) -> Result<WrittenFile, ToolError> {
+pub fn write(converted: Converted, to: &Path) -> Result<WrittenFile, ToolError> {
     write_new_file(to, &converted.text())?;
     Ok(WrittenFile { path: to.display().to_string(), changes: converted.changes })
 }
@@ -94,7 +92,7 @@ fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
-pub(super) fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
+pub fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
     for dir in &file.log_dirs {
         let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
         if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {
@@ -139,12 +137,12 @@ fn choose_node_id(
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+mod tests {
     use std::{collections::BTreeMap, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 
-    pub(crate) fn cluster_with(voters: &[i32]) -> ClusterFacts {
+    fn cluster_with(voters: &[i32]) -> ClusterFacts {
         ClusterFacts {
             startup_configs: Default::default(),
             cluster_id: "ours".to_owned(),

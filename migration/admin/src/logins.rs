@@ -11,6 +11,7 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::tool::{ToolError, connector_by, connector_with, read_client_keys};
 use kedge_migration::{codes, node_api::ProblemView};
 use kedge_net::{
     client::is_refusal,
@@ -18,7 +19,6 @@ use kedge_net::{
 };
 use kedge_report::view;
 use kedge_security::ListenerKeys;
-use kedge_tools::{ToolError, connector_by, connector_with, read_client_keys};
 use parking_lot::Mutex;
 
 use crate::variables;
@@ -32,13 +32,13 @@ const NODES_SHOWN: usize = 3;
 
 /// The client properties files of a command.
 #[derive(Clone, Debug, Default, Args)]
-pub(crate) struct LoginArgs {
+pub struct LoginArgs {
     /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
-    pub(crate) command_config: Option<PathBuf>,
+    pub command_config: Option<PathBuf>,
     /// A client properties file for connections to a controller listener. The default is the file of --command-config.
     #[arg(long, value_name = "FILE")]
-    pub(crate) controller_config: Option<PathBuf>,
+    pub controller_config: Option<PathBuf>,
     /// The command connects to no controller, and so must not fail on their file.
     #[arg(skip)]
     is_for_brokers: bool,
@@ -46,12 +46,12 @@ pub(crate) struct LoginArgs {
 
 impl LoginArgs {
     /// For a command that connects to no controller.
-    pub(crate) fn for_brokers(command_config: Option<PathBuf>) -> LoginArgs {
+    pub fn for_brokers(command_config: Option<PathBuf>) -> LoginArgs {
         LoginArgs { command_config, controller_config: None, is_for_brokers: true }
     }
 
     /// The file of `--command-config`, or else of its environment variable.
-    pub(crate) fn command_config(&self) -> Option<PathBuf> {
+    pub fn command_config(&self) -> Option<PathBuf> {
         self.command_config.clone().or_else(|| variables::get(variables::COMMAND_CONFIG).map(PathBuf::from))
     }
 
@@ -62,7 +62,7 @@ impl LoginArgs {
     }
 
     /// The options as they were given, for a command that the operator can paste into a shell.
-    pub(crate) fn options(&self) -> Vec<String> {
+    pub fn options(&self) -> Vec<String> {
         let given = [(COMMAND_CONFIG, &self.command_config), (CONTROLLER_CONFIG, &self.controller_config)];
         let option = |(option, file): (&str, &Option<PathBuf>)| {
             Some(format!("{option} {}", view::quoted(&file.as_ref()?.to_string_lossy())))
@@ -71,7 +71,7 @@ impl LoginArgs {
     }
 
     /// Reads the files, and builds the connectors.
-    pub(crate) fn resolve(&self) -> Result<Logins, ToolError> {
+    pub fn resolve(&self) -> Result<Logins, ToolError> {
         let command_config = self.command_config();
         let client_keys = read_client_keys(command_config.as_deref())?;
         let for_brokers = connector_with(&client_keys, command_config.as_deref())?;
@@ -124,59 +124,59 @@ impl Outcomes {
 
 /// The connectors of a command. Clones share the record of logins.
 #[derive(Clone, Debug)]
-pub(crate) struct Logins {
+pub struct Logins {
     /// For the brokers' listeners.
-    pub(crate) brokers: SharedConnector,
+    pub brokers: SharedConnector,
     /// For controller listeners.
-    pub(crate) controllers: SharedConnector,
+    pub controllers: SharedConnector,
     /// The properties of `--command-config`.
-    pub(crate) client_keys: ListenerKeys,
+    pub client_keys: ListenerKeys,
     brokers_option: String,
     outcomes: Outcomes,
 }
 
 impl Logins {
     /// Records the logins of another connector that was made from `--command-config`.
-    pub(crate) fn also_to_brokers(&self, connector: SharedConnector) -> SharedConnector {
+    pub fn also_to_brokers(&self, connector: SharedConnector) -> SharedConnector {
         self.outcomes.record(connector, BROKER, self.brokers_option.clone())
     }
 
     /// Fails with KM710 if any listener has rejected the latest login.
-    pub(crate) fn check(&self) -> Result<(), ToolError> {
+    pub fn check(&self) -> Result<(), ToolError> {
         fail_if_any(self.outcomes.0.lock().values().filter_map(|outcome| outcome.rejection.clone()))
     }
 
     /// Like [`Self::check`], but only for controller listeners.
-    pub(crate) fn check_controllers(&self) -> Result<(), ToolError> {
+    pub fn check_controllers(&self) -> Result<(), ToolError> {
         let outcomes = self.outcomes.0.lock();
         fail_if_any(outcomes.values().filter(|it| it.role == CONTROLLER).filter_map(|it| it.rejection.clone()))
     }
 
     /// Like [`Self::check`], but only for the listeners at `addresses`.
-    pub(crate) fn check_at<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Result<(), ToolError> {
+    pub fn check_at<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Result<(), ToolError> {
         fail_if_any(self.rejections(addresses))
     }
 
     /// Fails with KM710 for the brokers that have rejected the login on a listener and accepted it on none. Each item is the
     /// addresses of one broker, whose listeners may know different users.
-    pub(crate) fn check_brokers(&self, brokers: impl IntoIterator<Item = Vec<String>>) -> Result<(), ToolError> {
+    pub fn check_brokers(&self, brokers: impl IntoIterator<Item = Vec<String>>) -> Result<(), ToolError> {
         let locked_out = brokers.into_iter().filter(|addresses| !self.is_accepted_at_any(addresses));
         fail_if_any(locked_out.flat_map(|addresses| self.rejections(&addresses)))
     }
 
     /// Fails with KM710 for brokers that have no listener the command can use. Each item is a broker ID and its listeners' protocols.
-    pub(crate) fn check_protocols(&self, unusable: impl Iterator<Item = (i32, String)>) -> Result<(), ToolError> {
+    pub fn check_protocols(&self, unusable: impl Iterator<Item = (i32, String)>) -> Result<(), ToolError> {
         let option = &self.brokers_option;
         fail_if_any(unusable.map(|(id, protocols)| format!("broker {id}, {option} (its listeners use {protocols})")))
     }
 
     /// Describes each rejected login at `addresses`.
-    pub(crate) fn rejections<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+    pub fn rejections<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> Vec<String> {
         let outcomes = self.outcomes.0.lock();
         addresses.into_iter().filter_map(|address| outcomes.get(address)?.rejection.clone()).collect()
     }
 
-    pub(crate) fn is_accepted_at_any<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> bool {
+    pub fn is_accepted_at_any<'a>(&self, addresses: impl IntoIterator<Item = &'a String>) -> bool {
         let outcomes = self.outcomes.0.lock();
         addresses.into_iter().any(|address| outcomes.get(address).is_some_and(|it| it.rejection.is_none()))
     }

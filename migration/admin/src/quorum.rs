@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use kedge_client::{admin::ANY_VERSION, peer::Peer, servers};
+use kedge_client::{admin::ANY_VERSION, peer::Peer, servers, tool::ToolError};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::voters::{Leader, Voter, VoterFacts, Voters};
 use kedge_net::connector::SharedConnector;
 use kedge_protocol::{ErrorCode, messages::DescribeClusterRequest};
-use kedge_tools::ToolError;
 
 use crate::{
-    migrate::Places,
+    places::Places,
     voter::{Answer, VOTER_TIMEOUT, identify},
 };
 
@@ -19,29 +18,29 @@ use crate::{
 const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
 
 /// Asks one controller. The error says why it cannot take part in a handover.
-pub(crate) async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
+pub async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
     let answer = identify(connector, address).await?;
     answer.ok_or_else(|| format!("{address} is not a controller, or runs an older version of Kedge"))
 }
 
 /// The quorum, and how to reach its voters.
-pub(crate) struct Quorum {
-    pub(crate) connector: SharedConnector,
-    pub(crate) cluster_id: String,
-    pub(crate) addresses: BTreeMap<BrokerId, String>,
+pub struct Quorum {
+    pub connector: SharedConnector,
+    pub cluster_id: String,
+    pub addresses: BTreeMap<BrokerId, String>,
 }
 
 /// The voters' answers to one round of queries.
-pub(crate) struct Survey {
-    pub(crate) voters: Voters,
-    pub(crate) log_end_offsets: BTreeMap<BrokerId, i64>,
+pub struct Survey {
+    pub voters: Voters,
+    pub log_end_offsets: BTreeMap<BrokerId, i64>,
     /// The answer of each Kedge voter.
-    pub(crate) facts: BTreeMap<BrokerId, VoterFacts>,
+    pub facts: BTreeMap<BrokerId, VoterFacts>,
 }
 
 impl Quorum {
     /// Gets the cluster ID and the voters from the first controller that answers.
-    pub(crate) async fn find(places: &Places) -> Result<Quorum, ToolError> {
+    pub async fn find(places: &Places) -> Result<Quorum, ToolError> {
         places.find_controllers()?;
         let connector = places.logins.controllers.clone();
         let mut reasons = Vec::new();
@@ -61,7 +60,7 @@ impl Quorum {
     }
 
     /// Asks all voters at once.
-    pub(crate) async fn survey(&self) -> Survey {
+    pub async fn survey(&self) -> Survey {
         let asked = self.addresses.iter().map(async |(id, address)| (*id, ask(&self.connector, address).await));
         let mut voters = BTreeMap::new();
         let mut log_end_offsets = BTreeMap::new();

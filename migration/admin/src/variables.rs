@@ -4,17 +4,17 @@
 //! `--from`, and not for a command that takes `--bootstrap-server`. There is no variable for `--cluster`, which is a safety check, or for
 //! the ZooKeeper that `undo` writes to.
 
-pub(crate) const BOOTSTRAP_CONTROLLER: &str = "KEDGE_BOOTSTRAP_CONTROLLER";
-pub(crate) const ZOOKEEPER: &str = "KEDGE_ZOOKEEPER";
-pub(crate) const COMMAND_CONFIG: &str = "KEDGE_COMMAND_CONFIG";
-pub(crate) const CONTROLLER_CONFIG: &str = "KEDGE_CONTROLLER_CONFIG";
+pub const BOOTSTRAP_CONTROLLER: &str = "KEDGE_BOOTSTRAP_CONTROLLER";
+pub const ZOOKEEPER: &str = "KEDGE_ZOOKEEPER";
+pub const COMMAND_CONFIG: &str = "KEDGE_COMMAND_CONFIG";
+pub const CONTROLLER_CONFIG: &str = "KEDGE_CONTROLLER_CONFIG";
 
 /// The value of a variable. An empty one counts as not set.
-pub(crate) fn get(name: &str) -> Option<String> {
+pub fn get(name: &str) -> Option<String> {
     std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()).filter(|value| !value.is_empty())
 }
 
 /// For clap's `required_unless_present_any`: `--zookeeper` is required without `--from`, unless the variable is set.
-pub(crate) fn zookeeper_alternatives() -> Option<&'static str> {
+pub fn zookeeper_alternatives() -> Option<&'static str> {
     get(ZOOKEEPER).is_none().then_some("from")
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_client::{admin::ANY_VERSION, peer::Peer};
+use kedge_client::{admin::ANY_VERSION, peer::Peer, tool::ToolError};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::voters::VoterFacts,
@@ -10,7 +10,6 @@ use kedge_migration::{
 };
 use kedge_net::{connector::SharedConnector, node_api};
 use kedge_protocol::{ErrorCode, messages::VoteRequest};
-use kedge_tools::ToolError;
 
 /// How long a voter may take to answer.
 pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -18,7 +17,7 @@ pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
 const PRE_VOTE_VERSION: i16 = 2;
 
 /// The program that answers at a controller's address.
-pub(crate) enum Answer {
+pub enum Answer {
     Kedge(VoterFacts),
     ApacheKafka {
         is_version_4: bool,

@@ -6,19 +6,18 @@
 use std::{cell::RefCell, collections::BTreeSet, io::Write, process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
+use kedge_admin::{
+    controllers::{Heard, search, voters},
+    logins::{LoginArgs, Logins},
+};
 use kedge_balance::report::{Activity, Ask, MoveView, MovingView, PlanView, Status, Told};
-use kedge_client::servers;
+use kedge_client::{servers, tool::ToolError};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 
-use crate::{
-    logins::{LoginArgs, Logins},
-    migrate::controllers::{Heard, search, voters},
-    output::{self, print_json},
-};
+use crate::output::{self, print_json};
 
 /// How long a node may take to answer. For a plan, it may first have to collect the brokers' load.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -102,7 +101,7 @@ pub struct StopArgs {
 /// Runs a command, and returns the exit code of the process.
 pub fn main(command: &BalanceCommand) -> ExitCode {
     let mut out = std::io::stdout().lock();
-    let done = kedge_tools::block_on(run(command, &mut out));
+    let done = kedge_client::tool::block_on(run(command, &mut out));
     output::exit_code(done, Exit::NoAnswer, &mut out)
 }
 

@@ -3,9 +3,9 @@
 use std::io::Write;
 
 use clap::Args;
+use kedge_client::tool::ToolError;
 use kedge_migration::codes::{self, Code, Row, Severity};
 use kedge_report::view;
-use kedge_tools::ToolError;
 
 const EXAMPLES: &str = "\
 Examples:

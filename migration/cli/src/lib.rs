@@ -3,17 +3,13 @@
 //! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
 //! `kedge_plan`, `kedge_run`, `kedge_offline` and `kedge_rehearsal`.
 //!
-//! Start with `migrate/mod.rs`, which lists the subcommands, and then read `migrate/controllers.rs`, which finds the active controller.
-//! `logins`, `variables`, `execute` and `output` have the options that the commands share. The `cli` module of `kedge-server` combines
-//! all commands into one parser.
+//! Start with `migrate/mod.rs`, which lists the subcommands. They reach the nodes through `kedge_admin`. `execute` and `output` have the
+//! options that the commands share. The `cli` module of `kedge-server` combines all commands into one parser.
 
 pub mod balance;
 mod execute;
 pub mod explain;
 pub mod handover;
 mod interrupt;
-mod logins;
 pub mod migrate;
 mod output;
-mod variables;
-mod voter;

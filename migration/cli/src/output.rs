@@ -6,9 +6,9 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::tool::ToolError;
 use kedge_migration::node_api::ProblemView;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use serde::Serialize;
 
 /// The `--json` option of such a command.

@@ -1,197 +1,191 @@
-//! The arguments of the `kedge` commands that a run executes. They are the commands of the runbook. No shell is involved.
+//! The `kedge` command of each operation. The runbook prints these commands, and a run executes them. Pure.
 
-use std::path::{Path, PathBuf};
+mod line;
+
+use std::collections::BTreeMap;
 
 use kedge_config::host_and_port;
-use kedge_metadata_state::metadata_version::METADATA_VERSION_FEATURE;
-use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_plan::{files::CLIENT_FILE_NAME, procedure::Procedure, steps::Target};
-use kedge_run::{
-    operations::ClusterOperation,
-    protocol::{Assignment, BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE},
-};
+use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 
-use super::RunArgs;
-use crate::logins::LoginArgs;
+pub use self::line::{CommandLine, Value};
+use crate::{operations::ClusterOperation, steps::Target};
 
-pub(super) type Words = Vec<String>;
-
-pub(super) struct Commands<'a> {
-    args: &'a RunArgs,
-    procedure: &'a Procedure,
-    pub logins: LoginArgs,
+/// The values in the commands. The runbook has shell variables for most of them.
+pub struct Commands {
+    pub cluster_id: Value,
+    pub zookeeper: Value,
+    /// The bootstrap servers.
+    pub brokers: Value,
+    /// The addresses of the voters.
+    pub controllers: Value,
+    pub voters: BTreeMap<BrokerId, String>,
+    pub target: Target,
+    pub release_version: Option<Value>,
+    pub plan_dir: Value,
+    /// A broker's properties file, with the settings for ZooKeeper.
+    pub from: Option<Value>,
+    pub command_config: Option<Value>,
+    pub controller_config: Option<Value>,
+    /// The name of a backup has the time, because an existing file is refused.
+    pub time: String,
+    /// In seconds. None leaves each command its default.
+    pub wait_timeout: Option<Value>,
+    pub has_canary: bool,
+    pub signing_key: Option<Value>,
 }
 
-/// `fixed` is split at its spaces, so it must not contain a value.
-fn line(fixed: &str, options: &[&Words]) -> Words {
-    fixed.split(' ').map(str::to_owned).chain(options.iter().copied().flatten().cloned()).collect()
+/// Tells the offline commands which node they are about.
+pub struct OfflineNode {
+    /// The properties file of the broker, or of any broker for a separate controller.
+    pub file: Value,
+    /// The ID and the log directory of a separate controller.
+    pub controller: Option<(BrokerId, Value)>,
 }
 
-/// One word, so that a value is never taken for an option.
-fn option(name: &str, value: impl AsRef<Path>) -> Words {
-    vec![format!("--{name}={}", value.as_ref().display())]
-}
-
-fn optional(name: &str, value: Option<impl AsRef<Path>>) -> Words {
-    value.map(|value| option(name, value)).unwrap_or_default()
-}
-
-fn list(items: impl Iterator<Item = String>) -> String {
-    items.collect::<Vec<_>>().join(",")
-}
-
-/// The name has the time, because an existing file is refused.
-fn backup_name(next_step: &str) -> String {
-    format!("before-{next_step}-{}.backup", SystemClock.now_ms())
-}
-
-impl<'a> Commands<'a> {
-    pub(super) fn new(args: &'a RunArgs, procedure: &'a Procedure) -> Commands<'a> {
-        let mut logins = args.logins.clone();
-        logins.command_config = logins.command_config.or(procedure.paths.command_config.as_ref().map(PathBuf::from));
-        logins.command_config = logins.command_config();
-        logins.controller_config =
-            logins.controller_config.or(procedure.has_client_file.then(|| args.plan.join(CLIENT_FILE_NAME)));
-        Commands { args, procedure, logins }
-    }
-
-    fn execute(&self) -> Words {
-        line("--execute", &[&option("cluster", &self.procedure.cluster_id)])
-    }
-
-    fn brokers(&self, config_option: &str) -> Words {
-        let addresses = list(self.procedure.nodes.values().filter_map(|node| node.broker_address.clone()));
-        [option("bootstrap-server", addresses), optional(config_option, self.logins.command_config.as_ref())].concat()
-    }
-
-    pub(super) fn of_cluster(&self, operation: ClusterOperation) -> Words {
-        use ClusterOperation as C;
-        let Commands { args, procedure, logins } = self;
-        let logins = &[
-            optional("command-config", logins.command_config.as_ref()),
-            optional("controller-config", logins.controller_config.as_ref()),
-        ]
-        .concat();
-        let zookeeper =
-            &[option("zookeeper", &procedure.zookeeper), optional("from", procedure.paths.from.as_ref())].concat();
-        let quorum =
-            &[option("bootstrap-controller", list(procedure.voters().map(|(_, it)| it.to_owned()))), logins.clone()]
-                .concat();
-        let execute = &self.execute();
-        let wait = &line("--wait", &[&option("wait-timeout", args.wait_timeout.to_string())]);
-        match operation {
-            C::Rehearse => line("migrate rehearse", &[zookeeper, logins]),
-            C::Prepare => {
-                let ports = procedure
-                    .voters()
-                    .map(|(id, it)| format!("{id}:{}", host_and_port(it).map_or(0, |(_, port)| port)));
-                line("migrate prepare", &[zookeeper, logins, &option("on-brokers", list(ports)), execute])
-            }
-            C::Dismiss => line("migrate dismiss", &[zookeeper, logins, execute]),
-            C::Preflight => line("migrate preflight --json", &[zookeeper, quorum]),
-            C::MonitorOn if args.no_canary => line("migrate monitor --guard-rails=on", &[quorum]),
-            C::MonitorOn => line("migrate monitor --guard-rails=on --canary=on", &[quorum]),
-            C::MonitorOff => line("migrate monitor --guard-rails=off --canary=off", &[quorum]),
-            C::Start => line("migrate start", &[zookeeper, quorum, execute, wait]),
-            C::Verify => line("migrate verify", &[quorum]),
-            C::PreviewRollback => line("migrate rollback", &[quorum]),
-            C::Rollback => line("migrate rollback", &[quorum, execute, wait]),
-            C::PreviewFinalize => line("migrate finalize", &[quorum]),
-            C::BackUp => line(
-                "metadata-quorum",
-                &[quorum, &line("backup", &[&option("out", args.plan.join(backup_name("finalize")))])],
-            ),
-            C::Finalize => line("migrate finalize", &[quorum, execute, wait]),
-            C::Report => line(
-                "migrate report",
-                &[quorum, &option("out", args.plan.join("report")), &optional("sign", args.sign.as_ref())],
-            ),
-            C::CheckApache4 => line("handover check --json", &[quorum]),
-            C::Release(id) => line("handover release", &[quorum, &option("voter", id.to_string()), execute]),
-            C::PreviewHandover => line("handover start", &[quorum]),
-            C::HandOver => line("handover start", &[quorum, execute]),
-            C::PreviewTake => line("handover take", &[quorum]),
-            C::Take => line("handover take", &[quorum, execute]),
-            C::ElectPreferredLeaders => line(
-                "leader-election --election-type=preferred --all-topic-partitions",
-                &[&self.brokers("admin.config")],
-            ),
+impl OfflineNode {
+    fn command(&self, words: &'static str) -> CommandLine {
+        let line = CommandLine::new(words).option("from", &self.file);
+        match &self.controller {
+            Some((id, log_dir)) => line.option("controller", &Value::text(id)).option("log-dir", log_dir),
+            None => line,
         }
+    }
+}
+
+impl Commands {
+    pub fn of_cluster(&self, operation: ClusterOperation) -> CommandLine {
+        use ClusterOperation as C;
+        let new = CommandLine::new;
+        let on_quorum = |words| new(words).and(self.quorum());
+        let on_off = |is_on| Value::text(if is_on { "on" } else { "off" });
+        let wait = new("--wait").optional("wait-timeout", self.wait_timeout.as_ref());
+        let line = match operation {
+            C::Rehearse => return new("migrate rehearse").and(self.zookeeper()).and(self.broker_login()),
+            C::Prepare => {
+                let port = |address: &str| host_and_port(address).map_or(0, |(_, port)| port);
+                let ports = self.list_voters(|id, address| format!("{id}:{}", port(address)));
+                new("migrate prepare").and(self.zookeeper()).option("on-brokers", &ports).and(self.execute())
+            }
+            C::Dismiss => new("migrate dismiss").and(self.zookeeper()).and(self.execute()),
+            C::Preflight => new("migrate preflight").and(self.zookeeper()).and(self.quorum()),
+            C::MonitorOn => on_quorum("migrate monitor")
+                .optional("canary", self.has_canary.then_some(&on_off(true)))
+                .option("guard-rails", &on_off(true)),
+            C::MonitorOff => {
+                on_quorum("migrate monitor").option("canary", &on_off(false)).option("guard-rails", &on_off(false))
+            }
+            C::Start => new("migrate start").and(self.zookeeper()).and(self.quorum()).and(self.execute()).and(wait),
+            C::Verify => on_quorum("migrate verify"),
+            C::PreviewRollback => on_quorum("migrate rollback"),
+            C::Rollback => on_quorum("migrate rollback").and(self.execute()).and(wait),
+            C::PreviewFinalize => on_quorum("migrate finalize"),
+            C::BackUp => {
+                return on_quorum("metadata-quorum").and(self.logins()).and(self.backup(&self.plan_dir, "finalize"));
+            }
+            C::Finalize => on_quorum("migrate finalize").and(self.execute()).and(wait),
+            C::Report => on_quorum("migrate report")
+                .option("out", &self.plan_dir.join("report"))
+                .optional("sign", self.signing_key.as_ref()),
+            C::CheckApache4 => on_quorum("handover check"),
+            C::Release(id) => on_quorum("handover release").option("voter", &Value::text(id)).and(self.execute()),
+            C::PreviewHandover => on_quorum("handover start"),
+            C::HandOver => on_quorum("handover start").and(self.execute()),
+            C::PreviewTake => on_quorum("handover take"),
+            C::Take => on_quorum("handover take").and(self.execute()),
+            C::ElectPreferredLeaders => {
+                return new("leader-election --election-type=preferred --all-topic-partitions")
+                    .and(self.bootstrap_server())
+                    .optional("admin.config", self.command_config.as_ref());
+            }
+        };
+        line.and(self.logins())
     }
 
     /// `levels` has one `NAME=LEVEL` on each line.
-    pub(super) fn upgrade_features(&self, levels: &str, is_preview: bool) -> Words {
+    pub fn upgrade_features(&self, levels: &str, is_preview: bool) -> CommandLine {
         // The tool sends one request for each feature, and the others depend on the new metadata.version.
         let (first, others): (Vec<&str>, Vec<&str>) =
             levels.lines().partition(|level| level.starts_with(METADATA_VERSION_FEATURE));
         let levels = if is_preview { first } else { [first, others].concat() };
-        let levels: Words = levels.into_iter().flat_map(|level| option("feature", level)).collect();
-        let upgrade = line(if is_preview { "upgrade --dry-run" } else { "upgrade" }, &[&levels]);
-        line("features", &[&self.brokers("command-config"), &upgrade])
+        let tool = CommandLine::new("features").and(self.bootstrap_server()).and(self.broker_login());
+        let upgrade = tool.words(if is_preview { "upgrade --dry-run" } else { "upgrade" });
+        levels.into_iter().fold(upgrade, |line, level| line.option("feature", &Value::text(level)))
     }
 
-    pub(super) fn format(&self, node: &Assignment) -> Words {
-        let release = optional("release-version", self.procedure.release_version.as_ref());
-        line(
-            "storage format --ignore-formatted",
-            &[&option("cluster-id", &node.cluster_id), &option("config", node.file(MIGRATION_FILE)), &release],
-        )
+    /// Formats the log directory of the controller that has this properties file.
+    pub fn format(&self, file: &Value) -> CommandLine {
+        CommandLine::new("storage format")
+            .option("cluster-id", &self.cluster_id)
+            .option("config", file)
+            .optional("release-version", self.release_version.as_ref())
     }
 
-    pub(super) fn back_up_voter(node: &Assignment) -> Words {
-        line(
-            "metadata-quorum backup",
-            &[&option("config", node.file(KRAFT_FILE)), &option("out", node.file(&backup_name("upgrade")))],
-        )
+    /// Writes a backup to `dir`, from the directory of the voter that has this properties file.
+    pub fn back_up_voter(&self, file: &Value, dir: &Value) -> CommandLine {
+        CommandLine::new("metadata-quorum").and(self.backup(dir, "upgrade")).option("config", file)
     }
 
-    fn offline_quorum(&self) -> Words {
-        let voters = list(self.procedure.voters().map(|(id, address)| format!("{id}@{address}")));
-        line(
-            if self.procedure.target == Target::Kedge { "--to=kedge" } else { "--to=apache" },
-            &[&option("voters", voters)],
-        )
+    pub fn check_offline(&self, node: &OfflineNode) -> CommandLine {
+        node.command("migrate offline plan").and(self.offline_quorum())
     }
 
-    fn offline_node(node: &Assignment) -> Words {
-        let controller = node
-            .node
-            .controller_dir
-            .as_ref()
-            .map(|dir| [option("controller", node.node_id.to_string()), option("log-dir", dir)].concat());
-        [option("from", node.file(MIGRATION_FILE)), controller.unwrap_or_default()].concat()
+    pub fn export(&self, node: &OfflineNode, bundle: &Value) -> CommandLine {
+        node.command("migrate offline export").and(self.offline_quorum()).option("bundle", bundle).and(self.execute())
     }
 
-    pub(super) fn check_offline(&self, node: &Assignment) -> Words {
-        line("migrate offline plan", &[&Self::offline_node(node), &self.offline_quorum()])
+    pub fn adopt(&self, node: &OfflineNode, bundle: &Value, new_file: &Value) -> CommandLine {
+        node.command("migrate offline adopt").option("bundle", bundle).option("write", new_file).and(self.execute())
     }
 
-    pub(super) fn export(&self, node: &Assignment) -> Words {
-        line(
-            "migrate offline export",
-            &[
-                &Self::offline_node(node),
-                &self.offline_quorum(),
-                &option("bundle", node.file(BUNDLE_FILE)),
-                &self.execute(),
-            ],
-        )
+    pub fn cancel(&self, node: &OfflineNode) -> CommandLine {
+        node.command("migrate offline cancel").and(self.execute())
     }
 
-    pub(super) fn adopt(&self, node: &Assignment) -> Words {
-        let files = [option("bundle", node.file(BUNDLE_FILE)), option("write", node.file(KRAFT_FILE))].concat();
-        line("migrate offline adopt", &[&Self::offline_node(node), &files, &self.execute()])
+    pub(crate) fn bootstrap_server(&self) -> CommandLine {
+        CommandLine::default().option("bootstrap-server", &self.brokers)
     }
 
-    pub(super) fn cancel(&self, node: &Assignment) -> Words {
-        line("migrate offline cancel", &[&Self::offline_node(node), &self.execute()])
+    pub(crate) fn quorum(&self) -> CommandLine {
+        CommandLine::default().option("bootstrap-controller", &self.controllers)
+    }
+
+    /// For a command that connects only to brokers or ZooKeeper.
+    pub(crate) fn broker_login(&self) -> CommandLine {
+        CommandLine::default().optional("command-config", self.command_config.as_ref())
+    }
+
+    /// For a command that connects to controllers too.
+    pub(crate) fn logins(&self) -> CommandLine {
+        self.broker_login().optional("controller-config", self.controller_config.as_ref())
+    }
+
+    fn zookeeper(&self) -> CommandLine {
+        CommandLine::default().option("zookeeper", &self.zookeeper).optional("from", self.from.as_ref())
+    }
+
+    fn execute(&self) -> CommandLine {
+        CommandLine::new("--execute").option("cluster", &self.cluster_id)
+    }
+
+    fn backup(&self, dir: &Value, next_step: &str) -> CommandLine {
+        CommandLine::new("backup").option("out", &dir.join(&format!("before-{next_step}-{}.backup", self.time)))
+    }
+
+    fn offline_quorum(&self) -> CommandLine {
+        CommandLine::default()
+            .option("voters", &self.list_voters(|id, address| format!("{id}@{address}")))
+            .option("to", &Value::text(if self.target == Target::Kedge { "kedge" } else { "apache" }))
+    }
+
+    fn list_voters(&self, item: impl Fn(BrokerId, &str) -> String) -> Value {
+        Value::Text(self.voters.iter().map(|(id, address)| item(*id, address)).collect::<Vec<_>>().join(","))
     }
 }
 
 /// The command without its options, for messages.
-pub(super) fn name(words: &[String]) -> String {
+pub fn name(arguments: &[String]) -> String {
     let shown =
-        words.iter().filter(|word| !word.starts_with('-') || ["--execute", "--dry-run"].contains(&word.as_str()));
+        arguments.iter().filter(|word| !word.starts_with('-') || ["--execute", "--dry-run"].contains(&word.as_str()));
     format!("kedge {}", shown.cloned().collect::<Vec<_>>().join(" "))
 }
 

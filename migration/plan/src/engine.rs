@@ -7,16 +7,14 @@ mod restart;
 use std::{collections::BTreeSet, time::Duration};
 
 use kedge_metadata_state::{BrokerId, history::CanaryTotals};
-use kedge_plan::{
-    procedure::Procedure,
-    routes::Route,
-    steps::{Phase, Setup, Step, StepName},
-};
 
 use crate::{
     next::{Next, Observation},
     operations::{self, Operation},
+    procedure::Procedure,
+    routes::Route,
     state::{Direction, Entry, Fact, Progress, recorded_progress},
+    steps::{Phase, Setup, Step, StepName},
     world::{Event, Failure, World},
 };
 

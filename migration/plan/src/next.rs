@@ -3,12 +3,12 @@
 //! Going forward, that is the first step that is not complete. Going back, it is the last one that has begun.
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{
+
+use crate::{
     procedure::Procedure,
+    state::{ClusterStatus, Direction, Entry, Nodes, Process, Progress, recorded_progress},
     steps::{Pace, Restart, Setup, Step, StepName},
 };
-
-use crate::state::{ClusterStatus, Direction, Entry, Nodes, Process, Progress, recorded_progress};
 
 pub struct Observation<'a> {
     pub procedure: &'a Procedure,

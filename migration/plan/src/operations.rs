@@ -3,9 +3,11 @@
 //! A command that changes the phase is refused once it has succeeded, so the lists depend on the phase. The others can be repeated.
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::{Phase, Setup, Step, StepName};
 
-use crate::state::{ClusterStatus, Direction};
+use crate::{
+    state::{ClusterStatus, Direction},
+    steps::{Phase, Setup, Step, StepName},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {

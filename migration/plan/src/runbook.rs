@@ -12,9 +12,11 @@ use kedge_metadata_state::BrokerId;
 use kedge_report::view::quoted;
 
 use super::{
+    commands::{CommandLine, Commands, Value},
     controller_listener::Credentials,
     files::{CLIENT_FILE_NAME, Files, SECRET_FILE_NAME, additions_file_name},
     layout::Layout,
+    operations::ClusterOperation,
     routes::{Plan, Route},
     steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName},
 };
@@ -22,8 +24,6 @@ use super::{
 pub const FILE_NAME: &str = "runbook.md";
 /// The commands' `--bootstrap-server` has at most this many brokers.
 const BOOTSTRAP_SERVERS: usize = 3;
-const CONTROLLERS: &str = "--bootstrap-controller \"$CONTROLLERS\"";
-const EXECUTE: &str = "--execute --cluster \"$CLUSTER\"";
 
 /// What a node is started as.
 #[derive(Clone, Copy, Debug)]
@@ -47,14 +47,47 @@ impl Program {
 struct Runbook<'a> {
     layout: &'a Layout<'a>,
     files: &'a Files,
+    commands: Commands,
     text: String,
     phase: &'static str,
     /// The mark of commands that apply only to one outcome of an earlier command.
     condition: String,
 }
 
+/// The commands with the variables that the runbook's first code block sets.
+pub(crate) fn commands(layout: &Layout<'_>, files: &Files) -> Commands {
+    Commands {
+        cluster_id: Value::variable("CLUSTER"),
+        zookeeper: Value::variable("ZOOKEEPER"),
+        brokers: Value::variable("BROKERS"),
+        controllers: Value::variable("CONTROLLERS"),
+        voters: layout.voters.clone(),
+        target: layout.target,
+        release_version: layout.release_version().map(Value::text),
+        plan_dir: Value::variable("PLAN"),
+        from: layout.paths.from.as_ref().map(Value::text),
+        command_config: layout.paths.command_config.as_ref().map(Value::text),
+        controller_config: files.texts.contains_key(CLIENT_FILE_NAME).then(|| plan_file(CLIENT_FILE_NAME)),
+        time: "$(date +%Y%m%d-%H%M%S)".to_owned(),
+        wait_timeout: None,
+        has_canary: true,
+        signing_key: None,
+    }
+}
+
+fn plan_file(name: &str) -> Value {
+    Value::variable("PLAN").join(name)
+}
+
 pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
-    let mut book = Runbook { layout, files, text: String::new(), phase: "prepare", condition: String::new() };
+    let mut book = Runbook {
+        layout,
+        files,
+        commands: commands(layout, files),
+        text: String::new(),
+        phase: "prepare",
+        condition: String::new(),
+    };
     book.introduction(plan);
     book.preparations(plan);
     book.monitoring(&plan.monitoring);
@@ -275,32 +308,12 @@ impl Runbook<'_> {
         self.block(&format!("run={} {}{marks}", self.phase, self.condition), command);
     }
 
-    /// A `kedge` command that connects only to brokers or ZooKeeper.
-    fn kedge(&mut self, marks: &str, arguments: &str) {
-        self.run(marks, &format!("kedge {arguments}{}", self.command_config()));
+    fn kedge(&mut self, marks: &str, line: CommandLine) {
+        self.run(marks, &line.for_shell("kedge"));
     }
 
-    /// A `kedge` command that connects to controllers too.
-    fn kedge_with_controllers(&mut self, marks: &str, arguments: &str) {
-        self.run(marks, &self.command_with_controllers(arguments));
-    }
-
-    fn command_with_controllers(&self, arguments: &str) -> String {
-        let mut command = format!("kedge {arguments}{}", self.command_config());
-        if self.files.texts.contains_key(CLIENT_FILE_NAME) {
-            command.push_str(&format!(" \\\n    --controller-config \"$PLAN/{CLIENT_FILE_NAME}\""));
-        }
-        command
-    }
-
-    /// The arguments of `kedge metadata-quorum` for a backup. The name has the time, because an existing file is refused.
-    fn backup_arguments(next_step: &str) -> String {
-        format!("backup --out \"$PLAN/before-{next_step}-$(date +%Y%m%d-%H%M%S).backup\"")
-    }
-
-    fn command_config(&self) -> String {
-        let path = self.layout.paths.command_config.as_ref();
-        path.map(|path| format!(" \\\n    --command-config {}", quoted(path))).unwrap_or_default()
+    fn operation(&mut self, marks: &str, operation: ClusterOperation) {
+        self.kedge(marks, self.commands.of_cluster(operation));
     }
 
     /// Writes the broker's migration file, if it needs one. The original stays as it is, because the old broker may reject the additions.
@@ -321,8 +334,8 @@ impl Runbook<'_> {
         self.run("", &format!("(umask 077 && {{ {parts}; }} \\\n    > {})", quoted(&layout.migration_file(broker_id))));
     }
 
-    /// Stops a node when that is safe, and starts it again. `file` must already be quoted for the shell.
-    fn restart(&mut self, node_id: BrokerId, from: Program, to: Program, file: &str) {
+    /// Stops a node when that is safe, and starts it again.
+    fn restart(&mut self, node_id: BrokerId, from: Program, to: Program, file: &Value) {
         let layout = self.layout;
         let is_broker = layout.cluster.brokers.contains_key(&node_id);
         // On the other routes, the controllers start after the first restart of each broker.
@@ -330,23 +343,18 @@ impl Runbook<'_> {
         let ends_majority =
             has_quorum && layout.voters.contains_key(&node_id) && layout.voters.len() < FAULT_TOLERANT_VOTERS;
         let has_downtime = ends_majority || (is_broker && layout.cluster.partitions_without_spare_replica > 0);
-        let accept = if has_downtime { " --accept-downtime" } else { "" };
-        let command = format!("migrate safe-to-restart {node_id} --bootstrap-server \"$BROKERS\"");
-        match has_quorum {
-            true => self.kedge_with_controllers("", &format!("{command} {CONTROLLERS} --wait{accept}")),
-            false => self.kedge("", &format!("{command} --wait{accept}")),
-        }
+        let commands = &self.commands;
+        let line = commands
+            .bootstrap_server()
+            .and(if has_quorum { commands.quorum() } else { CommandLine::default() })
+            .words(if has_downtime { "--wait --accept-downtime" } else { "--wait" })
+            .and(if has_quorum { commands.logins() } else { commands.broker_login() });
+        self.run("", &line.for_shell(&format!("kedge migrate safe-to-restart {node_id}")));
         self.stop(node_id, from);
         self.start(node_id, to, file);
         if is_broker {
             self.wait_until_in_sync();
         }
-    }
-
-    /// The options that name ZooKeeper.
-    fn zookeeper(&self) -> String {
-        let from = self.layout.paths.from.as_ref().map(|path| format!(" --from {}", quoted(path)));
-        format!("--zookeeper \"$ZOOKEEPER\"{}", from.unwrap_or_default())
     }
 
     fn stop(&mut self, node_id: BrokerId, program: Program) {
@@ -363,8 +371,7 @@ impl Runbook<'_> {
         self.run(&format!("stop={node_id}"), &command);
     }
 
-    /// Starts a node. `file` must already be quoted for the shell.
-    fn start(&mut self, node_id: BrokerId, program: Program, file: &str) {
+    fn start(&mut self, node_id: BrokerId, program: Program, file: &Value) {
         let (mark, home) = program.mark_and_home();
         self.run(
             &format!("start={mark} node={node_id}"),
@@ -373,7 +380,11 @@ impl Runbook<'_> {
     }
 
     fn wait_until_in_sync(&mut self) {
-        self.kedge("again silent", "topics --bootstrap-server \"$BROKERS\" --describe --under-replicated-partitions");
+        let topics = CommandLine::new("topics").and(self.commands.bootstrap_server());
+        self.kedge(
+            "again silent",
+            topics.words("--describe --under-replicated-partitions").and(self.commands.broker_login()),
+        );
     }
 
     /// What the broker ran when the plan was written.

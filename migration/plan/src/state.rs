@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
-use kedge_plan::steps::{Phase, Setup, StepName};
 use serde::{Deserialize, Serialize};
+
+use crate::steps::{Phase, Setup, StepName};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -131,6 +132,6 @@ pub fn recorded_progress(journal: &[Entry], step: StepName) -> Progress {
 }
 
 /// Whether no step of the journal has left a change, so that another plan can begin.
-pub(crate) fn is_taken_back(journal: &[Entry]) -> bool {
+pub fn is_taken_back(journal: &[Entry]) -> bool {
     journal.iter().all(|entry| entry.step.is_check() || recorded_progress(journal, entry.step) == Progress::NotBegun)
 }

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
-use kedge_plan::steps::{Approval, StepName};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     operations::Operation,
     state::{ClusterStatus, Direction, Entry, Intent, Nodes},
+    steps::{Approval, StepName},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +26,7 @@ pub enum Failure {
 
 impl Failure {
     /// Puts the subject before the message.
-    pub(crate) fn about(mut self, subject: &str) -> Failure {
+    pub fn about(mut self, subject: &str) -> Failure {
         let (Failure::NotYet(message) | Failure::Failed(message) | Failure::Unknown(message)) = &mut self;
         *message = format!("{subject}: {message}");
         self

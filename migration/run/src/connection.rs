@@ -8,12 +8,12 @@ use std::{
     time::Duration,
 };
 
+use kedge_plan::world::Failure;
 use serde::de::DeserializeOwned;
 
 use crate::{
     child,
     protocol::{Assignment, HEARTBEAT_INTERVAL, RESPONSE_PREFIX, Request, VERSION, parse_response},
-    world::Failure,
 };
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);

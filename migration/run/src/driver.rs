@@ -1,47 +1,71 @@
 //! The real hosts, cluster and operator, as the engine sees them.
+//!
+//! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
+
+mod canary;
+mod cluster;
+mod commands;
+mod hosts;
 
 use std::{
     collections::BTreeSet,
+    path::PathBuf,
     process::Command,
     time::{Duration, Instant},
 };
 
+use kedge_admin::logins::LoginArgs;
+use kedge_client::tool::jvm_options;
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
 use kedge_migration::{codes, node_api::ProblemView};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
+    commands::{CommandLine, Value},
+    engine::{Engine, Options, Outcome},
+    next::Observation,
+    operations::{ClusterOperation, HostOperation, Operation},
     procedure::Procedure,
     routes::Route,
+    state::{ClusterStatus, Direction, Entry, Nodes, Progress, recorded_progress},
     steps::{Approval, Phase, StepName},
+    world::{Action, Event, Failure, World},
 };
 use kedge_report::view;
-use kedge_run::{
+use tokio::runtime::Runtime;
+
+use self::{canary::Canary, cluster::Cluster};
+use crate::{
     child,
     host::script,
     hosts::Hosts,
-    next::Observation,
-    operations::{ClusterOperation, HostOperation, Operation},
-    protocol::{Check, Task},
-    state::{ClusterStatus, Entry, Nodes, Progress, recorded_progress},
-    world::{Action, Event, Failure, World},
-};
-use tokio::runtime::Runtime;
-
-use super::{
-    RunArgs,
-    canary::Canary,
-    cluster::Cluster,
-    commands::{self, Commands, Words},
-    failed, hosts,
-    screen::Screen,
+    protocol::{BUNDLE_FILE, Check, KRAFT_FILE, MIGRATION_FILE, Task},
 };
 
-pub(super) struct RealWorld<'a> {
-    args: &'a RunArgs,
+/// What the operator has asked for.
+pub struct Settings {
+    /// The directory that `kedge migrate plan` has written.
+    pub plan_dir: PathBuf,
+    pub options: Options,
+    pub accepts_downtime: bool,
+    pub has_canary: bool,
+    /// The SSH key for the reports.
+    pub signing_key: Option<PathBuf>,
+    pub logins: LoginArgs,
+}
+
+/// Who watches a run, and approves its steps.
+pub trait Operator {
+    fn show_steps(&mut self, observed: &Observation<'_>);
+    fn show_event(&mut self, procedure: &Procedure, event: &Event);
+    fn approves(&mut self, step: StepName, approval: Approval) -> bool;
+}
+
+/// One run of a plan. It blocks, so it must not be used inside an async runtime.
+pub struct Driver<'a> {
+    settings: &'a Settings,
     procedure: &'a Procedure,
-    pub screen: &'a mut Screen,
-    pub hosts: Box<dyn Hosts>,
-    commands: Commands<'a>,
+    operator: &'a mut dyn Operator,
+    hosts: Box<dyn Hosts>,
     cluster: Cluster<'a>,
     runtime: Runtime,
     canary: Option<Canary>,
@@ -52,6 +76,10 @@ pub(super) struct RealWorld<'a> {
     /// The results of tasks that several operations need.
     bundle: Option<String>,
     feature_levels: Option<String>,
+}
+
+fn failed(error: impl ToString) -> Failure {
+    Failure::Failed(error.to_string())
 }
 
 /// Whether the operator has to see a problem, because no step solves it.
@@ -73,27 +101,25 @@ fn open_problems(json: &str) -> Option<String> {
     Some(view::problems(&problems))
 }
 
-impl<'a> RealWorld<'a> {
-    pub(super) fn open(
-        args: &'a RunArgs,
+impl<'a> Driver<'a> {
+    pub fn open(
+        settings: &'a Settings,
         procedure: &'a Procedure,
-        screen: &'a mut Screen,
-    ) -> Result<RealWorld<'a>, Failure> {
+        operator: &'a mut dyn Operator,
+    ) -> Result<Driver<'a>, Failure> {
         let options = &procedure.paths.login_options;
-        if !options.is_empty() && crate::migrate::jvm_options().is_empty() {
+        if !options.is_empty() && jvm_options().is_empty() {
             return Err(failed(format!(
                 "Export KAFKA_OPTS as for kedge migrate plan, which had: {}",
                 options.join(" ")
             )));
         }
-        let commands = Commands::new(args, procedure);
-        Ok(RealWorld {
-            args,
+        Ok(Driver {
+            settings,
             procedure,
-            screen,
-            cluster: Cluster::new(procedure, &commands).map_err(failed)?,
-            commands,
-            hosts: hosts::open(&args.plan, procedure, args.options().timeout)?,
+            operator,
+            cluster: Cluster::new(procedure, &commands::logins(settings, procedure)).map_err(failed)?,
+            hosts: hosts::open(&settings.plan_dir, procedure, settings.options.timeout)?,
             runtime: kedge_net::runtime::build(tokio::runtime::Builder::new_multi_thread().worker_threads(1))
                 .map_err(failed)?,
             canary: None,
@@ -105,18 +131,51 @@ impl<'a> RealWorld<'a> {
         })
     }
 
-    pub(super) fn check_hosts(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
+    fn engine(&mut self) -> Engine<'a, '_, Self> {
+        Engine::new(self.procedure, self.settings.options, self)
+    }
+
+    fn is_going_back(&self) -> bool {
+        self.settings.options.direction == Direction::Back
+    }
+
+    /// Takes the lock, and repairs what keeps nodes down. Returns what it has repaired, which ends the run.
+    pub fn lock(&mut self) -> Result<Option<String>, Failure> {
+        self.engine().lock()?;
+        self.hosts.repair()
+    }
+
+    /// Shows the steps, and checks that they can be run. Changes nothing. Returns the journal.
+    pub fn check(&mut self) -> Result<Vec<Entry>, Failure> {
+        let observed = self.engine().observe()?;
+        self.operator.show_steps(&observed);
+        self.check_hosts(&observed)?;
+        if self.procedure.has_downtime && !self.settings.accepts_downtime && !self.is_going_back() {
+            return Err(failed(
+                "Some partitions have no spare replica, or the quorum has only one voter, so the restarts cause downtime. Pass \
+                 --accept-downtime, or add replicas or voters and write the plan again.",
+            ));
+        }
+        Ok(observed.journal)
+    }
+
+    /// Runs the steps.
+    pub fn run(&mut self) -> Result<Outcome, Failure> {
+        self.engine().run()
+    }
+
+    fn check_hosts(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
         self.announce("checking every host".to_owned());
         let is_prepared = recorded_progress(&observed.journal, StepName::Prepare) > Progress::NotBegun;
-        let check = Check { is_prepared, is_going_back: self.args.back };
+        let check = Check { is_prepared, is_going_back: self.is_going_back() };
         let mut ids = self.procedure.node_ids();
         // An untouched broker that is down must not keep another node from returning.
         if observed.interrupted_step().is_some() {
             let down = observed.down_nodes();
             ids.retain(|id| observed.nodes[id].intent.is_some() || !down.contains(id));
         }
-        if self.args.back {
-            ids.retain(|id| observed.returns_to_original(*id, self.args.until));
+        if self.is_going_back() {
+            ids.retain(|id| observed.returns_to_original(*id, self.settings.options.until));
         }
         for (id, output) in self.hosts.check(&ids, check)? {
             output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
@@ -125,7 +184,7 @@ impl<'a> RealWorld<'a> {
     }
 
     /// Cleans up after the last step, and says what configuration management has to adopt.
-    pub(super) fn finish(&mut self) -> Result<String, Failure> {
+    pub fn finish(&mut self) -> Result<String, Failure> {
         let ids = self.procedure.node_ids();
         if self.procedure.route == Route::Offline {
             ids.iter().try_for_each(|id| self.task(*id, Task::DeleteBundle).map(drop))?;
@@ -150,7 +209,7 @@ impl<'a> RealWorld<'a> {
     }
 
     /// Cleans up after the first step has been taken back.
-    pub(super) fn finish_way_back(&mut self) -> Result<String, Failure> {
+    pub fn finish_way_back(&mut self) -> Result<String, Failure> {
         let left_to_do = self.hosts.restore()?.map(|advice| format!("\n{advice}")).unwrap_or_default();
         Ok(format!("Every broker runs its original program and file.{left_to_do}"))
     }
@@ -173,15 +232,17 @@ impl<'a> RealWorld<'a> {
     fn kedge(&mut self, words: &[String]) -> Result<child::Output, Failure> {
         // This fails if the run has lost its lock, for example while its machine was suspended.
         self.inspect(&[self.hosts.first_broker()])?;
-        self.announce(commands::name(words));
+        self.announce(kedge_plan::commands::name(words));
         child::run(Command::new(std::env::current_exe().map_err(failed)?).args(words), Vec::new(), Duration::MAX)
             .map_err(failed)
     }
 
     fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
         use ClusterOperation as C;
-        let words = self.commands.of_cluster(operation);
-        let name = commands::name(&words);
+        let line = commands::current(self.settings, self.procedure).of_cluster(operation);
+        let is_check = matches!(operation, C::Preflight | C::CheckApache4);
+        let words = if is_check { line.words("--json") } else { line }.arguments();
+        let name = kedge_plan::commands::name(&words);
         let output = self.kedge(&words)?;
         let text = open_problems(&output.stdout).unwrap_or_else(|| output.text());
         let failure = format!("{name} has failed:\n{text}");
@@ -219,13 +280,16 @@ impl<'a> RealWorld<'a> {
         Ok(output.text)
     }
 
-    fn kedge_on(&mut self, id: BrokerId, words: Words) -> Result<(), Failure> {
-        self.announce(format!("{}, on {}", commands::name(&words), self.procedure.node_name(id)));
+    fn kedge_on(&mut self, id: BrokerId, line: CommandLine) -> Result<(), Failure> {
+        let words = line.arguments();
+        self.announce(format!("{}, on {}", kedge_plan::commands::name(&words), self.procedure.node_name(id)));
         self.task(id, Task::Kedge(words)).map(drop)
     }
 
     fn execute_on_host(&mut self, id: BrokerId, operation: HostOperation) -> Result<(), Failure> {
         let node = &self.hosts.assignments()[&id].clone();
+        let (commands, offline) = (commands::current(self.settings, self.procedure), commands::offline_node(node));
+        let file = |name| Value::Text(node.file(name));
         match operation {
             HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
             HostOperation::WriteKraftFile => {
@@ -233,18 +297,20 @@ impl<'a> RealWorld<'a> {
                 facts.problems.retain(is_open);
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
             }
-            HostOperation::Format => self.kedge_on(id, self.commands.format(node)),
-            HostOperation::CheckOffline => self.kedge_on(id, self.commands.check_offline(node)),
-            HostOperation::Export => self.kedge_on(id, self.commands.export(node)),
+            HostOperation::Format => {
+                self.kedge_on(id, commands.format(&file(MIGRATION_FILE)).words("--ignore-formatted"))
+            }
+            HostOperation::CheckOffline => self.kedge_on(id, commands.check_offline(&offline)),
+            HostOperation::Export => self.kedge_on(id, commands.export(&offline, &file(BUNDLE_FILE))),
             HostOperation::Adopt => {
                 let bundle =
                     self.bundle.take().map_or_else(|| self.task(self.hosts.first_broker(), Task::ReadBundle), Ok)?;
                 self.bundle = Some(bundle.clone());
                 self.task(id, Task::WriteBundle(bundle))?;
-                self.kedge_on(id, self.commands.adopt(node))
+                self.kedge_on(id, commands.adopt(&offline, &file(BUNDLE_FILE), &file(KRAFT_FILE)))
             }
             HostOperation::CancelAdoption | HostOperation::CancelExport => {
-                match self.kedge_on(id, self.commands.cancel(node)) {
+                match self.kedge_on(id, commands.cancel(&offline)) {
                     // Only other nodes are still adopted. Cancelling the export fails if one is left.
                     Err(Failure::Failed(text))
                         if operation == HostOperation::CancelAdoption
@@ -253,12 +319,14 @@ impl<'a> RealWorld<'a> {
                 }
                 self.task(id, Task::DeleteConversion).map(drop)
             }
-            HostOperation::BackUp => self.kedge_on(id, Commands::back_up_voter(node)),
+            HostOperation::BackUp => {
+                self.kedge_on(id, commands.back_up_voter(&file(KRAFT_FILE), &Value::path(node.files_dir())))
+            }
             HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
                 let levels = self.feature_levels.take().map_or_else(|| self.task(id, Task::ListFeatures), Ok)?;
                 self.feature_levels = Some(levels.clone());
                 let is_preview = operation == HostOperation::PreviewFeatures;
-                let output = self.kedge(&self.commands.upgrade_features(&levels, is_preview))?;
+                let output = self.kedge(&commands.upgrade_features(&levels, is_preview).arguments())?;
                 match output.code {
                     Some(0) => Ok(()),
                     // The last voter may not have registered its new version yet.
@@ -270,7 +338,7 @@ impl<'a> RealWorld<'a> {
     }
 }
 
-impl World for RealWorld<'_> {
+impl World for Driver<'_> {
     fn elapsed(&self) -> Duration {
         self.began.elapsed()
     }
@@ -287,11 +355,11 @@ impl World for RealWorld<'_> {
         if !matches!(event, Event::Running { .. } | Event::Waiting { .. }) {
             self.last_command.clear();
         }
-        self.screen.event(self.procedure, &event);
+        self.operator.show_event(self.procedure, &event);
     }
 
     fn approves(&mut self, step: StepName, approval: Approval) -> bool {
-        self.args.approve.contains(&step) || self.screen.ask(step, approval)
+        self.operator.approves(step, approval)
     }
 
     fn try_lock(&mut self) -> Result<bool, Failure> {
@@ -319,7 +387,7 @@ impl World for RealWorld<'_> {
     }
 
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {
-        match self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.args.accept_downtime))? {
+        match self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.settings.accepts_downtime))? {
             Some(peers) => Ok(peers),
             // A broker without replicas that has failed to register must be able to go back.
             None if self.inspect(&[id])?[&id].is_restarting => Ok(BTreeSet::new()),
@@ -348,7 +416,7 @@ impl World for RealWorld<'_> {
     }
 
     fn canary(&mut self) -> CanaryTotals {
-        if self.canary.is_none() && !self.args.no_canary {
+        if self.canary.is_none() && self.settings.has_canary {
             let canary =
                 Canary::start(&self.runtime, self.cluster.brokers.clone(), self.cluster.places.logins.brokers.clone());
             if let Some(problem) = canary.problem_at_start() {

@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use parking_lot::Mutex;
-
-use crate::{
-    protocol::{Assignment, Check, Task, TaskOutput},
+use kedge_plan::{
     state::{Entry, Nodes},
     world::{Action, Failure},
 };
+use parking_lot::Mutex;
+
+use crate::protocol::{Assignment, Check, Task, TaskOutput};
 
 /// By default, sshd begins to drop connections at ten unauthenticated ones, and all may pass one jump host.
 const PARALLEL_HOSTS: usize = 8;

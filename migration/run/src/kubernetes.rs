@@ -26,7 +26,12 @@ use std::{
 
 use kedge_config::host_and_port;
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{procedure::Procedure, steps::Setup};
+use kedge_plan::{
+    procedure::Procedure,
+    state::{Entry, NodeStatus, Nodes},
+    steps::Setup,
+    world::{Action, Failure},
+};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -42,8 +47,6 @@ use crate::{
     hosts::{Assignments, Hosts},
     inventory::{Host, Service},
     protocol::{Check, PodTask, Request, Task, TaskOutput, parse_response},
-    state::{Entry, NodeStatus, Nodes},
-    world::{Action, Failure},
 };
 
 pub struct StatefulSet {

@@ -3,15 +3,17 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::procedure::Procedure;
+use kedge_plan::{
+    procedure::Procedure,
+    state::{Entry, Nodes},
+    world::{Action, Failure},
+};
 use serde::de::DeserializeOwned;
 
 use crate::{
     connection::Connection,
     hosts::{Assignments, Hosts, in_parallel},
     protocol::{Check, Request, Task, TaskOutput},
-    state::{Entry, Nodes},
-    world::{Action, Failure},
 };
 
 pub struct Machines {

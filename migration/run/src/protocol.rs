@@ -10,14 +10,10 @@ use std::{
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
-use kedge_plan::{procedure::Node, routes::Route, steps::Setup};
+use kedge_plan::{procedure::Node, routes::Route, state::Entry, steps::Setup, world::Action};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    inventory::{Host, Service},
-    state::Entry,
-    world::Action,
-};
+use crate::inventory::{Host, Service};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Begins each response, because a login script may write to standard output too.

@@ -11,24 +11,24 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kedge_admin::kraft_properties;
+use kedge_client::tool::{ToolError, in_file};
 use kedge_config::kraft::property_line;
 use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
 use kedge_plan::{
+    commands,
     files::{BROKER_PROVIDER, SECRET_FILE_NAME},
     steps::Setup,
 };
 use kedge_report::view;
-use kedge_run::{
+
+use crate::{
     child,
     host::files::{self, Access},
     protocol::{BUNDLE_FILE, Job, KRAFT_FILE, MIGRATION_FILE, Response, Task, TaskOutput},
 };
-use kedge_tools::{ToolError, in_file};
 
-use super::commands;
-use crate::migrate::kraft_properties;
-
-pub(crate) fn perform(job: &Job) -> Response<TaskOutput> {
+pub fn perform(job: &Job) -> Response<TaskOutput> {
     let mut output = TaskOutput::default();
     perform_task(job, &mut output).map(|()| output).map_err(|error| error.0)
 }

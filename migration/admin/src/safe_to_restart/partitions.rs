@@ -10,6 +10,7 @@ use kedge_client::{
     admin::ANY_VERSION,
     peer::{Peer, PeerError},
     servers,
+    tool::ToolError,
 };
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::SharedConnector;
@@ -17,7 +18,6 @@ use kedge_protocol::{
     ErrorCode,
     messages::{DescribeLogDirsRequest, MetadataResponse},
 };
-use kedge_tools::ToolError;
 
 use super::{
     CLIENT_ID, REQUEST_TIMEOUT,

@@ -15,7 +15,7 @@ use crate::voter::{Answer, identify};
 
 /// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program. None if it
 /// does not answer, or does not know them yet.
-pub(crate) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
+pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
     let ask = async {
         let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
         node.call(3, &node_api::own_identity(), REQUEST_TIMEOUT).await

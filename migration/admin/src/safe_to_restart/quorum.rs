@@ -5,7 +5,12 @@ use std::{
     time::Duration,
 };
 
-use kedge_client::{admin::ANY_VERSION, peer::Peer, servers};
+use kedge_client::{
+    admin::ANY_VERSION,
+    peer::Peer,
+    servers,
+    tool::{ToolError, refusal},
+};
 use kedge_inspect::apache;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
@@ -20,7 +25,6 @@ use kedge_protocol::{
     ErrorCode,
     messages::{DescribeQuorumRequest, describe_quorum_response::PartitionData},
 };
-use kedge_tools::{ToolError, refusal};
 use tokio::time::sleep;
 
 use super::{
@@ -29,7 +33,7 @@ use super::{
     programs,
     verdict::{Programs, Quorum},
 };
-use crate::{logins::Logins, migrate::controllers::unexpected};
+use crate::{controllers::unexpected, logins::Logins};
 
 /// A voter that is alive fetches from the leader at least twice in this time.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(1200);

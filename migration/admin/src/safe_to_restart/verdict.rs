@@ -8,7 +8,7 @@ use serde::Serialize;
 
 /// What the cluster reported about the node.
 #[derive(Clone, Debug)]
-pub(crate) struct Facts {
+pub struct Facts {
     pub node_id: BrokerId,
     /// None if the node is not a broker.
     pub broker: Option<Broker>,
@@ -16,7 +16,7 @@ pub(crate) struct Facts {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Broker {
+pub struct Broker {
     /// At least one broker lists it as alive.
     pub is_alive: bool,
     /// The partitions of which it has a replica.
@@ -26,7 +26,7 @@ pub(crate) struct Broker {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Partition {
+pub struct Partition {
     pub topic: String,
     pub partition: i32,
     pub replicas: Vec<BrokerId>,
@@ -37,7 +37,7 @@ pub(crate) struct Partition {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Quorum {
+pub enum Quorum {
     /// The brokers are in ZooKeeper mode, and know of no quorum.
     None,
     /// No leader answers, for this reason.
@@ -50,7 +50,7 @@ pub(crate) enum Quorum {
 
 /// What a voter runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Program {
+pub enum Program {
     /// Kedge, with its own Raft protocol.
     Kedge,
     /// Kedge, released or passive. It votes in Apache Kafka's protocol, and never becomes the active controller.
@@ -60,7 +60,7 @@ pub(crate) enum Program {
 
 /// What the voters that are in sync run.
 #[derive(Clone, Debug)]
-pub(crate) struct Programs {
+pub struct Programs {
     pub leader: Program,
     /// An error says why the voter could not be asked.
     pub voters: BTreeMap<BrokerId, Result<Program, String>>,
@@ -86,7 +86,7 @@ impl Programs {
 
 /// The result, as `--json` prints it.
 #[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct Verdict {
+pub struct Verdict {
     schema_version: u32,
     pub node_id: BrokerId,
     pub is_safe: bool,
@@ -118,7 +118,7 @@ impl Group {
 
 impl Facts {
     /// None if the cluster does not know the node.
-    pub(crate) fn verdict(&self, accept_downtime: bool) -> Option<Verdict> {
+    pub fn verdict(&self, accept_downtime: bool) -> Option<Verdict> {
         if self.broker.is_none() && matches!(self.quorum, Quorum::None | Quorum::OfOtherNodes) {
             return None;
         }
@@ -131,7 +131,7 @@ impl Facts {
     }
 
     /// What a node that has restarted still lacks.
-    pub(crate) fn reason_not_in_sync(&self, is_broker: bool) -> Option<String> {
+    pub fn reason_not_in_sync(&self, is_broker: bool) -> Option<String> {
         let partitions = match &self.broker {
             Some(broker) if broker.is_alive => broker.partitions.as_slice(),
             _ if is_broker => return Some("it has not registered yet".to_owned()),
@@ -216,10 +216,10 @@ impl Facts {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
 
-    pub(crate) fn broker_1(replicas: &[BrokerId], in_sync: &[BrokerId], minimum: usize) -> Facts {
+    fn broker_1(replicas: &[BrokerId], in_sync: &[BrokerId], minimum: usize) -> Facts {
         let partition = Partition {
             topic: "t".to_owned(),
             partition: 0,

@@ -4,6 +4,11 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
+use kedge_admin::{
+    kraft_properties::{self, WrittenFile},
+    quorum,
+};
+use kedge_client::tool::ToolError;
 use kedge_inspect::brokers::Connectors;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
@@ -15,14 +20,9 @@ use kedge_report::{
     exit_code::{CheckReport, Exit},
     view,
 };
-use kedge_tools::ToolError;
 use serde::Serialize;
 
-use crate::migrate::{
-    ConnectionArgs,
-    kraft_properties::{self, WrittenFile},
-    quorum,
-};
+use crate::migrate::ConnectionArgs;
 
 /// How long a node may take to answer.
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);

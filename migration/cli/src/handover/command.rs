@@ -4,6 +4,11 @@ use std::{io::Write as _, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
+use kedge_admin::{
+    controllers,
+    quorum::{Quorum, Survey},
+};
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::voters::{Leader, Plan, VoterCommand, Voters},
@@ -12,16 +17,12 @@ use kedge_migration::{
 };
 use kedge_net::node_api;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use tokio::time::Instant;
 
 use super::status;
 use crate::{
     execute::ExecuteArgs,
-    migrate::{
-        ConnectionArgs, controllers,
-        quorum::{Quorum, Survey},
-    },
+    migrate::ConnectionArgs,
     output::{Output, OutputArgs},
 };
 

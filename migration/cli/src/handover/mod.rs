@@ -12,9 +12,9 @@ mod status;
 use std::{process::ExitCode, time::Duration};
 
 use clap::Subcommand;
+use kedge_client::tool::ToolError;
 use kedge_migration::handover::voters::Voters;
 use kedge_report::exit_code::Exit;
-use kedge_tools::ToolError;
 
 use crate::output::Output;
 
@@ -82,7 +82,7 @@ pub fn main(command: &HandoverCommand) -> ExitCode {
     }
     let output = change.map(|change| change.output).unwrap_or_default();
     let stdout = &mut std::io::stdout().lock();
-    match kedge_tools::block_on(output.run(!executes, stdout, async |out| dispatch(command, out).await)) {
+    match kedge_client::tool::block_on(output.run(!executes, stdout, async |out| dispatch(command, out).await)) {
         Ok(code) => ExitCode::from(code.code()),
         Err(error) => {
             eprintln!("{error}");

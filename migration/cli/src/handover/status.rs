@@ -3,20 +3,15 @@
 use std::io::Write;
 
 use clap::Args;
+use kedge_admin::quorum::{Quorum, Survey};
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::handover::voters::{Leader, Voter};
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use serde::Serialize;
 
-use crate::{
-    migrate::{
-        ConnectionArgs,
-        quorum::{Quorum, Survey},
-    },
-    output::print_json,
-};
+use crate::{migrate::ConnectionArgs, output::print_json};
 
 /// Arguments of `kedge handover status`.
 #[derive(Clone, Debug, Args)]

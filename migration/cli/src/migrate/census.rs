@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
-use kedge_client::servers;
+use kedge_admin::{
+    logins::{LoginArgs, Logins},
+    places::{Places, TREE_TIMEOUT},
+};
+use kedge_client::{servers, tool::ToolError};
 use kedge_inspect::{sessions, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest, OldClient};
@@ -15,14 +19,9 @@ use kedge_net::{
 };
 use kedge_protocol::messages::MetadataRequest;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::{Places, TREE_TIMEOUT};
-use crate::{
-    logins::{LoginArgs, Logins},
-    output::print_json,
-};
+use crate::output::print_json;
 
 /// How long a broker may take to answer.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,6 +3,11 @@
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
 use clap::Args;
+use kedge_admin::{
+    controllers::{self, Active, Controllers, unexpected},
+    places::TREE_TIMEOUT,
+};
+use kedge_client::tool::ToolError;
 use kedge_config::zookeeper_connect;
 use kedge_inspect::{
     brokers::{self, AskedBroker},
@@ -18,12 +23,9 @@ use kedge_migration::{
 };
 use kedge_net::node_api::KEDGE_VERSION;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 
 use super::{
-    ConnectionArgs, TREE_TIMEOUT,
-    controllers::{self, Active, Controllers, unexpected},
-    preflight,
+    ConnectionArgs, preflight,
     wait::{Target, follow},
 };
 use crate::{

@@ -6,6 +6,8 @@
 use std::{io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_admin::kraft_properties::{self, ConvertedNode};
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
 use kedge_migration::{
     codes,
@@ -14,12 +16,8 @@ use kedge_migration::{
     state::MigrationState,
 };
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 
-use super::{
-    ConnectionArgs,
-    kraft_properties::{self, ConvertedNode},
-};
+use super::ConnectionArgs;
 
 /// Arguments of `kedge migrate config`.
 #[derive(Clone, Debug, Args)]
@@ -112,13 +110,21 @@ mod tests {
     use kedge_migration::handover::RegisteredBroker;
 
     use super::*;
-    use crate::migrate::{kraft_properties::tests::cluster_with, tests::status};
+    use crate::migrate::tests::status;
 
     #[test]
     fn the_next_step_depends_on_the_state_and_the_node() {
         use MigrationPhase::{Dual, Final, Joining, Prepared};
         let apache = RegisteredBroker { is_apache_kafka: true, is_fenced: false, listeners: Vec::new() };
-        let mixed = ClusterFacts { brokers: [(1, apache)].into(), ..cluster_with(&[3001]) };
+        let mixed = ClusterFacts {
+            startup_configs: Default::default(),
+            cluster_id: "ours".to_owned(),
+            problems: Vec::new(),
+            brokers: [(1, apache)].into(),
+            unregistered_brokers: Default::default(),
+            controller_listener_name: "CONTROLLER".to_owned(),
+            voters: [(3001, "ctl3001:9093".to_owned())].into(),
+        };
         let problems = vec![ProblemView::new(codes::HANDOVER_NOT_FINALIZED, [])];
         let restarted = ClusterFacts { problems, ..mixed.clone() };
         for (state, phase, cluster, node_id, expected) in [

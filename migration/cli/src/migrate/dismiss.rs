@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, io::Write as _};
 
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     controller_role::{self, RoleChange},
     node_api::NodeDescription,
 };
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 
 use super::role_commands::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};
 use crate::output::Output;

@@ -3,13 +3,13 @@
 use std::{io::Write as _, time::Duration};
 
 use clap::{Args, ValueEnum};
+use kedge_client::tool::ToolError;
 use kedge_migration::{
     canary::{CanaryView, TOPIC},
     decide::{Command, MonitoringChange},
     state::MigrationState,
 };
 use kedge_report::exit_code::Exit;
-use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use super::{

@@ -5,6 +5,7 @@ mod screen;
 use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Instant};
 
 use clap::{Args, Subcommand, ValueEnum};
+use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::quorum_voters;
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
@@ -18,9 +19,7 @@ use kedge_report::{
     exit_code::{CheckReport, Exit},
     view,
 };
-use kedge_tools::{ToolError, in_file, read_properties};
 
-use super::jvm_options;
 use crate::execute::ExecuteArgs;
 
 pub(super) const HELP: &str = r"Examples:

@@ -11,16 +11,16 @@ use std::{
 };
 
 use clap::Args;
+use kedge_admin::kraft_properties::own_jaas_sections;
+use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::{Properties, create_private_file, jvm_monitoring, kraft::NodeFile, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::{random_bytes, random_uuid};
 use kedge_plan::{
     cluster::Cluster,
-    files,
-    files::{Inputs, Login},
-    layout,
-    layout::{Layout, Paths},
+    files::{self, Inputs, Login},
+    layout::{self, Layout, Paths},
     procedure::{self, Procedure},
     refusals,
     routes::{Plan, Route},
@@ -30,9 +30,8 @@ use kedge_plan::{
 use kedge_report::exit_code::{CheckReport, Exit};
 use kedge_run::{inventory, kubernetes};
 use kedge_security::{Secret, sasl::jaas::jvm_property};
-use kedge_tools::{ToolError, in_file, read_properties};
 
-use super::{ZooKeeperArgs, jvm_options, kraft_properties::own_jaas_sections};
+use super::ZooKeeperArgs;
 
 const DEFAULT_BROKER_FILE: &str = "/etc/kafka/server.properties";
 /// The system properties that the runbook exports. None of them is a secret, whereas other options may be.

@@ -7,6 +7,11 @@ use std::{
 };
 
 use clap::Args;
+use kedge_admin::{
+    controllers::{self, Active, Controllers},
+    places::{Places, TREE_TIMEOUT},
+};
+use kedge_client::tool::{ToolError, jvm_options};
 use kedge_inspect::{
     brokers::{self, AskedBroker},
     tree::{self, Place},
@@ -24,16 +29,11 @@ use kedge_report::{
     exit_code::{CheckReport, Exit},
     view,
 };
-use kedge_tools::ToolError;
 use kedge_tree_reader::Summary;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::{
-    ConnectionArgs, Places, TREE_TIMEOUT, command,
-    controllers::{self, Active, Controllers},
-    jvm_options,
-};
+use super::{ConnectionArgs, command};
 
 /// How long a controller may take to report the security settings in its files.
 const FILES_TIMEOUT: Duration = Duration::from_secs(5);

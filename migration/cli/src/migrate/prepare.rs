@@ -3,6 +3,8 @@
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
 use clap::Args;
+use kedge_admin::{controllers::Controllers, places::Places};
+use kedge_client::tool::ToolError;
 use kedge_inspect::brokers;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
@@ -12,13 +14,10 @@ use kedge_migration::{
 };
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use tokio::time::Instant;
 
 use super::{
-    Places,
     command::broker_list,
-    controllers::Controllers,
     role_commands::{COMMAND_TIMEOUT, Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed},
 };
 use crate::output::Output;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_admin::safe_to_restart::verdict;
 use kedge_metadata_state::{
     history::{HistoryEntry, Issuer, Verification},
     sidecar::{ForeignWrite, MigrationPhase, TreeChange},
@@ -59,6 +60,18 @@ fn exit_codes(found: &mut BTreeSet<String>) {
     for verdict in [Verdict::Equal, Verdict::Different, Verdict::NotComparable] {
         found.insert(format!("exit migrate verify {verdict} {}", verdict.exit_code()));
     }
+}
+
+fn verdict_on_only_replica() -> Option<verdict::Verdict> {
+    let partition = verdict::Partition {
+        topic: "t".to_owned(),
+        partition: 0,
+        replicas: vec![1],
+        in_sync: vec![1],
+        min_insync_replicas: 1,
+    };
+    let broker = verdict::Broker { is_alive: true, partitions: vec![partition], silent: Vec::new() };
+    verdict::Facts { node_id: 1, broker: Some(broker), quorum: verdict::Quorum::None }.verdict(false)
 }
 
 /// An example of each document that tools print or nodes send each other, with every field present.
@@ -140,7 +153,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         ("census", document(&census::tests::report())),
         ("plan", plan_document()),
         ("rehearse", document(&rehearse::report(&rehearse::tests::outcome()))),
-        ("safe-to-restart", document(&safe_to_restart::verdict::tests::broker_1(&[1], &[1], 1).verdict(false))),
+        ("safe-to-restart", document(&verdict_on_only_replica())),
         ("report", document(&Report::new(&status, "", 0))),
     ];
     documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));

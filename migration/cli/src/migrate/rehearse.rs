@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::tool::{ToolError, jvm_options};
 use kedge_inspect::tree::{self, Place};
 use kedge_metadata_state::BrokerId;
 use kedge_rehearsal::{
@@ -19,7 +20,6 @@ use kedge_report::{
     view,
 };
 use kedge_security::password_encoder::{PasswordEncoder, PasswordEncoderConfig};
-use kedge_tools::ToolError;
 use kedge_zookeeper::follow::Follow as _;
 use serde::Serialize;
 use tokio::{
@@ -27,7 +27,7 @@ use tokio::{
     time::sleep,
 };
 
-use super::{ZooKeeperArgs, jvm_options};
+use super::ZooKeeperArgs;
 
 /// A step that takes longer than this is announced again.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);

@@ -9,16 +9,17 @@ use std::{
 };
 
 use clap::Args;
+use kedge_admin::controllers::Controllers;
+use kedge_client::tool::{ToolError, in_file};
 use kedge_migration::node_api::MigrationStatus;
 use kedge_net::{
     clock::{Clock as _, SystemClock},
     node_api::KEDGE_VERSION,
 };
 use kedge_report::{document::Report, exit_code::Exit, view};
-use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
 
-use super::{ConnectionArgs, command, controllers::Controllers};
+use super::{ConnectionArgs, command};
 use crate::output::Output;
 
 /// The signature's namespace, which limits it to this purpose. `ssh-keygen -Y verify` needs it with `-n`.

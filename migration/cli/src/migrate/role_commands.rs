@@ -3,6 +3,12 @@
 use std::{collections::BTreeMap, io::Write as _, path::PathBuf, time::Duration};
 
 use clap::Args;
+use kedge_admin::{
+    logins::LoginArgs,
+    places::{Places, TREE_TIMEOUT},
+    variables,
+};
+use kedge_client::tool::ToolError;
 use kedge_inspect::{brokers::AskedBroker, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
@@ -11,14 +17,10 @@ use kedge_migration::{
 };
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 
-use super::{Places, TREE_TIMEOUT};
 use crate::{
     execute::ExecuteArgs,
-    logins::LoginArgs,
     output::{Output, OutputArgs},
-    variables,
 };
 
 /// How long a broker may take to start or stop its controller.

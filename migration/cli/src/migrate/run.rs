@@ -1,35 +1,28 @@
-//! `kedge migrate run`: executes a plan on the hosts of the cluster. `kedge_run` has the engine.
+//! `kedge migrate run`: the arguments and the output of a run, which `kedge_run` executes.
 //!
-//! `world` connects the engine to the `hosts`, the `cluster`, the `commands` and the `canary`. `screen` prints the progress, and
-//! `report` writes the record. On each host, [`tasks`] runs with the rights of the node's service.
+//! `screen` prints the progress, and `report` writes the record.
 
-mod canary;
-mod cluster;
-mod commands;
-mod hosts;
 mod report;
 mod screen;
-pub(super) mod tasks;
-mod world;
 
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+use kedge_admin::logins::LoginArgs;
+use kedge_client::tool::{ToolError, in_file};
 use kedge_config::read_text;
 use kedge_plan::{
+    engine::{Options, Outcome},
     procedure::{self, Procedure},
-    steps::StepName,
-};
-use kedge_report::exit_code::Exit;
-use kedge_run::{
-    engine::{Engine, Options, Outcome},
     state::Direction,
+    steps::StepName,
     world::{Failure, World as _},
 };
-use kedge_tools::{ToolError, in_file};
+use kedge_report::exit_code::Exit;
+use kedge_run::driver::{Driver, Settings};
 
-use self::{screen::Screen, world::RealWorld};
-use crate::{execute::ExecuteArgs, logins::LoginArgs};
+use self::screen::Screen;
+use crate::execute::ExecuteArgs;
 
 const NEEDS_APPROVAL: Exit = Exit::Answer(5);
 
@@ -76,13 +69,20 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    fn options(&self) -> Options {
-        Options {
-            direction: if self.back { Direction::Back } else { Direction::Forward },
-            until: self.until,
-            restarts_racks: self.by_rack,
-            timeout: Duration::from_secs(self.wait_timeout.into()),
-            quiet_period: Duration::from_secs(self.quiet_period.into()),
+    fn settings(&self) -> Settings {
+        Settings {
+            plan_dir: self.plan.clone(),
+            options: Options {
+                direction: if self.back { Direction::Back } else { Direction::Forward },
+                until: self.until,
+                restarts_racks: self.by_rack,
+                timeout: Duration::from_secs(self.wait_timeout.into()),
+                quiet_period: Duration::from_secs(self.quiet_period.into()),
+            },
+            accepts_downtime: self.accept_downtime,
+            has_canary: !self.no_canary,
+            signing_key: self.sign.clone(),
+            logins: self.logins.clone(),
         }
     }
 
@@ -110,7 +110,7 @@ fn failed(error: impl ToString) -> Failure {
 
 /// It blocks, so it must not be called inside an async runtime.
 pub(super) fn main(args: &RunArgs) -> Exit {
-    let mut screen = Screen::new(args.json);
+    let mut screen = Screen::new(args.json, args.approve.clone());
     let mut has_begun = false;
     let (exit, message) = run(args, &mut screen, &mut has_begun).unwrap_or_else(|failure| {
         let advice = match (has_begun, args.back) {
@@ -127,36 +127,27 @@ pub(super) fn main(args: &RunArgs) -> Exit {
 
 fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exit, String), Failure> {
     let procedure = args.procedure().map_err(failed)?;
-    let options = args.options();
-    let mut world = RealWorld::open(args, &procedure, screen)?;
-    if args.confirmation.execute {
-        Engine::new(&procedure, options, &mut world).lock()?;
-        if let Some(repair) = world.hosts.repair()? {
-            return Ok((Exit::Blocked, repair));
-        }
+    let settings = args.settings();
+    let mut driver = Driver::open(&settings, &procedure, screen)?;
+    if args.confirmation.execute
+        && let Some(repair) = driver.lock()?
+    {
+        return Ok((Exit::Blocked, repair));
     }
-    let observed = Engine::new(&procedure, options, &mut world).observe()?;
-    world.screen.steps(&observed);
-    world.check_hosts(&observed)?;
-    if procedure.has_downtime && !args.accept_downtime && !args.back {
-        return Err(failed(
-            "Some partitions have no spare replica, or the quorum has only one voter, so the restarts cause downtime. Pass \
-             --accept-downtime, or add replicas or voters and write the plan again.",
-        ));
-    }
+    let journal = driver.check()?;
     if !args.confirmation.execute {
         let proceed = format!("Nothing was changed. To proceed, add: --execute --cluster {}", procedure.cluster_id);
         return Ok((Exit::Success, format!("All hosts have passed their checks. {proceed}")));
     }
     // A wrong key or a read-only directory must not fail the run at its end.
-    report::write(args, &procedure, &observed.journal).map_err(failed)?;
+    report::write(args, &procedure, &journal).map_err(failed)?;
     *has_begun = true;
     crate::interrupt::explain_on_interrupt("the preview, without --execute");
-    let outcome = Engine::new(&procedure, options, &mut world).run();
-    let summary = world.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
+    let outcome = driver.run();
+    let summary = driver.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
-        Outcome::Complete if args.back => (Exit::Success, world.finish_way_back()?),
-        Outcome::Complete => (Exit::Success, world.finish()?),
+        Outcome::Complete if args.back => (Exit::Success, driver.finish_way_back()?),
+        Outcome::Complete => (Exit::Success, driver.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
         Outcome::NeedsApproval(step) => {
             let reason = step.approval().map_or("", |approval| approval.reason);

@@ -1,34 +1,20 @@
 //! `kedge migrate safe-to-restart`: whether one node can be restarted now. It works for Apache Kafka too.
-//!
-//! `partitions`, `broker_view`, `quorum` and `programs` ask the cluster, and `verdict` decides.
-
-mod broker_view;
-mod partitions;
-pub(super) mod programs;
-mod quorum;
-pub(super) mod verdict;
 
 use std::{io::Write, time::Duration};
 
 use clap::Args;
-use kedge_client::servers;
+use kedge_admin::{
+    logins::LoginArgs,
+    safe_to_restart::{read_facts, screen},
+};
+use kedge_client::{servers, tool::ToolError};
 use kedge_metadata_state::BrokerId;
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
-use self::verdict::{Facts, Partition, Quorum, Verdict};
-use crate::{
-    logins::{LoginArgs, Logins},
-    output::print_json,
-};
+use crate::output::print_json;
 
-const CLIENT_ID: &str = "kedge-migrate";
-/// A node that takes longer than this to answer does not count as in sync.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The maximum number of partitions in the text output. The JSON has all of them.
-const PARTITIONS_SHOWN: usize = 10;
 
 /// Arguments of `kedge migrate safe-to-restart`.
 #[derive(Clone, Debug, Args)]
@@ -94,46 +80,6 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
     Ok(if verdict.is_safe { Exit::Success } else { Exit::Blocked })
 }
 
-/// With an empty list of controllers, the brokers are asked for the quorum. With None, the quorum is left out.
-pub(super) async fn read_facts(
-    node_id: BrokerId,
-    logins: &Logins,
-    brokers: &[String],
-    controllers: Option<&[String]>,
-) -> Result<Facts, ToolError> {
-    let cluster = partitions::Cluster::connect(&logins.brokers, brokers, node_id).await?;
-    // The quorum takes a second to measure, so the partitions come last and are the more recent.
-    let quorum = match controllers {
-        Some(controllers) => quorum::read(logins, &cluster, controllers, node_id).await?,
-        None => Quorum::None,
-    };
-    let broker = cluster.read_broker(node_id).await?;
-    Ok(Facts { node_id, broker, quorum })
-}
-
 fn unknown_node(node_id: BrokerId) -> ToolError {
     ToolError(format!("the cluster has no node {node_id}; if it is a controller, pass --bootstrap-controller"))
-}
-
-pub(super) fn screen(verdict: &Verdict) -> String {
-    let node_id = verdict.node_id;
-    let mut text = match verdict.is_safe {
-        true => format!("Node {node_id} is safe to restart.\n"),
-        false => format!("Node {node_id} is NOT safe to restart.\n"),
-    };
-    text.extend(verdict.reasons.iter().map(|reason| view::wrapped("  ", reason)));
-    for it in verdict.unsafe_partitions.iter().take(PARTITIONS_SHOWN) {
-        let Partition { topic, partition, replicas, in_sync, min_insync_replicas: minimum } = it;
-        let line =
-            format!("{topic}-{partition}: replicas {replicas:?} · in sync {in_sync:?} · min.insync.replicas {minimum}");
-        text.push_str(&view::wrapped("    ", &line));
-    }
-    if verdict.unsafe_partitions.len() > PARTITIONS_SHOWN {
-        let more = view::thousands(verdict.unsafe_partitions.len() - PARTITIONS_SHOWN);
-        text.push_str(&format!("    and {more} more (--json lists all)\n"));
-    }
-    if verdict.needs_accept_downtime {
-        text.push_str("Waiting does not help. Add replicas or voters, or pass --accept-downtime.\n");
-    }
-    text
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use kedge_migration::{
     decide::{BrokerKind, BrokerStatus},
@@ -16,7 +17,6 @@ use kedge_migration::{
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{exit_code::Exit, summary, view};
-use kedge_tools::ToolError;
 
 use super::ConnectionArgs;
 use crate::output::print_json;

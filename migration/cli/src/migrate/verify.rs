@@ -3,15 +3,16 @@
 use std::{io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_admin::controllers::unexpected;
+use kedge_client::tool::{ToolError, in_file};
 use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
     verify::{Proof, Verdict, ZooKeeperClient},
 };
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
 
-use super::{ConnectionArgs, command::no_migration, controllers::unexpected};
+use super::{ConnectionArgs, command::no_migration};
 
 /// The maximum number of differences in the text output. The JSON has more.
 const DIFFERENCES_SHOWN: usize = 20;

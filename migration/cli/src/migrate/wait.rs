@@ -2,6 +2,8 @@
 
 use std::{io::Write as _, time::Duration};
 
+use kedge_admin::controllers::Controllers;
+use kedge_client::tool::ToolError;
 use kedge_migration::{
     codes,
     node_api::{MigrationStatus, ProblemView},
@@ -9,10 +11,9 @@ use kedge_migration::{
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{exit_code::Exit, view};
-use kedge_tools::ToolError;
 use tokio::time::Instant;
 
-use super::{controllers::Controllers, status};
+use super::status;
 use crate::output::Output;
 
 /// The pause between two polls.

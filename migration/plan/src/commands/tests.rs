@@ -1,49 +1,51 @@
-//! The runbook explains each step in its own words, but must have the commands that a run executes.
+//! The runbook explains each step in its own words, but must have the commands that a run executes, in the same order.
 
-use clap::{Args as _, FromArgMatches as _};
-use kedge_plan::{
+use super::*;
+use crate::{
     example_clusters,
     files::Files,
     layout::{Layout, Paths},
-    routes::{Plan, Route},
-    runbook::runbook,
-};
-use kedge_run::{
     operations::{self, Operation},
+    procedure::Procedure,
+    routes::{Plan, Route},
+    runbook::{self, runbook},
     state::{ClusterStatus, Direction},
 };
 
-use super::*;
+/// The runbook's `kedge` commands, each on one line.
+fn commands_in(text: &str) -> Vec<String> {
+    text.replace("\\\n    ", "").lines().filter(|line| line.starts_with("kedge ")).map(str::to_owned).collect()
+}
 
-/// Such as `migrate start --execute`.
-fn summary(words: &[&str]) -> String {
-    let subcommands = words.iter().take_while(|word| !word.starts_with('-'));
-    subcommands.chain(words.iter().filter(|word| **word == "--execute")).copied().collect::<Vec<_>>().join(" ")
+#[test]
+fn a_value_is_one_argument_of_a_process_and_one_word_of_a_shell() {
+    let line = CommandLine::new("migrate report")
+        .option("sign", &Value::text("-it's a key"))
+        .option("out", &Value::text("my plan/").join("report"));
+    assert_eq!(line.arguments(), ["migrate", "report", "--sign=-it's a key", "--out=my plan/report"]);
+    assert_eq!(line.for_shell("kedge"), r"kedge migrate report --sign '-it'\''s a key' --out 'my plan/report'");
+    assert_eq!(name(&line.words("--execute").arguments()), "kedge migrate report --execute");
 }
 
 #[test]
 fn each_step_on_the_cluster_has_the_same_commands_in_the_runbook() {
-    let matches = RunArgs::augment_args(clap::Command::new("run")).get_matches_from(["run", "plan"]);
-    let args = RunArgs::from_arg_matches(&matches).unwrap();
     let cluster = example_clusters::cluster(4, 3, 9);
     for route in [Route::Kedge, Route::Combined, Route::ApacheBrokers] {
         let voters =
             route.has_separate_controllers().then(|| (11..=13).map(|id| (id, format!("c{id}:9093"))).collect());
         let layout = Layout::new(&cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
         let procedure = Procedure::new(&layout, &Files::default(), String::new());
-        let commands = Commands::new(&args, &procedure);
-        let book = runbook(&layout, &Plan::new(&cluster, Some(route)), &Files::default()).replace("\\\n", "");
+        let commands = runbook::commands(&layout, &Files::default());
+        let book = runbook(&layout, &Plan::new(&cluster, Some(route)), &Files::default());
         for step in procedure.steps.iter().filter(|step| step.nodes.is_empty()) {
             let status = step.name.phases().map(|(phase, _)| ClusterStatus { phase, ..ClusterStatus::default() });
             let operations = operations::of_step(step, Direction::Forward, status);
-            let executed = operations.before.iter().chain(&operations.changes).map(|operation| {
+            let executed = operations.before.iter().chain(&operations.changes).flat_map(|operation| {
                 let Operation::Cluster(operation) = operation else { panic!("{operation:?} needs a host") };
-                summary(&commands.of_cluster(*operation).iter().map(String::as_str).collect::<Vec<_>>())
+                commands_in(&commands.of_cluster(*operation).for_shell("kedge"))
             });
             let section = book.split("\n## ").find(|it| it.contains(&format!("(`{}`)\n", step.name))).unwrap();
-            let lines = section.lines().filter_map(|line| line.strip_prefix("kedge "));
-            let written = lines.map(|line| summary(&line.split_whitespace().collect::<Vec<_>>()));
-            assert_eq!(written.collect::<Vec<_>>(), executed.collect::<Vec<_>>(), "{route:?}");
+            assert_eq!(commands_in(section), executed.collect::<Vec<_>>(), "{route:?}");
         }
     }
 }

@@ -5,13 +5,13 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::{Pace, Phase, Setup, Step, StepName};
 
 use super::Engine;
 use crate::{
     next::Observation,
     operations::{self, ClusterOperation, Operation},
     state::{Fact, Intent, NodeStatus, Process, ProcessId},
+    steps::{Pace, Phase, Setup, Step, StepName},
     world::{Action, Event, Failure, World},
 };
 

@@ -5,8 +5,12 @@
 
 use kedge_metadata_state::BrokerId;
 
-use super::{CONTROLLERS, EXECUTE, FAULT_TOLERANT_VOTERS, Program, Runbook, live::HOW_TO_RESTART, quoted};
-use crate::files::controller_file_name;
+use super::{FAULT_TOLERANT_VOTERS, Program, Runbook, live::HOW_TO_RESTART, plan_file};
+use crate::{
+    commands::{CommandLine, Value},
+    files::controller_file_name,
+    operations::ClusterOperation,
+};
 
 const HOW_TO_REPLACE_A_VOTER: &str = "After the stop, wait until the process has exited. Kedge must shut down cleanly: after a \
     crash or `kill -9`, start and stop it once more. Where a step lists under-replicated partitions, repeat that command \
@@ -22,8 +26,8 @@ impl Runbook<'_> {
         for &node_id in nodes {
             let (present, new) = self.handover_files(node_id);
             self.on(node_id);
-            let arguments = format!("handover check {CONTROLLERS} \\\n    --from {present} --write {new}");
-            self.kedge_with_controllers("exit=0,2", &arguments);
+            let check = self.commands.of_cluster(ClusterOperation::CheckApache4);
+            self.kedge("exit=0,2", check.option("from", &present).option("write", &new));
         }
         if self.layout.voters.len() == FAULT_TOLERANT_VOTERS - 1 {
             self.say(
@@ -38,14 +42,14 @@ impl Runbook<'_> {
         brokers.iter().for_each(|broker_id| self.replace(*broker_id));
     }
 
-    /// The file that a Kedge node runs with, and the one for Apache Kafka 4, both quoted for the shell.
-    fn handover_files(&self, node_id: BrokerId) -> (String, String) {
+    /// The file that a Kedge node runs with, and the one for Apache Kafka 4.
+    fn handover_files(&self, node_id: BrokerId) -> (Value, Value) {
         let layout = self.layout;
         match layout.cluster.brokers.contains_key(&node_id) {
-            true => (quoted(&layout.migration_file(node_id)), quoted(&layout.sibling_file(node_id, "kraft"))),
+            true => (Value::Text(layout.migration_file(node_id)), Value::Text(layout.sibling_file(node_id, "kraft"))),
             false => (
-                format!("\"$PLAN/{}\"", controller_file_name(node_id)),
-                format!("\"$PLAN/controller-{node_id}-apache-4.properties\""),
+                plan_file(&controller_file_name(node_id)),
+                plan_file(&format!("controller-{node_id}-apache-4.properties")),
             ),
         }
     }
@@ -70,9 +74,7 @@ impl Runbook<'_> {
             candidates[0], candidates[1]
         ));
         self.say(HOW_TO_REPLACE_A_VOTER);
-        let release = |id: &BrokerId| {
-            self.command_with_controllers(&format!("handover release {CONTROLLERS} --voter {id} {EXECUTE}"))
-        };
+        let release = |id: &BrokerId| self.commands.of_cluster(ClusterOperation::Release(*id)).for_shell("kedge");
         let commands: Vec<String> = candidates.iter().map(release).collect();
         self.run("release", &commands.join(" ||\n"));
         for &node_id in candidates {
@@ -86,8 +88,8 @@ impl Runbook<'_> {
 
     pub(super) fn hand_over(&mut self) {
         self.say("Metadata changes pause for one election. Preview the change first.");
-        self.kedge_with_controllers("again", &format!("handover start {CONTROLLERS}"));
-        self.kedge_with_controllers("", &format!("handover start {CONTROLLERS} {EXECUTE}"));
+        self.operation("again", ClusterOperation::PreviewHandover);
+        self.operation("", ClusterOperation::HandOver);
     }
 
     pub(super) fn replace_other_voters(&mut self, voters: &[BrokerId]) {
@@ -106,7 +108,10 @@ impl Runbook<'_> {
 
     fn wait_for_voter(&mut self, node_id: BrokerId, role: &str) {
         self.say("Repeat this command until it shows the line below:");
-        self.kedge_with_controllers("again", &format!("handover status {CONTROLLERS}"));
+        self.kedge(
+            "again",
+            CommandLine::new("handover status").and(self.commands.quorum()).and(self.commands.logins()),
+        );
         let line = format!("voter    {node_id:<6} Apache Kafka  {role}");
         self.say(&format!("```expected\n…\n{} …\n```", line.trim_end()));
     }
@@ -120,9 +125,10 @@ impl Runbook<'_> {
         self.say("First back up the metadata from a voter's directory. The voter can keep running.");
         self.on(voter_id);
         let (_, file) = self.handover_files(voter_id);
-        self.run("", &format!("kedge metadata-quorum {} \\\n    --config {file}", Self::backup_arguments("upgrade")));
+        self.kedge("", self.commands.back_up_voter(&file, &self.commands.plan_dir));
         self.say("Then upgrade the features:");
-        let tool = "\"$KAFKA_4_HOME/bin/kafka-features.sh\" --bootstrap-server \"$BROKERS\"";
-        self.run("features", &format!("{tool}{} \\\n    upgrade --release-version 4.4", self.command_config()));
+        let line = self.commands.bootstrap_server().and(self.commands.broker_login());
+        let line = line.words("upgrade").option("release-version", &Value::text("4.4"));
+        self.run("features", &line.for_shell("\"$KAFKA_4_HOME/bin/kafka-features.sh\""));
     }
 }

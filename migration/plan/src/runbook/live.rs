@@ -1,10 +1,15 @@
 //! The steps of the three routes without downtime. Pure.
 
-use kedge_config::host_and_port;
 use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 
-use super::{CONTROLLERS, EXECUTE, Program, Runbook, quoted};
-use crate::{cluster::Broker, files::controller_file_name, routes::Route};
+use super::{Program, Runbook, plan_file};
+use crate::{
+    cluster::Broker,
+    commands::{CommandLine, Value},
+    files::controller_file_name,
+    operations::ClusterOperation,
+    routes::Route,
+};
 
 pub(super) const HOW_TO_RESTART: &str = "Restart one broker at a time. After the stop, wait until the process has exited. After the start, \
     repeat the last command until it prints nothing.";
@@ -15,21 +20,19 @@ impl Runbook<'_> {
             "This migrates a copy of the metadata, and tells how long the real migration will take. It changes \
              nothing.",
         );
-        self.kedge("exit=0,2", &format!("migrate rehearse {}", self.zookeeper()));
+        self.operation("exit=0,2", ClusterOperation::Rehearse);
     }
 
     pub(super) fn start_controllers(&mut self, controllers: &[BrokerId]) {
-        let layout = self.layout;
         self.say(
             "Without an authorizer, anyone who reaches a controller's port can change all metadata. Restrict that \
              port first.",
         );
-        let release = layout.release_version().map(|it| format!(" --release-version {it}")).unwrap_or_default();
         for &node_id in controllers {
-            let file = format!("\"$PLAN/{}\"", controller_file_name(node_id));
+            let file = plan_file(&controller_file_name(node_id));
             self.on(node_id);
             self.run("", &format!("kedge server --check-config {file}"));
-            self.run("", &format!("kedge storage format --cluster-id=\"$CLUSTER\" -c {file}{release}"));
+            self.kedge("", self.commands.format(&file));
             self.start(node_id, Program::Kedge, &file);
         }
     }
@@ -39,13 +42,7 @@ impl Runbook<'_> {
             "No broker restarts. Without an authorizer, anyone who reaches a voter's port can change all metadata, so restrict \
              that port first.",
         );
-        let port = |address: &str| host_and_port(address).map_or(0, |(_, port)| port);
-        let voters: Vec<String> =
-            self.layout.voters.iter().map(|(id, address)| format!("{id}:{}", port(address))).collect();
-        self.kedge_with_controllers(
-            "",
-            &format!("migrate prepare {} --on-brokers {} \\\n    {EXECUTE}", self.zookeeper(), voters.join(",")),
-        );
+        self.operation("", ClusterOperation::Prepare);
     }
 
     pub(super) fn restart_first_broker(&mut self, broker_id: BrokerId) {
@@ -70,7 +67,7 @@ impl Runbook<'_> {
     }
 
     fn restart_for_migration(&mut self, broker_id: BrokerId) {
-        let file = quoted(&self.layout.migration_file(broker_id));
+        let file = Value::Text(self.layout.migration_file(broker_id));
         let program = if self.layout.keeps_apache_kafka(broker_id) { Program::Apache } else { Program::Kedge };
         self.on(broker_id);
         self.append_additions(broker_id);
@@ -82,18 +79,15 @@ impl Runbook<'_> {
 
     pub(super) fn migrate(&mut self) {
         self.say("Check the cluster and the quorum. If a node has just started, repeat the command.");
-        self.kedge_with_controllers("again exit=0,2", &format!("migrate preflight {} {CONTROLLERS}", self.zookeeper()));
+        self.operation("again exit=0,2", ClusterOperation::Preflight);
         self.say(
             "Turn on the canary, which writes test records to the topic `__kedge_canary`, and the guard rails. Then open the \
              dashboard, by default at http://127.0.0.1:9404/ui on the host of any Kedge node.",
         );
-        self.kedge_with_controllers("", &format!("migrate monitor {CONTROLLERS} --canary on --guard-rails on"));
+        self.operation("", ClusterOperation::MonitorOn);
         self.say("Migrate, and compare ZooKeeper with the quorum. The verdict must be `equal`.");
-        self.kedge_with_controllers(
-            "",
-            &format!("migrate start {} {CONTROLLERS} \\\n    {EXECUTE} --wait", self.zookeeper()),
-        );
-        self.kedge_with_controllers("again", &format!("migrate verify {CONTROLLERS}"));
+        self.operation("", ClusterOperation::Start);
+        self.operation("again", ClusterOperation::Verify);
         self.say(
             "Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll \
              back](#roll-back).",
@@ -108,28 +102,28 @@ impl Runbook<'_> {
         );
         self.say(HOW_TO_RESTART);
         for &broker_id in brokers {
-            let file = quoted(&layout.sibling_file(broker_id, "kraft"));
-            let files = format!("--from {} --write {file}", quoted(&layout.migration_file(broker_id)));
+            let file = Value::Text(layout.sibling_file(broker_id, "kraft"));
+            let from = Value::Text(layout.migration_file(broker_id));
+            let convert = CommandLine::new("migrate config").and(self.commands.quorum()).option("from", &from);
             self.on(broker_id);
-            self.kedge_with_controllers("", &format!("migrate config {CONTROLLERS} \\\n    {files}"));
+            self.kedge("", convert.option("write", &file).and(self.commands.logins()));
             self.restart(broker_id, Program::Apache, Program::Apache4, &file);
         }
     }
 
     pub(super) fn finalize(&mut self) {
         self.say("**After this step, you cannot return to an Apache Kafka version older than 3.7.** Preview it first:");
-        self.kedge_with_controllers("again", &format!("migrate finalize {CONTROLLERS}"));
+        self.operation("again", ClusterOperation::PreviewFinalize);
         self.say(
             "KM607 means that the migration is on hold, for example because a partition was offline during a restart. When the \
              reason is gone, release the hold with `kedge migrate resume`.",
         );
         self.say("If nothing blocks, back up the metadata. The file contains credentials. `docs/recovery.md` explains how to use it.");
-        let tool = self.command_with_controllers(&format!("metadata-quorum {CONTROLLERS}"));
-        self.run("", &format!("{tool} \\\n    {}", Self::backup_arguments("finalize")));
+        self.operation("", ClusterOperation::BackUp);
         self.say("Then finalize:");
-        self.kedge_with_controllers("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
+        self.operation("", ClusterOperation::Finalize);
         self.say("Write the report. To sign it, add `--sign` with an SSH key.");
-        self.kedge_with_controllers("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
+        self.operation("", ClusterOperation::Report);
         self.say("You can now stop ZooKeeper, and delete the topic `__kedge_canary`.");
         let is_recorded = |broker: &Broker| broker.apache_release.is_some_and(|release| release < Release::CURRENT);
         if self.layout.cluster.brokers.values().any(is_recorded) {
@@ -143,7 +137,7 @@ impl Runbook<'_> {
     pub(super) fn roll_back(&mut self) {
         self.heading("Roll back");
         self.say("Until you finalize, this command makes a ZooKeeper-mode broker the controller again:");
-        self.kedge_with_controllers("", &format!("migrate rollback {CONTROLLERS} {EXECUTE} --wait"));
+        self.operation("", ClusterOperation::Rollback);
         self.say(match self.layout.route {
             Route::ApacheBrokers => {
                 "If brokers already run in KRaft mode, first restart them one at a time on your old version, with their \
@@ -157,7 +151,7 @@ impl Runbook<'_> {
         });
         if self.layout.route == Route::Combined {
             self.phase = "dismiss";
-            self.kedge_with_controllers("", &format!("migrate dismiss {} \\\n    {EXECUTE}", self.zookeeper()));
+            self.operation("", ClusterOperation::Dismiss);
         }
     }
 }

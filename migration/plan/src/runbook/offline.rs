@@ -2,36 +2,26 @@
 
 use kedge_metadata_state::BrokerId;
 
-use super::{EXECUTE, Program, Runbook, quoted};
-use crate::steps::Target;
+use super::{Program, Runbook, plan_file};
+use crate::commands::{OfflineNode, Value};
 
-const BUNDLE: &str = "--bundle \"$PLAN/cluster.bundle\"";
+const BUNDLE: &str = "cluster.bundle";
 
 impl Runbook<'_> {
-    /// The options that tell the offline commands which node it is.
-    fn node_options(&self, id: BrokerId) -> String {
+    fn offline_node(&self, id: BrokerId) -> OfflineNode {
         let layout = self.layout;
-        let from = |broker_id| format!("--from {}", quoted(&layout.migration_file(broker_id)));
-        match layout.cluster.brokers.contains_key(&id) {
-            true => from(id),
-            false => format!(
-                "{} --controller {id} --log-dir {}",
-                from(layout.first_broker()),
-                quoted(&layout.controller_dir(id))
-            ),
+        let is_broker = layout.cluster.brokers.contains_key(&id);
+        OfflineNode {
+            file: Value::Text(layout.migration_file(if is_broker { id } else { layout.first_broker() })),
+            controller: (!is_broker).then(|| (id, Value::Text(layout.controller_dir(id)))),
         }
     }
 
-    fn quorum_options(&self) -> String {
-        let target = if self.layout.target == Target::Kedge { " --to kedge" } else { "" };
-        format!("--voters {}{target}", quoted(&self.layout.voters_text()))
-    }
-
-    fn kraft_file(&self, id: BrokerId) -> String {
+    fn kraft_file(&self, id: BrokerId) -> Value {
         let layout = self.layout;
         match layout.cluster.brokers.contains_key(&id) {
-            true => quoted(&layout.sibling_file(id, "kraft")),
-            false => quoted(&layout.sibling_file(layout.first_broker(), &format!("controller-{id}"))),
+            true => Value::Text(layout.sibling_file(id, "kraft")),
+            false => Value::Text(layout.sibling_file(layout.first_broker(), &format!("controller-{id}"))),
         }
     }
 
@@ -43,10 +33,7 @@ impl Runbook<'_> {
         for &broker_id in brokers {
             self.on(broker_id);
             self.append_additions(broker_id);
-            self.run(
-                "exit=0,2",
-                &format!("kedge migrate offline plan {} {}", self.node_options(broker_id), self.quorum_options()),
-            );
+            self.kedge("exit=0,2", self.commands.check_offline(&self.offline_node(broker_id)));
         }
     }
 
@@ -67,8 +54,7 @@ impl Runbook<'_> {
              and keep ZooKeeper's data. Once a node has started in KRaft mode, this backup is the only way back.",
         );
         self.on(broker_id);
-        let options = format!("{} {}", self.node_options(broker_id), self.quorum_options());
-        self.run("", &format!("kedge migrate offline export {options} \\\n    {BUNDLE} {EXECUTE}"));
+        self.kedge("", self.commands.export(&self.offline_node(broker_id), &plan_file(BUNDLE)));
     }
 
     pub(super) fn adopt(&mut self, nodes: &[BrokerId]) {
@@ -81,13 +67,8 @@ impl Runbook<'_> {
             self.say(&format!("Also copy `{}` from broker {first} to each controller's host.", files.join("` and `")));
         }
         for id in nodes {
-            let options = self.node_options(*id);
-            let kraft_file = self.kraft_file(*id);
             self.on(*id);
-            self.run(
-                "",
-                &format!("kedge migrate offline adopt {options} {BUNDLE} \\\n    --write {kraft_file} {EXECUTE}"),
-            );
+            self.kedge("", self.commands.adopt(&self.offline_node(*id), &plan_file(BUNDLE), &self.kraft_file(*id)));
         }
     }
 
@@ -119,18 +100,13 @@ impl Runbook<'_> {
         );
         for id in layout.cluster.brokers.keys().copied().chain(layout.separate_controllers()) {
             self.on(id);
-            self.run(
-                "",
-                &format!(
-                    "kedge migrate offline cancel {} {EXECUTE}\nrm -f \"$PLAN/cluster.bundle\"",
-                    self.node_options(id)
-                ),
-            );
+            let cancel = self.commands.cancel(&self.offline_node(id)).for_shell("kedge");
+            self.run("", &format!("{cancel}\nrm -f {}", plan_file(BUNDLE)));
         }
         self.say("Then start the brokers with their original files.");
         for &broker_id in layout.cluster.brokers.keys() {
             self.on(broker_id);
-            self.start(broker_id, self.original_program(broker_id), &quoted(&layout.broker_file(broker_id)));
+            self.start(broker_id, self.original_program(broker_id), &Value::Text(layout.broker_file(broker_id)));
         }
         self.say("Repeat this command until it prints nothing:");
         self.wait_until_in_sync();

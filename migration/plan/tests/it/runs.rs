@@ -3,13 +3,11 @@
 use std::time::Duration;
 
 use kedge_plan::{
+    engine::{Engine, Options, Outcome},
     procedure::Procedure,
     routes::Route,
-    steps::{Phase, Setup, StepName},
-};
-use kedge_run::{
-    engine::{Engine, Options, Outcome},
     state::Direction,
+    steps::{Phase, Setup, StepName},
     world::{Failure, World as _},
 };
 

@@ -10,16 +10,14 @@ use kedge_plan::{
     example_clusters,
     files::Files,
     layout::{Layout, Paths},
+    operations::{ClusterOperation, HostOperation, Operation},
     procedure::Procedure,
     routes::Route,
-    steps::{Approval, Phase, Setup, StepName, Target},
-};
-use kedge_protocol::split_mix::Random;
-use kedge_run::{
-    operations::{ClusterOperation, HostOperation, Operation},
     state::{ClusterStatus, Entry, Intent, NodeStatus, Nodes, Process, ProcessId},
+    steps::{Approval, Phase, Setup, StepName, Target},
     world::{Action, Event, Failure, World},
 };
+use kedge_protocol::split_mix::Random;
 
 const MIN_INSYNC_REPLICAS: usize = 2;
 const RACKS: i32 = 4;

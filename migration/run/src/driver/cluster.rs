@@ -2,6 +2,13 @@
 
 use std::{collections::BTreeSet, path::Path};
 
+use kedge_admin::{
+    logins::LoginArgs,
+    places::{Places, TREE_TIMEOUT},
+    quorum::Quorum,
+    safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
+};
+use kedge_client::tool::ToolError;
 use kedge_inspect::tree::{self, Ensemble};
 use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::VoterMode;
@@ -13,16 +20,9 @@ use kedge_migration::{
     node_api::MigrationStatus,
     state::MigrationState,
 };
-use kedge_plan::{procedure::Procedure, steps::Phase};
-use kedge_run::{state::ClusterStatus, world::Failure};
-use kedge_tools::ToolError;
+use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, world::Failure};
 
-use super::{commands::Commands, failed};
-use crate::migrate::{
-    Places, TREE_TIMEOUT,
-    quorum::Quorum,
-    safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
-};
+use super::failed;
 
 pub(super) struct Cluster<'a> {
     procedure: &'a Procedure,
@@ -50,8 +50,8 @@ fn has_been(status: &MigrationStatus, phase: MigrationPhase) -> bool {
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new(procedure: &'a Procedure, commands: &Commands<'_>) -> Result<Cluster<'a>, ToolError> {
-        let mut places = Places::read(procedure.paths.from.as_deref().map(Path::new), &commands.logins)?;
+    pub(super) fn new(procedure: &'a Procedure, logins: &LoginArgs) -> Result<Cluster<'a>, ToolError> {
+        let mut places = Places::read(procedure.paths.from.as_deref().map(Path::new), logins)?;
         places.controllers = procedure.voters().map(|(_, address)| address.to_owned()).collect();
         let zookeeper = places.ensemble(&procedure.zookeeper)?;
         let brokers = procedure.nodes.values().filter_map(|node| node.broker_address.clone()).collect();

@@ -2,21 +2,20 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
+use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::read_text;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_uuid;
-use kedge_plan::{files::SECRET_FILE_NAME, procedure::Procedure};
-use kedge_run::{
+use kedge_plan::{files::SECRET_FILE_NAME, procedure::Procedure, world::Failure};
+
+use super::failed;
+use crate::{
     hosts::{Assignments, Hosts},
     inventory::{self, Host, InventoryError},
     kubernetes::{self, StatefulSet},
     machines::Machines,
     protocol::Assignment,
-    world::Failure,
 };
-use kedge_tools::{ToolError, in_file, read_properties};
-
-use super::failed;
 
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(300);
 

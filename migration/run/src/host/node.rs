@@ -5,7 +5,11 @@ use std::{
     path::Path,
 };
 
-use kedge_plan::steps::Setup;
+use kedge_plan::{
+    state::{Intent, NodeStatus, Process},
+    steps::Setup,
+    world::Action,
+};
 
 use super::{
     HostError,
@@ -21,8 +25,6 @@ use super::{
 use crate::{
     inventory::Service,
     protocol::{Assignment, Job, KRAFT_FILE, Launch, MIGRATION_FILE, Task, TaskOutput},
-    state::{Intent, NodeStatus, Process},
-    world::Action,
 };
 
 pub(super) struct Node {

@@ -8,10 +8,11 @@ use std::{
 };
 
 use kedge_config::{java_agents::JVM_VARIABLES, jvm_monitoring::has_monitoring};
+use kedge_plan::state::ProcessId;
 use rustix::io::Errno;
 
 use super::{HostError, refuse, script::has_broker_jar};
-use crate::{protocol::Launch, state::ProcessId};
+use crate::protocol::Launch;
 
 const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.SupportedKafka"];
 /// The options of `kedge server` whose value may be the next argument, besides `--override` and `--log-files-dir`.

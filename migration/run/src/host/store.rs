@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_plan::steps::Setup;
+use kedge_plan::{
+    state::{Entry, Intent, ProcessId, is_taken_back},
+    steps::Setup,
+};
 use rustix::{
     fs::{self, FlockOperation, flock},
     io::Errno,
@@ -22,7 +25,6 @@ use super::{
 use crate::{
     protocol::{Assignment, Launch},
     stamp::{Found, Stamp},
-    state::{Entry, Intent, ProcessId, is_taken_back},
 };
 
 #[derive(Default, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::Setup;
+use kedge_plan::{state::Intent, steps::Setup, world::Failure};
 use serde_json::{Value, json};
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
     snapshot::Snapshot,
     stored::{Original, StoredNode},
 };
-use crate::{protocol::Request, state::Intent, world::Failure};
+use crate::protocol::Request;
 
 /// Kubernetes always kills a pod in the end.
 const DEFAULT_STOP_TIMEOUT_SECONDS: u32 = 24 * 60 * 60;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::Setup;
+use kedge_plan::{steps::Setup, world::Failure};
 use serde_json::json;
 
 use super::{
@@ -19,7 +19,6 @@ use super::{
 use crate::{
     hosts::in_parallel,
     protocol::{Check, JavaNeeds, Task, TaskOutput},
-    world::Failure,
 };
 
 const ONLY_VERSION_CHECKED: &str =

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use kedge_plan::world::Failure;
 use serde_json::{Value, json};
 
 use super::{
@@ -12,7 +13,6 @@ use super::{
 use crate::{
     host::script::parse_apache_version,
     protocol::{JavaNeeds, VERSION},
-    world::Failure,
 };
 
 const KEDGE: &str = "kedge";

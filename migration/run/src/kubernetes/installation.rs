@@ -6,12 +6,13 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_plan::world::Failure;
 
 use super::{
     kubectl::Shell,
     template::{BINARY_VARIABLE, KEDGE_IN_IMAGE},
 };
-use crate::{protocol::VERSION, world::Failure};
+use crate::protocol::VERSION;
 
 const WRAPPER: &str = "kedge.sh";
 /// Prints `installed`, the log directory that would contain the copy, or nothing.

@@ -3,16 +3,14 @@
 use std::{collections::BTreeMap, process::Command, time::Duration};
 
 use bytes::Bytes;
+use kedge_plan::world::Failure;
 use serde_json::{Value, json};
 
 use super::{
     inventory::Inventory,
     objects::{items, text},
 };
-use crate::{
-    child::{self, ChildError, Input},
-    world::Failure,
-};
+use crate::child::{self, ChildError, Input};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -6,12 +6,10 @@ use std::{
     path::PathBuf,
 };
 
+use kedge_plan::state::ProcessId;
 use serde_json::Value;
 
-use crate::{
-    protocol::{PodFacts, Volume},
-    state::ProcessId,
-};
+use crate::protocol::{PodFacts, Volume};
 
 /// The reasons for which a container waits in a start that is going well.
 const NORMAL_WAITS: [&str; 2] = ["ContainerCreating", "PodInitializing"];

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use kedge_plan::world::Failure;
 use serde_json::Value;
 
 use super::{
@@ -10,7 +11,7 @@ use super::{
     snapshot::Snapshot,
     template::Workload,
 };
-use crate::{protocol::Volume, world::Failure};
+use crate::protocol::Volume;
 
 /// Fills in the defaults of the inventory.
 pub(super) fn workload(inventory: Inventory, set: &Value, broker_port: u16) -> Result<Workload, Failure> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::Setup;
+use kedge_plan::{state::Process, steps::Setup, world::Failure};
 use serde_json::Value;
 
 use super::{
@@ -11,7 +11,6 @@ use super::{
     stored::Stored,
     template::{Setups, Workload},
 };
-use crate::{state::Process, world::Failure};
 
 pub(super) struct Snapshot {
     pub set: Value,

@@ -8,6 +8,7 @@ use std::{
     time::Instant,
 };
 
+use kedge_plan::{state::Entry, world::Failure};
 use serde_json::{Value, json};
 
 use super::{
@@ -18,8 +19,6 @@ use super::{
 use crate::{
     protocol::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
     stamp::Stamp,
-    state::Entry,
-    world::Failure,
 };
 
 const HOLDER: &str = "/data/holder";

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::steps::Setup;
+use kedge_plan::{
+    state::{Entry, Intent, is_taken_back},
+    steps::Setup,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::template::User;
-use crate::{
-    stamp::{Found, Stamp},
-    state::{Entry, Intent, is_taken_back},
-};
+use crate::stamp::{Found, Stamp};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct StoredNode {

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use kedge_plan::steps::Setup;
+use kedge_plan::{steps::Setup, world::Failure};
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -13,10 +13,7 @@ use super::{
     inventory::Inventory,
     objects::{items, named, text},
 };
-use crate::{
-    protocol::{POD_LOG_DIR, script_name},
-    world::Failure,
-};
+use crate::protocol::{POD_LOG_DIR, script_name};
 
 /// The original command may contain a password, and log collectors copy annotations.
 const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";

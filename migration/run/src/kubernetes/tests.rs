@@ -8,6 +8,7 @@ use kedge_plan::{
     files::Files,
     layout::{Layout, Paths},
     routes::Route,
+    state::{Intent, Process},
     steps::{StepName, Target},
 };
 
@@ -16,7 +17,6 @@ use super::{
     stored::{Original, Stored, StoredNode},
     *,
 };
-use crate::state::{Intent, Process};
 
 const USER: User = User { uid: 1000, gid: 0 };
 

@@ -2,11 +2,12 @@
 
 use std::{path::Path, process::Command, time::Duration};
 
+use kedge_client::tool::ToolError;
 use kedge_config::jvm_monitoring::has_monitoring;
 use kedge_metadata_state::metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE};
 use kedge_plan::steps::Setup;
-use kedge_run::{child, host::script, protocol::Job};
-use kedge_tools::ToolError;
+
+use crate::{child, host::script, protocol::Job};
 
 const JVM_TIMEOUT: Duration = Duration::from_secs(180);
 

@@ -5,21 +5,21 @@ use std::{
     process::Command,
 };
 
+use kedge_admin::{kraft_properties, places::TREE_TIMEOUT};
+use kedge_client::tool::{ToolError, block_on, in_file, jvm_options, read_properties};
 use kedge_config::{Found, client_keys, host_and_port, jvm_monitoring, kraft::NodeFile};
 use kedge_inspect::{converted_file, tree};
 use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
 use kedge_plan::{routes::Route, steps::Setup};
-use kedge_run::{
+
+use super::{apache, report_problems, write_migration_file};
+use crate::{
     child,
     host::script,
     inventory::Service,
     protocol::{Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
 };
-use kedge_tools::{ToolError, block_on, in_file, read_properties};
-
-use super::{apache, report_problems, write_migration_file};
-use crate::migrate::{TREE_TIMEOUT, jvm_options, kraft_properties};
 
 pub(super) fn check(
     job: &Job,

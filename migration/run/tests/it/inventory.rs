@@ -3,13 +3,21 @@
 use std::collections::BTreeMap;
 
 use kedge_config::Properties;
-use kedge_plan::routes::Route;
+use kedge_plan::{
+    example_clusters,
+    files::Files,
+    layout::{Layout, Paths},
+    procedure::Procedure,
+    routes::Route,
+    steps::Target,
+};
 use kedge_run::inventory::{self, Host, InventoryError};
 
-use crate::simulation::procedure;
-
 fn read(change: impl Fn(String) -> String) -> Result<BTreeMap<i32, Host>, InventoryError> {
-    let plan = procedure(Route::Kedge, 3);
+    let cluster = example_clusters::cluster(3, 3, 9);
+    let voters = (3001..=3003).map(|id| (id, format!("ctl{id}:9093"))).collect();
+    let layout = Layout::new(&cluster, Route::Kedge, Target::Apache4, Some(voters), Paths::default()).unwrap();
+    let plan = Procedure::new(&layout, &Files::default(), "plan".to_owned());
     inventory::read(&Properties::from_bytes(change(inventory::template(&plan)).as_bytes()).unwrap(), &plan)
 }
 

@@ -1,5 +1,3 @@
-//! Tests of the engine against a simulated cluster, and of the inventory.
+//! Tests of the inventory.
 
 mod inventory;
-mod runs;
-mod simulation;

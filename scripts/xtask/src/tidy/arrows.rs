@@ -34,6 +34,7 @@ const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
 const CLIENT: &str = "kedge-client";
+const ADMIN: &str = "kedge-admin";
 const PLAN: &str = "kedge-plan";
 const RUN: &str = "kedge-run";
 const MIGRATION_CLI: &str = "kedge-migration-cli";
@@ -68,18 +69,19 @@ const ARROWS: &[(&str, &[&str])] = &[
     (SHELL, &[METRICS, BALANCE, CONTROLLER, STATE, STORE, NET, PROTOCOL, SECURITY, CLOCK]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
-    (RUN, &[CONFIG, PROTOCOL, STATE, MIGRATION, PLAN, REPORT]),
-    (PLAN, &[CONFIG, SECURITY, STATE, MIGRATION, INSPECT, REPORT]),
+    (ADMIN, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, STORE, MIGRATION, INSPECT, REPORT, TREE_READER]),
+    (RUN, &[ADMIN, CLIENT, CONFIG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT]),
+    (PLAN, &[CONFIG, SECURITY, PROTOCOL, STATE, MIGRATION, INSPECT, REPORT]),
     (
         MIGRATION_CLI,
         &[
+            ADMIN,
             BALANCE,
             CLIENT,
             CONFIG,
             SECURITY,
             NET,
             PROTOCOL,
-            LOG,
             STATE,
             STORE,
             MIGRATION,
@@ -89,7 +91,6 @@ const ARROWS: &[(&str, &[&str])] = &[
             RUN,
             REHEARSAL,
             REPORT,
-            TOOLS,
             TREE_READER,
             ZOOKEEPER,
         ],
@@ -216,7 +217,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),
     // A chaos schedule takes its steps from the engine of `kedge migrate run`.
-    (HARNESS, &[PROTOCOL, STATE, PLAN, RUN, REAL_PARTS]),
+    (HARNESS, &[PROTOCOL, STATE, PLAN, REAL_PARTS]),
     ("kedge-codec-differential", &[PROTOCOL]),
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
     ("kedge-reference-loop", &[PROTOCOL]),

@@ -7,12 +7,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
 use kedge_plan::{
-    procedure::Procedure,
-    steps::{Approval, Phase, Setup, StepName},
-};
-use kedge_run::{
     operations::{ClusterOperation, HostOperation, Operation},
+    procedure::Procedure,
     state::{ClusterStatus, Entry, Intent, NodeStatus, Nodes, Process, ProcessId},
+    steps::{Approval, Phase, Setup, StepName},
     world::{self, Event, Failure, World},
 };
 

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use kedge_plan::{
+    engine::{Engine, Options, Outcome},
     example_clusters,
     files::Files,
     layout::{Layout, Paths},
     procedure::Procedure,
     routes::Route,
-    steps::{StepName, Target},
-};
-use kedge_run::{
-    engine::{Engine, Options, Outcome},
     state::Direction,
+    steps::{StepName, Target},
 };
 
 use super::{State, Task, model::Model};

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use kedge_admin::places::Places;
+use kedge_client::tool::ToolError;
 use kedge_inspect::{
     apache,
     brokers::{self, AskedBroker, Connectors},
@@ -17,10 +19,9 @@ use kedge_plan::{
     cluster::{Broker, Cluster, Endpoint},
     refusals,
 };
-use kedge_tools::ToolError;
 use kedge_tree_reader::{BrokerSummary, EndpointSummary, Summary};
 
-use crate::migrate::{Places, preflight};
+use crate::migrate::preflight;
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 

@@ -1,10 +1,12 @@
 //! The file `run-report.json`: every step and restart of all runs of a plan, and the canary's figures.
 
+use kedge_client::tool::ToolError;
 use kedge_metadata_state::history::CanaryTotals;
 use kedge_net::node_api::KEDGE_VERSION;
-use kedge_plan::procedure::Procedure;
-use kedge_run::state::{Entry, Fact};
-use kedge_tools::ToolError;
+use kedge_plan::{
+    procedure::Procedure,
+    state::{Entry, Fact},
+};
 use serde_json::json;
 
 use super::RunArgs;

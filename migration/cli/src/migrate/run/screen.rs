@@ -8,19 +8,18 @@ use std::{
 use kedge_metadata_state::BrokerId;
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
+    next::Observation,
     procedure::Procedure,
+    state::{Direction, Progress},
     steps::{Approval, Pace, Step, StepName},
+    world::Event,
 };
 use kedge_report::{
     exit_code::Exit,
     format::{span, time_of_day},
     view::{counted, printable},
 };
-use kedge_run::{
-    next::Observation,
-    state::{Direction, Progress},
-    world::Event,
-};
+use kedge_run::driver::Operator;
 use serde_json::{Value, json};
 
 /// How often a log gets a line while one wait lasts.
@@ -38,6 +37,8 @@ enum Mode {
 
 pub(super) struct Screen {
     mode: Mode,
+    /// The steps of `--approve`.
+    approved: Vec<StepName>,
     wait_logged_at: Option<Instant>,
     restarts_left: Option<usize>,
 }
@@ -73,13 +74,13 @@ fn describe(procedure: &Procedure, step: &Step) -> String {
 }
 
 impl Screen {
-    pub(super) fn new(is_json: bool) -> Screen {
+    pub(super) fn new(is_json: bool, approved: Vec<StepName>) -> Screen {
         let mode = match is_json {
             true => Mode::Json,
             false if stdout().is_terminal() => Mode::Terminal,
             false => Mode::Log,
         };
-        Screen { mode, wait_logged_at: None, restarts_left: None }
+        Screen { mode, approved, wait_logged_at: None, restarts_left: None }
     }
 
     fn write(&self, mut event: Value, text: &str) {
@@ -92,7 +93,13 @@ impl Screen {
         }
     }
 
-    pub(super) fn steps(&self, observed: &Observation<'_>) {
+    pub(super) fn end(&self, exit: Exit, message: &str) {
+        self.write(json!({"event": "end", "exit_code": exit, "message": message}), &format!("\n{message}"));
+    }
+}
+
+impl Operator for Screen {
+    fn show_steps(&mut self, observed: &Observation<'_>) {
         let procedure = observed.procedure;
         let mut text = format!("cluster  {}\nroute    {}\n\n", procedure.cluster_id, procedure.route.name());
         let mut steps: Vec<Value> = Vec::new();
@@ -110,7 +117,7 @@ impl Screen {
         self.write(event, &(text + "\n"));
     }
 
-    pub(super) fn event(&mut self, procedure: &Procedure, event: &Event) {
+    fn show_event(&mut self, procedure: &Procedure, event: &Event) {
         let name = |id: &BrokerId| procedure.node_name(*id);
         let text = match event {
             Event::Step { step, direction } => {
@@ -151,8 +158,11 @@ impl Screen {
         }
     }
 
-    /// False without a terminal.
-    pub(super) fn ask(&self, step: StepName, approval: Approval) -> bool {
+    /// Without a terminal, only `--approve` counts.
+    fn approves(&mut self, step: StepName, approval: Approval) -> bool {
+        if self.approved.contains(&step) {
+            return true;
+        }
         if self.mode != Mode::Terminal || !stdin().is_terminal() {
             return false;
         }
@@ -165,9 +175,5 @@ impl Screen {
         ));
         let mut answer = String::new();
         stdin().read_line(&mut answer).is_ok() && answer.trim() == expected
-    }
-
-    pub(super) fn end(&self, exit: Exit, message: &str) {
-        self.write(json!({"event": "end", "exit_code": exit, "message": message}), &format!("\n{message}"));
     }
 }

@@ -1,0 +1,4 @@
+//! Tests of the engine against a simulated cluster.
+
+mod runs;
+mod simulation;

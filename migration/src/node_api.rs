@@ -273,6 +273,16 @@ impl ProblemView {
         ProblemView::from(&Problem::new(code, places))
     }
 
+    /// Whether it has this code. The field is text, because a newer node may send a code that this version does not know.
+    pub fn is(&self, code: codes::Code) -> bool {
+        codes::find(&self.code).is_some_and(|row| row.code == code)
+    }
+
+    /// Whether it has one of these codes.
+    pub fn is_any_of(&self, codes: &[codes::Code]) -> bool {
+        codes.iter().any(|code| self.is(*code))
+    }
+
     /// Adds it to a list that has each code once, in the order of the codes.
     pub fn add_to(self, problems: &mut Vec<ProblemView>) {
         match problems.binary_search_by(|known| known.code.cmp(&self.code)) {

@@ -23,7 +23,7 @@ use kedge_security::{ListenerKeys, sasl::keys::JaasSections};
 pub use self::{
     controller_keys::is_needed_by_controllers,
     controller_listener::{ControllerListener, LISTENER_NAMES, PROTOCOL_MAP},
-    review::{Review, SHIPPED_CLASSES},
+    review::{PluginClass, Review, SHIPPED_CLASSES},
     zookeeper_broker::{Role, ZooKeeperBroker},
 };
 use super::{

@@ -35,7 +35,7 @@ pub struct Places {
     pub zookeeper: Option<String>,
     pub logins: Logins,
     /// The settings for connecting to ZooKeeper: those of the `--from` file, or without one those of `--command-config`.
-    keys: ListenerKeys,
+    pub keys: ListenerKeys,
 }
 
 impl Places {

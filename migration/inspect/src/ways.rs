@@ -71,7 +71,7 @@ async fn try_way(connector: SharedConnector, to: String, address: String) -> Opt
     }
     let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), WAY_TIMEOUT).await;
     let Ok(NodeReply::Refused { problems }) = asked else { return None };
-    let denial = problems.into_iter().find(|problem| problem.code == codes::NOT_AUTHORIZED.to_string())?;
+    let denial = problems.into_iter().find(|problem| problem.is(codes::NOT_AUTHORIZED))?;
     Some(ClosedWay { to, why: denial.places.join(", "), is_denied: true })
 }
 

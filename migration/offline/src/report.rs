@@ -106,12 +106,12 @@ impl Report {
     }
 
     pub(crate) fn has(&self, code: Code) -> bool {
-        self.problems.iter().any(|problem| problem.code == code.to_string())
+        self.problems.iter().any(|problem| problem.is(code))
     }
 
     pub(crate) fn accept_losses(&mut self) {
         for problem in &mut self.problems {
-            problem.is_blocking &= LOSSES.iter().all(|code| problem.code != code.to_string());
+            problem.is_blocking &= !problem.is_any_of(&LOSSES);
         }
     }
 }

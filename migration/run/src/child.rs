@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_migration::node_api::ProblemView;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(50);
@@ -31,6 +32,12 @@ impl Output {
     /// Both streams.
     pub fn text(&self) -> String {
         format!("{}{}", self.stdout, self.stderr).trim_end().to_owned()
+    }
+
+    /// The problems that a `kedge` command has reported with `--json`. None if it has printed no such document.
+    pub(crate) fn problems(&self) -> Option<Vec<ProblemView>> {
+        let mut document: serde_json::Value = serde_json::from_str(&self.stdout).ok()?;
+        serde_json::from_value(document.get_mut("problems")?.take()).ok()
     }
 }
 

@@ -90,15 +90,7 @@ fn is_open(problem: &ProblemView) -> bool {
         codes::HANDOVER_MIXED_CLUSTER,
         codes::HANDOVER_COMBINED_NODES,
     ];
-    solved.iter().all(|code| code.to_string() != problem.code)
-}
-
-/// None unless this is the JSON of a check.
-fn open_problems(json: &str) -> Option<String> {
-    let report: serde_json::Value = serde_json::from_str(json).ok()?;
-    let mut problems: Vec<ProblemView> = serde_json::from_value(report.get("problems")?.clone()).ok()?;
-    problems.retain(is_open);
-    Some(view::problems(&problems))
+    !problem.is_any_of(&solved)
 }
 
 impl<'a> Driver<'a> {
@@ -240,11 +232,17 @@ impl<'a> Driver<'a> {
     fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
         use ClusterOperation as C;
         let line = commands::current(self.settings, self.procedure).of_cluster(operation);
-        let is_check = matches!(operation, C::Preflight | C::CheckApache4);
-        let words = if is_check { line.words("--json") } else { line }.arguments();
+        let needs_codes = matches!(operation, C::Preflight | C::CheckApache4 | C::Start);
+        let words = if needs_codes { line.words("--json") } else { line }.arguments();
         let name = kedge_plan::commands::name(&words);
         let output = self.kedge(&words)?;
-        let text = open_problems(&output.stdout).unwrap_or_else(|| output.text());
+        let text = match output.problems() {
+            // With --json, start prints its usual text there.
+            Some(_) if operation == C::Start => output.stderr.trim_end().to_owned(),
+            Some(problems) => view::problems(&problems.into_iter().filter(is_open).collect::<Vec<_>>()),
+            None => output.text(),
+        };
+        let has_problem = |code| output.problems().into_iter().flatten().any(|problem| problem.is(code));
         let failure = format!("{name} has failed:\n{text}");
         match (operation, output.code) {
             (_, Some(0)) => {}
@@ -266,8 +264,7 @@ impl<'a> Driver<'a> {
                 return Err(Failure::NotYet(failure));
             }
             // The command of an interrupted run has got there first.
-            (C::Start, Some(3))
-                if failure.contains(&codes::WRONG_STATE.to_string()) && self.cluster(true)?.phase == Phase::Dual => {}
+            (C::Start, Some(3)) if has_problem(codes::WRONG_STATE) && self.cluster(true)?.phase == Phase::Dual => {}
             (_, Some(4) | None) => return Err(Failure::Unknown(failure)),
             _ => return Err(Failure::Failed(failure)),
         }
@@ -280,9 +277,13 @@ impl<'a> Driver<'a> {
         Ok(output.text)
     }
 
+    fn announce_on(&mut self, id: BrokerId, words: &[String]) {
+        self.announce(format!("{}, on {}", kedge_plan::commands::name(words), self.procedure.node_name(id)));
+    }
+
     fn kedge_on(&mut self, id: BrokerId, line: CommandLine) -> Result<(), Failure> {
         let words = line.arguments();
-        self.announce(format!("{}, on {}", kedge_plan::commands::name(&words), self.procedure.node_name(id)));
+        self.announce_on(id, &words);
         self.task(id, Task::Kedge(words)).map(drop)
     }
 
@@ -309,14 +310,14 @@ impl<'a> Driver<'a> {
                 self.task(id, Task::WriteBundle(bundle))?;
                 self.kedge_on(id, commands.adopt(&offline, &file(BUNDLE_FILE), &file(KRAFT_FILE)))
             }
-            HostOperation::CancelAdoption | HostOperation::CancelExport => {
-                match self.kedge_on(id, commands.cancel(&offline)) {
-                    // Only other nodes are still adopted. Cancelling the export fails if one is left.
-                    Err(Failure::Failed(text))
-                        if operation == HostOperation::CancelAdoption
-                            && text.contains(&codes::OFFLINE_ADOPTED_NODES.to_string()) => {}
-                    result => result?,
-                }
+            HostOperation::CancelAdoption => {
+                let words = commands.cancel(&offline).words("--json").arguments();
+                self.announce_on(id, &words);
+                self.task(id, Task::CancelAdoption(words))?;
+                self.task(id, Task::DeleteConversion).map(drop)
+            }
+            HostOperation::CancelExport => {
+                self.kedge_on(id, commands.cancel(&offline))?;
                 self.task(id, Task::DeleteConversion).map(drop)
             }
             HostOperation::BackUp => {

@@ -111,6 +111,8 @@ pub enum Task {
     WriteKraftFile(Box<ClusterFacts>),
     /// Runs `kedge` with these arguments.
     Kedge(Vec<String>),
+    /// Runs `kedge migrate offline cancel --json` with these arguments. It also succeeds if only other nodes are still adopted.
+    CancelAdoption(Vec<String>),
     ReadBundle,
     /// Both have the bundle in Base64.
     WriteBundle(String),

@@ -14,7 +14,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_admin::kraft_properties;
 use kedge_client::tool::{ToolError, in_file};
 use kedge_config::kraft::property_line;
-use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
+use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_plan::{
     commands,
     files::{BROKER_PROVIDER, SECRET_FILE_NAME},
@@ -44,14 +44,14 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
         Task::WriteKraftFile(cluster) => write_kraft_file(&dir, cluster, output)?,
         Task::Kedge(words) => {
-            let result = child::run(Command::new(&job.assignment.host.kedge).args(words), Vec::new(), Duration::MAX)
-                .map_err(ToolError::new)?;
+            let result = kedge(job, words)?;
             match result.code {
                 Some(0) => {}
                 Some(2) => output.warnings.push(result.stdout),
-                _ => return Err(ToolError(format!("{} has failed:\n{}", commands::name(words), result.text()))),
+                _ => return Err(has_failed(words, &result.text())),
             }
         }
+        Task::CancelAdoption(words) => check_cancelled(&kedge(job, words)?).map_err(|text| has_failed(words, &text))?,
         Task::ReadBundle => output.text = STANDARD.encode(fs::read(&bundle).map_err(in_file(&bundle))?),
         Task::WriteBundle(text) => replace(&bundle, &STANDARD.decode(text).map_err(ToolError::new)?)?,
         Task::DeleteConversion => remove(&bundle).and_then(|()| remove(&dir.join(KRAFT_FILE)))?,
@@ -59,6 +59,25 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::ListFeatures => output.text = apache::feature_levels(job)?.join("\n"),
     }
     Ok(())
+}
+
+fn kedge(job: &Job, words: &[String]) -> Result<child::Output, ToolError> {
+    child::run(Command::new(&job.assignment.host.kedge).args(words), Vec::new(), Duration::MAX).map_err(ToolError::new)
+}
+
+fn has_failed(words: &[String], text: &str) -> ToolError {
+    ToolError(format!("{} has failed:\n{text}", commands::name(words)))
+}
+
+/// The command is refused if this node has nothing to cancel while others are still adopted. That is no failure here: their turn comes
+/// later, and cancelling the export fails if one is left.
+fn check_cancelled(result: &child::Output) -> Result<(), String> {
+    match result.problems() {
+        _ if result.code == Some(0) => Ok(()),
+        Some(problems) if problems.iter().any(|problem| problem.is(codes::OFFLINE_ADOPTED_NODES)) => Ok(()),
+        Some(problems) => Err(view::own_problems(&problems) + &result.stderr),
+        None => Err(result.text()),
+    }
 }
 
 /// Writes the original file, followed by the overrides of the command line and the settings of the plan.
@@ -111,4 +130,22 @@ fn replace(path: &Path, content: &[u8]) -> Result<(), ToolError> {
 
 fn remove(path: &Path) -> Result<(), ToolError> {
     files::remove_file(path).map_err(ToolError::new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_code_of_a_problem_excuses_a_refused_cancellation() {
+        let refused = |code, place: &str| {
+            let stdout = serde_json::json!({"problems": [ProblemView::new(code, [place.to_owned()])]}).to_string();
+            check_cancelled(&child::Output { code: Some(3), stdout, stderr: String::new() })
+        };
+        assert_eq!(refused(codes::OFFLINE_ADOPTED_NODES, "node 2"), Ok(()));
+        let dir = format!("/data/{}", codes::OFFLINE_ADOPTED_NODES);
+        assert!(refused(codes::WRONG_STATE, &dir).unwrap_err().contains(&dir));
+        let crashed = child::Output { code: Some(4), stdout: String::new(), stderr: dir.clone() };
+        assert_eq!(check_cancelled(&crashed), Err(dir));
+    }
 }

@@ -1,5 +1,7 @@
 //! Names what a converted file leaves to the operator, because no rewriting can make Apache Kafka 4 start with it or keep its effect.
 
+use std::fmt;
+
 use kedge_config_schema::kafka_definitions::allowed_instead;
 use kedge_security::sasl::{jaas, keys::JaasSections};
 
@@ -69,13 +71,31 @@ const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Review {
     /// The classes that the node will load, and that Apache Kafka does not ship.
-    pub plugin_classes: Vec<String>,
+    pub plugin_classes: Vec<PluginClass>,
     /// What OAUTHBEARER needs in Apache Kafka 4.
     pub oauth_requirements: Vec<String>,
     /// The settings that lose their effect.
     pub lost_settings: Vec<String>,
     /// The values with which Apache Kafka 4 does not start.
     pub rejected_values: Vec<String>,
+}
+
+/// A class that Apache Kafka does not ship.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PluginClass {
+    /// None if the value is not a class name, and so must not be shown.
+    pub name: Option<String>,
+    /// The key, or the section of the JAAS file, that names it.
+    pub place: String,
+}
+
+impl fmt::Display for PluginClass {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(f, "{name} ({})", self.place),
+            None => f.write_str(&self.place),
+        }
+    }
 }
 
 impl Converted {
@@ -133,7 +153,8 @@ impl Review {
         }
         // A misplaced backslash can join the next line, and its password, to this value.
         let is_class_name = class.chars().all(|c| c.is_alphanumeric() || "._$".contains(c));
-        self.plugin_classes.push(if is_class_name { format!("{class} ({place})") } else { place.to_owned() });
+        self.plugin_classes
+            .push(PluginClass { name: is_class_name.then(|| class.to_owned()), place: place.to_owned() });
     }
 }
 
@@ -212,7 +233,8 @@ mod tests {
             "replica.selector.class",
             "a.Seven (the section KafkaServer of the JAAS file)",
         ];
-        assert_eq!(converted(file.as_bytes()).unwrap().review(&sections).plugin_classes, expected);
+        let classes = converted(file.as_bytes()).unwrap().review(&sections).plugin_classes;
+        assert_eq!(classes.iter().map(PluginClass::to_string).collect::<Vec<_>>(), expected);
     }
 
     #[test]
@@ -227,7 +249,9 @@ mod tests {
         );
         let text = converted(file.as_bytes()).unwrap().text();
         assert!(text.contains("authorizer.class.name=${f:"), "{text}");
-        assert_eq!(review(&file).plugin_classes, ["com.example.Roles (authorizer.class.name)"]);
+        let roles =
+            PluginClass { name: Some("com.example.Roles".to_owned()), place: "authorizer.class.name".to_owned() };
+        assert_eq!(review(&file).plugin_classes, [roles]);
         assert!(review(&file).rejected_values[0].starts_with("ssl.enabled.protocols"));
     }
 

@@ -143,13 +143,12 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
     // Check for problems first. The quorum would find them too, but only after the settings are sent and the command is committed.
     let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_arm).await?;
     // Print these warnings, because the operator may have skipped preflight, and no later step shows them.
-    let warnings =
-        [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
-    for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
+    let warnings = [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED];
+    for warning in problems.iter().filter(|problem| problem.is_any_of(&warnings)) {
         out.problems(std::slice::from_ref(warning))?;
     }
     // Leave WRONG_STATE to the command itself, because repeating an earlier start is not an error.
-    problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
+    problems.retain(|problem| problem.is_blocking && !problem.is(codes::WRONG_STATE));
     problems.extend(unreached);
     if !problems.is_empty() {
         return refused(&problems, out);
@@ -286,9 +285,7 @@ pub(super) async fn ask_preview(
     };
     if will_arm {
         // Every broker has told this tool that it can follow the quorum. The quorum can only ask the brokers that it already knows.
-        let is_seen_to =
-            |code: &str| [codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE].iter().any(|c| c.to_string() == code);
-        problems.retain(|problem| !is_seen_to(&problem.code));
+        problems.retain(|problem| !problem.is_any_of(&[codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE]));
     }
     Ok((steps, problems))
 }

@@ -53,7 +53,7 @@ fn next_step(status: &MigrationStatus, cluster: &ClusterFacts, node_id: Option<B
         return Some("no file can be converted until kedge migrate start has reached the state dual".to_owned());
     }
     // The controller leaves this problem out while an Apache Kafka broker has yet to restart in KRaft mode.
-    if cluster.problems.iter().any(|problem| problem.code == codes::HANDOVER_NOT_FINALIZED.to_string()) {
+    if cluster.problems.iter().any(|problem| problem.is(codes::HANDOVER_NOT_FINALIZED)) {
         return Some("run kedge migrate finalize first".to_owned());
     }
     let id = node_id.filter(|id| !cluster.brokers.get(id).is_some_and(|broker| broker.is_apache_kafka))?;

@@ -1,8 +1,11 @@
 //! Tests the commands against listeners that require different logins.
 
-use std::{future::ready, path::Path, sync::Arc};
+use std::{future::ready, path::Path, sync::Arc, time::Duration};
 
 use clap::{CommandFactory, Parser};
+use kedge_admin::places::SEARCH_TIMEOUT;
+use kedge_inspect::brokers::AskedBroker;
+use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NoAnswer, NodeDescription, NodeReply, NodeRequest};
 use kedge_net::{
     connection::SaslListener,

@@ -255,7 +255,7 @@ fn report(
     let mut problems: Vec<ProblemView> = found.iter().map(ProblemView::from).collect();
     // The quorum may know of problems that this command cannot see.
     for blocked in active.iter().flat_map(|active| &active.status.blocked) {
-        let is_of_an_earlier_attempt = blocked.code == codes::CHANGED_SINCE_STAGING.to_string();
+        let is_of_an_earlier_attempt = blocked.is(codes::CHANGED_SINCE_STAGING);
         if !is_of_an_earlier_attempt && problems.iter().all(|problem| problem.code != blocked.code) {
             problems.push(blocked.clone());
         }
@@ -264,7 +264,7 @@ fn report(
     let version = |asked: &AskedBroker| asked.answer.as_ref().ok().map(|node| node.kedge_version.clone());
     let is_quorum_checked = findings.quorum.is_some();
     let looked_at = codes::TABLE.iter().filter(|row| is_looked_at(row.code, is_quorum_checked));
-    let passed = looked_at.filter(|row| problems.iter().all(|problem| problem.code != row.code.to_string()));
+    let passed = looked_at.filter(|row| problems.iter().all(|problem| !problem.is(row.code)));
     Report {
         cluster_id: findings.cluster_id.clone(),
         zookeeper,
@@ -329,7 +329,7 @@ fn screen(report: &Report) -> String {
     ];
     let elapsed = view::span(i64::try_from(scanned.elapsed_ms).unwrap_or(i64::MAX));
     text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, read-only", view::counts(&counts))));
-    let is_kraft = report.problems.iter().any(|problem| problem.code == codes::QUORUM_STATE_NONE.to_string());
+    let is_kraft = report.problems.iter().any(|problem| problem.is(codes::QUORUM_STATE_NONE));
     text.push_str(&match &report.state {
         Some(MigrationState::Zk) if is_kraft => {
             "quorum   reachable; it was created in KRaft mode and has no migration\n".to_owned()

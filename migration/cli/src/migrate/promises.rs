@@ -24,7 +24,7 @@ use kedge_report::document::Report;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{census, offline, preflight, rehearse, safe_to_restart, tests};
+use super::{census, offline, preflight, rehearse, tests};
 use crate::output::CommandResult;
 
 #[path = "../../../../compat-tests/harness/src/promises.rs"]

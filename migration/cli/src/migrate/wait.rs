@@ -154,7 +154,7 @@ pub(super) async fn follow(
             last_line = line;
         }
         if target.is_reached(&status) {
-            let needs_restart = |problem: &ProblemView| problem.code == codes::DEPOSED_CONTROLLER_ELECTED.to_string();
+            let needs_restart = |problem: &ProblemView| problem.is(codes::DEPOSED_CONTROLLER_ELECTED);
             out.problems(&Vec::from_iter(status.blocked.into_iter().filter(needs_restart)))?;
             return Ok(Exit::Success);
         }

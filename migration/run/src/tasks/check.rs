@@ -65,8 +65,7 @@ fn latest_file(dir: &Path) -> PathBuf {
 fn plugin_classes(path: &Path) -> Result<Vec<String>, ToolError> {
     let file = NodeFile::read(&read_properties(path)?).map_err(in_file(path))?;
     let review = file.review(&kraft_properties::own_jaas_sections());
-    // Each class is followed by its place.
-    Ok(review.plugin_classes.iter().filter_map(|it| Some(it.split_once(" (")?.0.to_owned())).collect())
+    Ok(review.plugin_classes.into_iter().filter_map(|class| class.name).collect())
 }
 
 fn check_original(job: &Job) -> Result<(), ToolError> {

@@ -52,6 +52,7 @@ pub use listeners::{ListenerConfig, SecurityProtocol};
 pub use old_spellings::old_spellings;
 pub use properties::{Entry, Properties, PropertiesError, unescape_value};
 pub use read::quorum_voters;
-pub use text_file::{NotText, create_private_file, read_text};
+pub use kedge_files::create_private_file;
+pub use text_file::{NotText, read_text};
 pub use verdict::{JudgedLine, Verdict, judge_lines};
 pub use warning::Warning;

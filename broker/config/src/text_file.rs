@@ -1,10 +1,9 @@
-//! Reads text files as editors save them: in UTF-8, or in the encoding that a byte order mark names. Writes the files that contain secrets.
+//! Reads text files as editors save them: in UTF-8, or in the encoding that a byte order mark names.
 
 use std::{
     borrow::Cow,
     fs::File,
-    io::{self, Read, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    io::{self, Read},
     path::Path,
 };
 
@@ -34,14 +33,4 @@ pub fn read_text(file: &Path) -> io::Result<String> {
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large; the limit is 256 MiB"));
     }
     decode(&bytes).map(Cow::into_owned).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
-}
-
-/// Creates a file that only its owner can read, and syncs its content.
-///
-/// # Errors
-/// The file exists, or cannot be written.
-pub fn create_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    // The disk may be full, and a part of the file must not pass for the whole. The first error is the one to report.
-    file.write_all(content).and_then(|()| file.sync_all()).inspect_err(|_| drop(std::fs::remove_file(path)))
 }

@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use std::io;
 use std::path::Path;
 
+use kedge_files::Checksum;
 use kedge_protocol::Uuid;
 
 use crate::error::{LogError, Result};
@@ -40,7 +41,18 @@ pub(crate) fn read_optional(file_system: &dyn FileSystem, path: &Path) -> Result
 /// Reads an offset checkpoint; a missing file has no entries.
 pub fn read_offset_checkpoint(file_system: &dyn FileSystem, path: &Path) -> Result<BTreeMap<TopicPartition, i64>> {
     let Some(text) = read_optional(file_system, path)? else { return Ok(BTreeMap::new()) };
-    parse_entries(path, &text, |fields| match fields {
+    parse_offsets(path, &text)
+}
+
+/// Reads a private file that has the format of an offset checkpoint, and a checksum. A missing file has no entries.
+pub(crate) fn read_private_checkpoint(file_system: &dyn FileSystem, path: &Path) -> Result<BTreeMap<TopicPartition, i64>> {
+    let Some(text) = read_optional(file_system, path)? else { return Ok(BTreeMap::new()) };
+    let content = Checksum::BlankLine.verify(text.as_bytes());
+    parse_offsets(path, content.map_err(|error| LogError::invalid_file(path, error.to_string()))?)
+}
+
+fn parse_offsets(path: &Path, text: &str) -> Result<BTreeMap<TopicPartition, i64>> {
+    parse_entries(path, text, |fields| match fields {
         [topic, partition, offset] => {
             let topic_partition = TopicPartition::new(*topic, partition.parse().ok()?);
             Some((topic_partition, offset.parse().ok()?))
@@ -56,8 +68,20 @@ pub fn write_offset_checkpoint(
     path: &Path,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> Result<()> {
-    let text = format_entries(offsets.iter(), |text, (name, offset)| write_offset_line(text, name, *offset));
-    write_atomically(file_system, path, text.as_bytes())
+    write_atomically(file_system, path, offsets_text(offsets).as_bytes())
+}
+
+/// Writes what [`read_private_checkpoint`] reads.
+pub(crate) fn write_private_checkpoint(
+    file_system: &dyn FileSystem,
+    path: &Path,
+    offsets: &BTreeMap<TopicPartition, i64>,
+) -> Result<()> {
+    write_atomically(file_system, path, Checksum::BlankLine.add(&offsets_text(offsets)).as_bytes())
+}
+
+fn offsets_text(offsets: &BTreeMap<TopicPartition, i64>) -> String {
+    format_entries(offsets.iter(), |text, (name, offset)| write_offset_line(text, name, *offset))
 }
 
 /// Adds a partition's line to the text of an offset checkpoint.
@@ -201,6 +225,29 @@ mod tests {
         assert_eq!(read_leader_epochs(&fs, &path).unwrap(), [(0, 0), (3, 17)]);
         std::fs::write(&path, "").unwrap();
         assert!(read_leader_epochs(&fs, &path).unwrap().is_empty(), "Apache's, of a partition that never had data");
+    }
+
+    #[test]
+    fn a_private_checkpoint_has_a_checksum_and_is_compatible_with_0_2_0() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("private");
+        let fs = OsFileSystem;
+        // A `kedge-scrub-checkpoint` of 0.2.0.
+        let released = "0\n13\n__consumer_offsets 0 1799164447210\n__consumer_offsets 1 0\n__transaction_state 0 0\n\
+            __transaction_state 1 1799164447275\ncut 0 1799164447338\ncut 1 0\ncut 2 0\nkept 0 1799164447594\n\
+            kept 1 1799164447661\nkept 2 1799164447724\nonce 0 1799164447403\nonce 1 1799164447467\nonce 2 1799164447530\n";
+        std::fs::write(&path, released).unwrap();
+        let times = read_private_checkpoint(&fs, &path).unwrap();
+        assert_eq!((times.len(), times[&TopicPartition::new("cut", 0)]), (13, 1799164447338));
+
+        write_private_checkpoint(&fs, &path, &times).unwrap();
+        assert_eq!(read_private_checkpoint(&fs, &path).unwrap(), times);
+        assert_eq!(read_offset_checkpoint(&fs, &path).unwrap(), times, "0.2.0 reads it with this function");
+
+        for damaged in [std::fs::read_to_string(&path).unwrap().replace("cut 1", "cut 3"), String::new()] {
+            std::fs::write(&path, damaged).unwrap();
+            assert!(matches!(read_private_checkpoint(&fs, &path), Err(LogError::InvalidFile { .. })));
+        }
     }
 
     #[test]

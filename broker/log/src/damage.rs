@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use crate::names::SegmentMarker;
 
-pub(crate) const MARKER: SegmentMarker = SegmentMarker(".damaged");
+pub(crate) const MARKER: SegmentMarker = SegmentMarker(kedge_files::names::DAMAGE_MARKER);
 
 /// Bytes of a segment that are not intact batches, or a place in it where records are missing.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,11 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use kedge_files::{DiskSpace, Volume};
 use parking_lot::{Condvar, Mutex};
 
 use crate::files::{FileSystem, RawFile};
-use crate::reserve::DiskSpace;
-use crate::volume::Volume;
 
 /// A working disk can need this many times the limit for a sync, or to free a segment's blocks.
 const SLOW_OPERATION_FACTOR: u32 = 5;

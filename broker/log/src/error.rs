@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use kedge_files::FileError;
 use kedge_protocol::batch::{BatchError, ProduceError};
 use kedge_protocol::{ErrorCode, Uuid};
 
@@ -253,6 +254,12 @@ impl LogError {
 
     pub(crate) fn invalid_file(path: &Path, what: impl Into<String>) -> LogError {
         LogError::InvalidFile { path: path.to_path_buf(), what: what.into() }
+    }
+}
+
+impl From<FileError> for LogError {
+    fn from(FileError { operation, path, source }: FileError) -> LogError {
+        LogError::Storage { operation, path, source }
     }
 }
 

@@ -63,7 +63,6 @@ mod topic_config;
 mod transaction_index;
 mod truncated;
 mod verifications;
-mod volume;
 
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use damage::Damage;
@@ -72,13 +71,14 @@ pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use kedge_clock::{Clock, ManualClock, SystemClock};
 pub use kedge_config_schema::log_config::LogConfig;
+pub use kedge_files::{DiskSpace, Volume};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
 pub use lock::{is_log_dir_locked, lock_log_dir};
 pub use manager::{
     CleanerGauges, LogDirInfo, LogDirSpace, LogManager, LogManagerConfig, OpenReport, Repair, WantedLog,
 };
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
-pub use names::{DirectoryKind, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicPartition, VOTER_DIR, directory_kind};
+pub use names::{DirectoryKind, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicPartition, directory_kind};
 pub use partition_log::{
     AppendOptions, CheckedBatch, FetchSlice, Findings, LoadReport, LogAppendInfo, LogScrub, OpenLog, PartitionLog,
     RecoveryPointLowered, RepairScope, SliceCheck, TimestampedOffset, VerifiedBatches,
@@ -87,9 +87,8 @@ pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
     ProducerStateError,
 };
-pub use reserve::{DiskSpace, Reserve};
+pub use reserve::Reserve;
 pub use scrub::LostMarkers;
 pub use stored_log::{StoredLog, read_stored_logs};
 pub use truncated::TruncatedRetention;
 pub use verifications::Guard;
-pub use volume::Volume;

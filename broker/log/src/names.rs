@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use kedge_files::names::{STRAYS_DIR, VOTER_DIR};
 use kedge_protocol::Uuid;
 use kedge_protocol::internal_topics::is_internal;
 pub use kedge_protocol::internal_topics::{OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
@@ -55,14 +56,10 @@ pub enum DirectoryKind {
     Stray,
     /// `….<32 hex>-future`: a replica being moved between log directories.
     Future(TopicPartition),
-    /// The metadata log, the tiered-storage cache, `__kedge_strays-0` and `__kedge_voter-0`: not ours to load.
+    /// The metadata log, the tiered-storage cache, `__kedge_strays-0` and `__kedge_voter-0`: not ours to load. Apache Kafka takes the
+    /// last two for partitions, and passes over the directories in them.
     Foreign,
 }
-
-/// Holds strays where Kafka must not see them: it takes this for a partition, and passes over the directories in one.
-pub(crate) const STRAYS: &str = "__kedge_strays-0";
-/// Holds the metadata log of a ZooKeeper-mode broker that is also a voter. Kafka passes over its content for the same reason.
-pub const VOTER_DIR: &str = "__kedge_voter-0";
 
 /// File name limit of every file system Kafka runs on, in bytes.
 const NAME_BYTES_MAX: usize = 255;
@@ -71,7 +68,7 @@ const UNIQUE_BYTES: usize = 33;
 
 /// What the directory `name` is; None if it is nothing Kafka makes.
 pub fn directory_kind(name: &str) -> Option<DirectoryKind> {
-    if ["__cluster_metadata-0", "remote-log-index-cache", STRAYS, VOTER_DIR].contains(&name) {
+    if ["__cluster_metadata-0", "remote-log-index-cache", STRAYS_DIR, VOTER_DIR].contains(&name) {
         return Some(DirectoryKind::Foreign);
     }
     for suffix in ["-delete", "-stray", "-future"] {

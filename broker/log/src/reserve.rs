@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use kedge_config_schema::log_config::InvalidValue;
+use kedge_files::DiskSpace;
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 
 use crate::error::{LogError, Result};
@@ -17,15 +18,6 @@ const DEFAULT_BYTES: u64 = 2 << 30;
 /// Others write to the file system too, so it is measured again after this time, and after this share of the reserve was written.
 const MEASURE_INTERVAL_MS: i64 = 100;
 const MEASUREMENTS_PER_RESERVE: u64 = 32;
-
-/// The size of a file system.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DiskSpace {
-    /// All of it.
-    pub total_bytes: u64,
-    /// What is free, without the blocks that only root may use.
-    pub usable_bytes: u64,
-}
 
 /// Who wants to write, in the order in which they stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

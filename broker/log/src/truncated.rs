@@ -13,7 +13,7 @@ use crate::names::TopicPartition;
 use crate::reserve::{Reserve, Writer};
 use crate::segment::Segment;
 
-const SUFFIX: &str = ".truncated.log";
+const SUFFIX: &str = kedge_files::names::TRUNCATED_RECORDS;
 /// Leaves room for the rest of the name.
 const TOPIC_CHARACTERS_MAX: usize = 180;
 const COPY_BYTES: usize = 1 << 20;

@@ -20,8 +20,6 @@ use crate::{
 
 /// Directory of the metadata log inside `metadata.log.dir`.
 pub const METADATA_LOG_DIR: &str = "__cluster_metadata-0";
-/// Directory of the Raft log inside that one. Apache looks at files only.
-const RAFT_LOG_DIR: &str = "kedge-raft";
 
 /// Pause between heartbeats, unless elections are to come sooner.
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(500);
@@ -145,7 +143,7 @@ impl RaftNodeConfig {
     }
 
     pub(crate) fn raft_log_dir(&self) -> PathBuf {
-        self.dir().join(RAFT_LOG_DIR)
+        self.dir().join(kedge_files::names::RAFT_LOG_DIR)
     }
 
     pub(crate) fn other_voters(&self) -> impl Iterator<Item = i32> + Clone {

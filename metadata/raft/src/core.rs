@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_files::names::APPLIED;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
@@ -98,7 +99,7 @@ pub(crate) struct Core {
 }
 
 pub(crate) fn applied_path(dir: &Path) -> PathBuf {
-    dir.join("kedge-applied")
+    dir.join(APPLIED)
 }
 
 pub(crate) fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
@@ -584,12 +585,12 @@ pub(crate) fn with_sidecar(mut image: Image, sidecar: Vec<SidecarRecord>) -> io:
 
 pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
     let Some(bytes) = files::read_optional(&applied_path(dir))? else { return Ok(None) };
-    match sealed::open::<AppliedFile>("kedge-applied", &bytes) {
+    match sealed::open::<AppliedFile>(APPLIED, &bytes) {
         Ok(file) if POINT_FORMATS.contains(&file.format) => file.point.validate().map(|()| Some(file)).map_err(invalid),
-        Ok(file) => Err(invalid(CodecError::new("kedge-applied", format!("unknown format {}", file.format)))),
+        Ok(file) => Err(invalid(CodecError::new(APPLIED, format!("unknown format {}", file.format)))),
         Err(error) => {
             // It only saves work: the latest snapshot and the Raft log hold everything.
-            tracing::warn!(%error, "cannot read the file kedge-applied; starting from the latest snapshot instead");
+            tracing::warn!(%error, "cannot read the file {APPLIED}; starting from the latest snapshot instead");
             Ok(None)
         }
     }

@@ -1,24 +1,21 @@
-//! Small files replaced whole: written beside, synced, renamed.
+//! File operations in the directory of a metadata log.
 
 use std::{
-    fs::{self, DirBuilder, File},
-    io::{self, Write},
+    fs::{self, DirBuilder},
+    io,
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
+
+pub(crate) use kedge_files::sync_dir;
+use kedge_files::{OsFileSystem, optional};
 
 /// The metadata log, its snapshots and the Raft log contain passwords and SCRAM credentials.
 pub(crate) const OWNER_ONLY: u32 = 0o700;
 
 /// Replaces a file's content so that a crash leaves either the old content or the new one.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
-    let mut file = File::create(&temporary)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    sync_dir(path.parent().unwrap_or(Path::new(".")))
+    kedge_files::replace(&OsFileSystem, path, content).map_err(|error| error.source)
 }
 
 /// Creates a directory that only its owner can enter, and that is still there after a power loss. Missing parents get the usual mode,
@@ -27,40 +24,25 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
     if dir.exists() {
         return Ok(());
     }
-    let parent = dir.parent().unwrap_or(Path::new("."));
+    let parent = kedge_files::parent(dir);
     fs::create_dir_all(parent)?;
     DirBuilder::new().mode(OWNER_ONLY).create(dir)?;
     sync_dir(parent)
 }
 
-/// Makes renames, creations and deletions in a directory durable.
-pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
-}
-
 /// Reads a file if it is there.
 pub(crate) fn read_optional(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    match fs::read(path) {
-        Ok(content) => Ok(Some(content)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
+    optional(fs::read(path))
 }
 
 /// Deletes a file if it is there.
 pub(crate) fn remove_optional(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    optional(fs::remove_file(path)).map(drop)
 }
 
 /// Deletes a directory with its content if it is there.
 pub(crate) fn remove_optional_dir(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    optional(fs::remove_dir_all(path)).map(drop)
 }
 
 /// The files of a directory that have one of these extensions.

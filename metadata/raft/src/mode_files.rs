@@ -2,13 +2,12 @@
 
 use std::{fs, io, path::Path};
 
+use kedge_files::names::{GENERATION, PASSIVE};
 use kedge_metadata_state::SidecarRecord;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{codec::CodecError, core::invalid, files, sealed};
 
-const PASSIVE_FILE: &str = "kedge-passive";
-pub(crate) const GENERATION_FILE: &str = "kedge-generation";
 const FORMAT: u32 = 1;
 
 /// The content of `kedge-passive`.
@@ -42,26 +41,26 @@ fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
 
 /// The generation of a voter that runs openraft. Only a handover writes the file.
 pub(crate) fn read_generation(dir: &Path) -> io::Result<i32> {
-    Ok(read(dir, GENERATION_FILE)?.unwrap_or(0))
+    Ok(read(dir, GENERATION)?.unwrap_or(0))
 }
 
 impl PassiveFile {
     pub(crate) fn read(dir: &Path) -> io::Result<Option<PassiveFile>> {
-        read(dir, PASSIVE_FILE)
+        read(dir, PASSIVE)
     }
 
     pub(crate) fn read_existing(dir: &Path) -> io::Result<PassiveFile> {
-        PassiveFile::read(dir)?.ok_or_else(|| io::Error::other(format!("the file {PASSIVE_FILE} is missing")))
+        PassiveFile::read(dir)?.ok_or_else(|| io::Error::other(format!("the file {PASSIVE} is missing")))
     }
 
     pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
-        write(dir, PASSIVE_FILE, self)
+        write(dir, PASSIVE, self)
     }
 }
 
 /// The last step of a change to openraft.
 pub(crate) fn enter_generation(dir: &Path, generation: i32) -> io::Result<()> {
-    write(dir, GENERATION_FILE, generation)?;
-    fs::remove_file(dir.join(PASSIVE_FILE))?;
+    write(dir, GENERATION, generation)?;
+    fs::remove_file(dir.join(PASSIVE))?;
     files::sync_dir(dir)
 }

@@ -33,14 +33,57 @@ use crate::{
 /// Index of the entry with the voters, the same on each when a quorum is formed. A log that ends there says nothing.
 const FORMING_INDEX: u64 = 0;
 
-/// The content of the file once the quorum is known to exist.
-const JOINING: &[u8] = b"This voter started with an empty directory and waits for the leader of the existing quorum.\n";
+/// What a newcomer knows about its quorum. Its file stores this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// The quorum may be new, so this voter helps to form it.
+    MayForm,
+    /// The quorum is known to exist, so a candidate with an empty log has lost its disk too.
+    Joining,
+}
+
+impl State {
+    /// The stored form. It is a file format, not a message, and must never be reworded or extended: 0.2.0 takes anything but the exact
+    /// bytes of `Joining` for `MayForm`. With only two valid contents, the file needs no checksum.
+    const fn encoded(self) -> &'static [u8] {
+        match self {
+            State::MayForm => b"This voter started with an empty directory and has not caught up with a leader.\n",
+            State::Joining => b"This voter started with an empty directory and waits for the leader of the existing quorum.\n",
+        }
+    }
+
+    /// None if the content is damaged.
+    fn decode(content: &[u8]) -> Option<State> {
+        [State::MayForm, State::Joining].into_iter().find(|state| state.encoded() == content)
+    }
+
+    fn write(self, path: &Path) -> io::Result<()> {
+        files::replace(path, self.encoded())
+    }
+
+    /// The state of a starting voter, which the file has afterwards. None if the voter is no newcomer.
+    ///
+    /// A damaged file counts as `Joining`. The worst result of that is a voter that waits, whereas a wrong `MayForm` can replace the
+    /// quorum's log with an empty one.
+    fn load(path: &Path, may_form_quorum: bool) -> io::Result<Option<State>> {
+        let Some(content) = files::read_optional(path)? else { return Ok(None) };
+        let stored = State::decode(&content);
+        if stored.is_none() {
+            tracing::warn!(file = %path.display(), "the file is damaged; assuming that the quorum exists, and waiting for its leader");
+        }
+        let state = stored.filter(|_| may_form_quorum).unwrap_or(State::Joining);
+        if stored != Some(state) {
+            state.write(path)?;
+        }
+        Ok(Some(state))
+    }
+}
 
 /// Whether this voter holds back, and the file that remembers it.
 pub(crate) struct Newcomer {
     path: PathBuf,
     holds_back: AtomicBool,
-    /// The quorum is known to exist, so a candidate with an empty log has lost its disk too.
+    /// See [`State::Joining`].
     is_joining: AtomicBool,
     /// It does not stand for election either.
     is_restrained: AtomicBool,
@@ -54,17 +97,17 @@ pub(crate) fn says_something(last_log_id: Option<LogId>) -> bool {
 
 /// The file that exists while the voter of this directory is a newcomer.
 pub(crate) fn path(dir: &Path) -> PathBuf {
-    dir.join("kedge-newcomer")
+    dir.join(kedge_files::names::NEWCOMER)
 }
 
 /// Makes the voter of this directory a newcomer.
 pub(crate) fn mark(dir: &Path) -> io::Result<()> {
-    files::replace(&path(dir), b"This voter started with an empty directory and has not caught up with a leader.\n")
+    State::MayForm.write(&path(dir))
 }
 
 /// The same, and the voter never forms a quorum.
 pub(crate) fn mark_as_joining(dir: &Path) -> io::Result<()> {
-    files::replace(&path(dir), JOINING)
+    State::Joining.write(&path(dir))
 }
 
 impl Newcomer {
@@ -78,13 +121,9 @@ impl Newcomer {
             files::create_dir(&dir)?;
             mark(&dir)?;
         }
-        let content = files::read_optional(&path)?;
-        let holds_back = content.is_some();
-        let was_joining = content.is_some_and(|content| content == JOINING);
-        let is_joining = was_joining || !config.may_form_quorum;
-        if holds_back && is_joining && !was_joining {
-            files::replace(&path, JOINING)?;
-        }
+        let state = State::load(&path, config.may_form_quorum)?;
+        let holds_back = state.is_some();
+        let is_joining = state == Some(State::Joining) || !config.may_form_quorum;
         if holds_back {
             tracing::info!(
                 file = %path.display(),
@@ -119,7 +158,7 @@ impl Newcomer {
             return Ok(());
         }
         self.restrain();
-        files::replace(&self.path, JOINING)
+        State::Joining.write(&self.path)
     }
 
     /// Before it takes entries: the first ones of a new quorum end the holding back, since nothing was ever committed; with
@@ -222,6 +261,22 @@ mod tests {
             let request = VoteRequest { vote: Vote::new(1, 2), last_log_id: None };
             assert_eq!(newcomer.refuses(&request).is_none(), may_form_quorum);
             assert_eq!(!newcomer.is_restrained(), may_form_quorum);
+        }
+    }
+
+    #[test]
+    fn released_files_keep_their_meaning_and_a_damaged_one_never_forms_a_quorum() {
+        let may_form = "This voter started with an empty directory and has not caught up with a leader.\n";
+        let joining = "This voter started with an empty directory and waits for the leader of the existing quorum.\n";
+        let flipped = joining.replace("waits", "wajts");
+        for (found, left) in [(may_form, may_form), (joining, joining), (&flipped, joining), ("", joining)] {
+            let dir = tempfile::tempdir().unwrap();
+            let config = RaftNodeConfig { may_form_quorum: true, ..RaftNodeConfig::new(1, [1, 2, 3], dir.path(), "cluster") };
+            files::create_dir(&config.dir()).unwrap();
+            std::fs::write(path(&config.dir()), found).unwrap();
+            let newcomer = Newcomer::open(&config, false).unwrap();
+            assert_eq!((newcomer.holds_back(), newcomer.is_joining()), (true, left == joining), "{found}");
+            assert_eq!(std::fs::read_to_string(path(&config.dir())).unwrap(), left);
         }
     }
 

@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::{BufMut, Bytes};
+use kedge_files::names::{SNAPSHOT_COMPANION, SNAPSHOT_COMPANION_EXTENSION};
 use kedge_metadata_state::{
     Dialect, Image, MetadataVersion, Record, SidecarRecord, image::StoredPreviousIsr, voters::VoterSet,
 };
@@ -271,7 +272,7 @@ fn write_files(
     let path = checkpoint_path(dir, point.snapshot_id());
     files::replace(&path, checkpoint)?;
     crash.hit("snapshot.checkpoint-written")?;
-    files::replace(&dir.join(format!("{stem}.kedge")), &sealed::seal(&companion))?;
+    files::replace(&dir.join(format!("{stem}{SNAPSHOT_COMPANION}")), &sealed::seal(&companion))?;
     Ok(StoredSnapshot { point: point.clone(), checkpoint: path, checkpoint_size_bytes: checkpoint.len() as u64 })
 }
 
@@ -300,15 +301,15 @@ pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
     let initial = read_initial_voters(dir)?.map(|_| checkpoint_path(dir, OffsetAndEpoch::default()));
     for file in fs::read_dir(dir)? {
         let path = file?.path();
-        let (companion, checkpoint) = (path.with_extension("kedge"), path.with_extension("checkpoint"));
+        let (companion, checkpoint) = (path.with_extension(SNAPSHOT_COMPANION_EXTENSION), path.with_extension("checkpoint"));
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("checkpoint") if initial.as_ref() == Some(&path) => {}
             Some("checkpoint") if !companion.exists() => listed.lone_checkpoints.push(path),
-            Some("kedge") if checkpoint.exists() => {
+            Some(SNAPSHOT_COMPANION_EXTENSION) if checkpoint.exists() => {
                 let Companion { point, checkpoint_size_bytes, .. } = read_companion(&path)?;
                 listed.snapshots.push(StoredSnapshot { point, checkpoint, checkpoint_size_bytes });
             }
-            Some("kedge" | "tmp") => listed.rubbish.push(path),
+            Some(SNAPSHOT_COMPANION_EXTENSION | "tmp") => listed.rubbish.push(path),
             _ => {}
         }
     }
@@ -336,11 +337,11 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
 }
 
 pub(crate) fn read_sidecar(snapshot: &StoredSnapshot) -> io::Result<Vec<SidecarRecord>> {
-    Ok(read_companion(&snapshot.checkpoint.with_extension("kedge"))?.sidecar)
+    Ok(read_companion(&snapshot.checkpoint.with_extension(SNAPSHOT_COMPANION_EXTENSION))?.sidecar)
 }
 
 fn read_verified(snapshot: &StoredSnapshot) -> io::Result<(Companion, Bytes)> {
-    let companion = read_companion(&snapshot.checkpoint.with_extension("kedge"))?;
+    let companion = read_companion(&snapshot.checkpoint.with_extension(SNAPSHOT_COMPANION_EXTENSION))?;
     let checkpoint = Bytes::from(fs::read(&snapshot.checkpoint)?);
     verify(&companion, &checkpoint).map_err(io_error)?;
     Ok((companion, checkpoint))
@@ -376,7 +377,7 @@ pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<Loaded> {
 
 /// Deletes a snapshot, its `.kedge` file first.
 pub(crate) fn delete(snapshot: &StoredSnapshot) -> io::Result<()> {
-    files::remove_optional(&snapshot.checkpoint.with_extension("kedge"))?;
+    files::remove_optional(&snapshot.checkpoint.with_extension(SNAPSHOT_COMPANION_EXTENSION))?;
     files::remove_optional(&snapshot.checkpoint)
 }
 

@@ -29,8 +29,6 @@ pub struct Recovery {
 }
 
 impl MetadataLogId {
-    /// The file in a broker's log directory that names its metadata log.
-    pub const FILE_NAME: &str = "kedge-metadata-log-id";
     /// The name of the broker resource that holds the ID. Apache Kafka parses it as a number. Earlier versions of Kedge write it to
     /// ZooKeeper like any other, so the readers of ZooKeeper skip it.
     pub const RESOURCE_NAME: &str = "-32000";

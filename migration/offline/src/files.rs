@@ -1,22 +1,14 @@
 //! File operations that are durable when they return, and that can be repeated after a crash.
 
 use std::{
-    fs::{self, File},
-    io::{self, ErrorKind},
+    fs,
     path::{Path, PathBuf},
 };
 
-use kedge_config::create_private_file;
+pub(crate) use kedge_files::optional;
+use kedge_files::{Access, Temporary, parent};
 
 use crate::OfflineError;
-
-/// Turns "not found" into None.
-pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
-    }
-}
 
 pub(crate) fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, OfflineError> {
     optional(fs::read(path)).map_err(OfflineError::io("read", path))
@@ -30,15 +22,8 @@ pub(crate) fn read_output(path: &Path) -> Result<Option<Vec<u8>>, OfflineError> 
 
 /// Replaces a file with one that only its owner can read. A crash leaves the old content or the new one.
 pub(crate) fn write_private(path: &Path, content: &[u8]) -> Result<(), OfflineError> {
-    let temporary = with_suffix(path, ".kedge-tmp");
-    let write = || {
-        // A leftover file would keep its mode.
-        optional(fs::remove_file(&temporary))?;
-        create_private_file(&temporary, content)?;
-        fs::rename(&temporary, path)
-    };
-    write().map_err(OfflineError::io("write", path))?;
-    sync_dir(parent(path))
+    kedge_files::replace_with_access(path, content, Access::Private, Temporary::InOtherDir)
+        .map_err(|error| OfflineError::io(error.operation, &error.path)(error.source))
 }
 
 /// Renames a node's KRaft-mode properties file, so that no service starts with it. The operator may have edited it, so it is kept.
@@ -50,7 +35,9 @@ pub(crate) fn retire(path: &Path) -> Result<(), OfflineError> {
 }
 
 pub(crate) fn retired(path: &Path) -> PathBuf {
-    with_suffix(path, ".cancelled")
+    let mut name = path.as_os_str().to_owned();
+    name.push(".cancelled");
+    name.into()
 }
 
 pub(crate) fn remove_file(path: &Path) -> Result<(), OfflineError> {
@@ -74,15 +61,5 @@ pub(crate) fn create_dir(path: &Path) -> Result<(), OfflineError> {
 }
 
 pub(crate) fn sync_dir(dir: &Path) -> Result<(), OfflineError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(OfflineError::io("sync", dir))
-}
-
-fn parent(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
+    kedge_files::sync_dir(dir).map_err(OfflineError::io("sync", dir))
 }

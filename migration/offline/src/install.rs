@@ -6,19 +6,20 @@
 
 use std::{fs, path::Path};
 
+use kedge_files::names::{METADATA_LOG_ID, OFFLINE_JOURNAL};
 use kedge_log::{
     FileSystem as _, META_PROPERTIES, MetaProperties, OsFileSystem,
     checkpoint::{LOG_START_OFFSET_CHECKPOINT, PARTITION_METADATA, partition_metadata_text},
     write_atomically,
 };
-use kedge_metadata_state::{BrokerId, MetadataLogId, Uuid};
+use kedge_metadata_state::{BrokerId, Uuid};
 use kedge_raft::{RaftNodeConfig, config::METADATA_LOG_DIR, initial_log};
 
 use crate::{
     Observer, OfflineError, Target,
     bundle::Bundle,
     files,
-    journal::{self, GUARD, JOURNAL_FILE, Journal},
+    journal::{self, GUARD, Journal},
     log_dirs::{Identity, LogDir, data_fingerprint, fingerprint},
     node_checks::MissingTopicIds,
 };
@@ -62,7 +63,7 @@ impl Installation<'_> {
                 files::remove_dir(&dir.path.join(METADATA_LOG_DIR))?;
             }
             // It would name the log of an earlier attempt.
-            files::remove_file(&dir.path.join(MetadataLogId::FILE_NAME))?;
+            files::remove_file(&dir.path.join(METADATA_LOG_ID))?;
             self.write_topic_ids(&dir.path, missing)?;
         }
         self.write_metadata_log(&dirs[0].path)?;
@@ -131,7 +132,7 @@ impl Installation<'_> {
 
     /// Version 1 also keeps a ZooKeeper-mode broker off the directory.
     fn complete(&self, dir: &Path, journal: Journal) -> Result<(), OfflineError> {
-        let journal_path = dir.join(JOURNAL_FILE);
+        let journal_path = dir.join(OFFLINE_JOURNAL);
         let directory_id = journal.directory_id.parse::<Uuid>();
         let directory_id =
             directory_id.map_err(std::io::Error::other).map_err(OfflineError::io("read", &journal_path))?;
@@ -187,7 +188,7 @@ pub(crate) fn restore(dirs: &[LogDir], observer: &dyn Observer) -> Result<(), Of
             None => files::remove_file(&dir.join(META_PROPERTIES))?,
         }
         observer.crash_point("offline-cancel-unguarded");
-        files::remove_file(&dir.join(JOURNAL_FILE))?;
+        files::remove_file(&dir.join(OFFLINE_JOURNAL))?;
         observer.progress(&format!("restored {}", dir.display()));
     }
     Ok(())

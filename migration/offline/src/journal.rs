@@ -9,13 +9,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::{Checksum, names::OFFLINE_JOURNAL};
 use kedge_log::{OsFileSystem, write_atomically};
 use kedge_metadata_state::BrokerId;
 use serde::{Deserialize, Serialize};
 
 use crate::{OfflineError, files};
 
-pub(crate) const JOURNAL_FILE: &str = "kedge-offline.json";
 pub(crate) const GUARD: &str = "version=conversion unfinished, run kedge migrate offline adopt or cancel again\n";
 pub(crate) const FORMAT: u32 = 1;
 
@@ -45,17 +45,42 @@ pub(crate) struct Journal {
 impl Journal {
     /// None if the file does not exist. The inner error says why its content is unusable.
     pub(crate) fn read(dir: &Path) -> Result<Option<Result<Journal, String>>, OfflineError> {
-        let Some(bytes) = files::read_optional(&dir.join(JOURNAL_FILE))? else { return Ok(None) };
-        Ok(Some(match serde_json::from_slice::<Journal>(&bytes) {
+        let Some(bytes) = files::read_optional(&dir.join(OFFLINE_JOURNAL))? else { return Ok(None) };
+        let content = Checksum::BlankLine.verify(&bytes).map_err(|error| error.to_string());
+        Ok(Some(match content.and_then(|json| serde_json::from_str::<Journal>(json).map_err(|error| error.to_string())) {
             Ok(journal) if journal.format == FORMAT => Ok(journal),
-            Ok(journal) => Err(format!("{JOURNAL_FILE} has the unknown format {}", journal.format)),
-            Err(error) => Err(format!("{JOURNAL_FILE} cannot be read: {error}")),
+            Ok(journal) => Err(format!("{OFFLINE_JOURNAL} has the unknown format {}", journal.format)),
+            Err(error) => Err(format!("{OFFLINE_JOURNAL} cannot be read: {error}")),
         }))
     }
 
     pub(crate) fn write(&self, dir: &Path) -> Result<(), OfflineError> {
-        let path = dir.join(JOURNAL_FILE);
-        let text = serde_json::to_vec_pretty(self).map_err(|error| OfflineError::io("write", &path)(error.into()))?;
-        Ok(write_atomically(&OsFileSystem, &path, &text)?)
+        let path = dir.join(OFFLINE_JOURNAL);
+        let text = serde_json::to_string_pretty(self).map_err(|error| OfflineError::io("write", &path)(error.into()))?;
+        Ok(write_atomically(&OsFileSystem, &path, Checksum::BlankLine.add(&text).as_bytes())?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_journal_has_a_checksum_and_is_compatible_with_0_2_0() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(OFFLINE_JOURNAL);
+        let plain = r#"{"format": 1, "export_id": "e", "cluster_id": "c", "node_id": 7, "directory_id": "d",
+            "original_meta_properties": "broker.id=\t7", "new_file": "/f", "added_topic_ids": ["orders-0"]}"#;
+        std::fs::write(&path, plain).unwrap();
+        let read = || Journal::read(dir.path()).unwrap().unwrap();
+        let journal = read().unwrap();
+
+        journal.write(dir.path()).unwrap();
+        let text = std::fs::read_to_string(&path).unwrap();
+        assert_eq!(read().as_ref(), Ok(&journal));
+        assert_eq!(serde_json::from_str::<Journal>(&text).unwrap(), journal, "0.2.0 parses the whole file");
+
+        std::fs::write(&path, text.replace("orders-0", "orders-1")).unwrap();
+        assert!(read().unwrap_err().contains("CRC"));
     }
 }

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::names::{OFFLINE_JOURNAL, RAFT_LOG_DIR};
 use kedge_log::{
     DirectoryKind, FileSystem as _, LogError, META_PROPERTIES, MetaProperties, OsFileSystem,
     checkpoint::{
@@ -19,7 +20,7 @@ use kedge_raft::config::METADATA_LOG_DIR;
 
 use crate::{
     OfflineError, files,
-    journal::{GUARD, JOURNAL_FILE, Journal},
+    journal::{GUARD, Journal},
 };
 
 /// What a directory's `meta.properties` says about it.
@@ -185,7 +186,7 @@ fn read_identity(dir: &Path) -> Result<Identity, OfflineError> {
         },
         Some(Err(reason)) => Identity::Unusable(reason),
         None if is_guarded => {
-            Identity::Unusable(format!("its conversion is unfinished, and {JOURNAL_FILE} is missing"))
+            Identity::Unusable(format!("its conversion is unfinished, and {OFFLINE_JOURNAL} is missing"))
         }
         None => Identity::Unusable("it is formatted for KRaft mode".to_owned()),
     })
@@ -207,9 +208,6 @@ pub(crate) fn fingerprint(dir: &Path) -> Result<u32, OfflineError> {
     }
     Ok(checksum)
 }
-
-/// The directory of a Kedge voter's Raft log, inside that of the metadata log.
-const RAFT_LOG_DIR: &str = "kedge-raft";
 
 /// A checksum that changes when a node gets a metadata record or opens its partitions, but not while Apache Kafka waits for a leader.
 pub(crate) fn data_fingerprint(dir: &Path) -> Result<u32, OfflineError> {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use kedge_log::{DirectoryKind, TopicPartition, VOTER_DIR};
+use kedge_files::names::VOTER_DIR;
+use kedge_log::{DirectoryKind, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image, TopicId};
 use kedge_migration::{codes, readiness::Problem};
 use kedge_raft::config::METADATA_LOG_DIR;

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use kedge_files::{put_in_place, write_aside};
 use kedge_protocol::Uuid;
 
 use super::{LogManager, Placed, log_dir::LogDir};
 use crate::checkpoint::{PARTITION_METADATA, partition_metadata_text};
 use crate::error::{LogError, Result};
-use crate::files::{put_in_place, write_aside};
 use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
 
@@ -107,7 +107,7 @@ impl LogManager {
             let written: Vec<PathBuf> = written?.into_iter().flatten().collect();
             dir.sync_volume()?;
             let renamed = side_by_side(&written, threads, |path| put_in_place(self.file_system(), path));
-            renamed.into_iter().collect::<Result<()>>()?;
+            renamed.into_iter().try_for_each(|renamed| renamed)?;
             dir.sync_volume()
         };
         write_all().inspect_err(|error| tracing::warn!("{error}; falling back to handling each log separately")).is_ok()

@@ -5,20 +5,20 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use kedge_files::names::INCOMPLETE_LOGS;
+
 use super::{LogManager, log_dir::LogDir};
-use crate::checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+use crate::checkpoint::{read_private_checkpoint, write_private_checkpoint};
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::names::TopicPartition;
 
-const INCOMPLETE_LOGS: &str = "kedge-incomplete-logs";
-
-/// What the file of a log directory lists. None if it cannot be parsed.
+/// What the file of a log directory lists. None if it is damaged.
 pub(super) struct IncompleteLogs(Option<BTreeMap<TopicPartition, i64>>);
 
 impl IncompleteLogs {
     pub(super) fn read(file_system: &dyn FileSystem, dir: &LogDir) -> Result<IncompleteLogs> {
-        match read_offset_checkpoint(file_system, &dir.path.join(INCOMPLETE_LOGS)) {
+        match read_private_checkpoint(file_system, &dir.path.join(INCOMPLETE_LOGS)) {
             Err(LogError::InvalidFile { path, what }) => {
                 tracing::warn!("{}: {what}; assuming that every log may be incomplete", path.display());
                 Ok(IncompleteLogs(None))
@@ -44,7 +44,7 @@ impl LogManager {
                 |damaged| damaged.recovery_point,
             );
             if !ends.is_empty() {
-                return write_offset_checkpoint(self.file_system(), &path, &ends);
+                return write_private_checkpoint(self.file_system(), &path, &ends);
             }
             if self.file_system().exists(&path)? {
                 self.file_system().remove_file(&path).map_err(LogError::storage("remove", &path))?;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use kedge_files::Volume;
 use kedge_protocol::{MonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -21,7 +22,6 @@ use crate::lock::lock_log_dir;
 use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
 use crate::reserve::{Reserve, Writer};
-use crate::volume::Volume;
 
 /// A log directory.
 pub(super) struct LogDir {

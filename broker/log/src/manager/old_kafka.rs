@@ -4,10 +4,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+use kedge_files::names::STRAYS_DIR;
+
 use super::LogManager;
 use crate::error::{LogError, Result};
 use crate::meta_properties::MetaProperties;
-use crate::names::STRAYS;
 
 impl LogManager {
     /// Whether such a broker had the directories last: its mark of a clean stop is empty.
@@ -42,7 +43,7 @@ impl LogManager {
         if !self.is_kept_for_old_kafka.load(Ordering::Relaxed) {
             return Ok(dir.to_owned());
         }
-        let place = dir.join(STRAYS);
+        let place = dir.join(STRAYS_DIR);
         self.file_system().create_dir_all(&place).map_err(LogError::storage("create", &place))?;
         Ok(place)
     }

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use kedge_files::names::REMOVED_REPLICA;
+
 use super::LogManager;
-use crate::checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+use crate::checkpoint::{read_private_checkpoint, write_private_checkpoint};
 use crate::error::{LogError, Result};
 use crate::names::TopicPartition;
 use crate::partition_log::{OpenLog, PartitionLog};
-
-const REMOVED_REPLICA: &str = "kedge-removed-replica";
 
 impl LogManager {
     /// Like [`LogManager::delete`], but the files stay readable until [`LogManager::delete_removed`].
@@ -24,7 +24,7 @@ impl LogManager {
         let content = BTreeMap::from([(topic_partition.clone(), log.high_watermark())]);
         self.removed.lock().insert(path.clone(), log);
         self.delete_future(topic_partition)?;
-        write_offset_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA), &content)
+        write_private_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA), &content)
     }
 
     /// The logs that are kept.
@@ -43,9 +43,23 @@ impl LogManager {
 
     /// Takes a `-delete` directory that the start has found.
     pub(super) fn load_deleted(&self, dir: usize, path: PathBuf) -> Result<()> {
-        match self.open_removed(dir, &path) {
-            Ok(Some(log)) => drop(self.removed.lock().insert(path, Arc::new(log))),
-            Ok(None) => self.delete_later(path),
+        let mut content = match read_private_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA)) {
+            // The records may be intact, and the only ones that are.
+            Err(problem) if problem.is_damage() => {
+                tracing::warn!(
+                    "{problem}; keeping this log, which a reassignment has removed. Delete its directory once the \
+                     partition's replicas are in sync"
+                );
+                return Ok(());
+            }
+            content => content?,
+        };
+        let Some((topic_partition, high_watermark)) = content.pop_first() else {
+            self.delete_later(path);
+            return Ok(());
+        };
+        match self.open_removed(dir, &path, topic_partition, high_watermark) {
+            Ok(log) => drop(self.removed.lock().insert(path, Arc::new(log))),
             Err(problem) if problem.is_damage() => {
                 tracing::warn!("{problem}; deleting this log, which a reassignment has removed");
                 self.delete_later(path);
@@ -55,15 +69,13 @@ impl LogManager {
         Ok(())
     }
 
-    fn open_removed(&self, dir: usize, path: &Path) -> Result<Option<PartitionLog>> {
-        let mut content = read_offset_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA))?;
-        let Some((topic_partition, high_watermark)) = content.pop_first() else { return Ok(None) };
+    fn open_removed(&self, dir: usize, path: &Path, topic_partition: TopicPartition, high_watermark: i64) -> Result<PartitionLog> {
         // Only its last segment is recovered. Whoever reads from it checks every batch.
         let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
         let disk = self.dirs[dir].watch.clone();
         let open = OpenLog { recovery_point: i64::MAX, high_watermark, disk, is_replica: true, ..open };
         let (log, _) = PartitionLog::open_unconfigured(open)?;
         log.release();
-        Ok(Some(log))
+        Ok(log)
     }
 }

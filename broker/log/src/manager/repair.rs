@@ -5,16 +5,15 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, atomic::Ordering};
 
+use kedge_files::names::SCRUB_CHECKPOINT;
+
 use super::{LogManager, Placed, cleaning::Claim, log_dir::LogDir};
-use crate::checkpoint::{read_offset_checkpoint, write_offset_checkpoint};
+use crate::checkpoint::{read_private_checkpoint, write_private_checkpoint};
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::names::TopicPartition;
 use crate::partition_log::{PartitionLog, RepairScope, Rewrite, VerifiedBatches};
 use crate::scrub::LostMarkers;
-
-/// It has the format of an offset checkpoint, with times instead of offsets. Apache Kafka ignores it.
-const SCRUB_CHECKPOINT: &str = "kedge-scrub-checkpoint";
 
 /// A repair that is under way. The log does not change before [`Repair::commit`].
 pub struct Repair<'a> {
@@ -49,14 +48,14 @@ impl LogManager {
         }
         self.in_every_dir(|index, dir| {
             let times = self.offsets_in(index, |log| Some(log.scrubbed_at_ms()), |_| 0);
-            write_offset_checkpoint(self.file_system(), &dir.path.join(SCRUB_CHECKPOINT), &times)
+            write_private_checkpoint(self.file_system(), &dir.path.join(SCRUB_CHECKPOINT), &times)
         })
     }
 }
 
 /// If the file is damaged, every log is due.
 pub(super) fn read_scrub_times(file_system: &dyn FileSystem, dir: &LogDir) -> Result<BTreeMap<TopicPartition, i64>> {
-    match read_offset_checkpoint(file_system, &dir.path.join(SCRUB_CHECKPOINT)) {
+    match read_private_checkpoint(file_system, &dir.path.join(SCRUB_CHECKPOINT)) {
         Err(LogError::InvalidFile { .. }) => Ok(BTreeMap::new()),
         times => times,
     }

@@ -14,7 +14,7 @@ use kedge_protocol::batch::{
 use super::{Appender, OfflineCause, PartitionLog, transaction_marker};
 use crate::LogConfig;
 use crate::error::{LogError, Result};
-use crate::files::{FileSystem, write_whole};
+use crate::files::FileSystem;
 use crate::names::FileKind;
 use crate::producer_state::{Admission, AppendOrigin, EndedTransaction, ProducerState};
 use crate::reserve::Writer;
@@ -332,7 +332,7 @@ pub(super) fn write_snapshot(
     producers: &ProducerState,
     sync: bool,
 ) -> Result<()> {
-    let file = write_whole(file_system, path, &producers.to_snapshot())?;
+    let file = kedge_files::write_whole(file_system, path, &producers.to_snapshot())?;
     if sync { file.sync().map_err(LogError::storage("sync", path)) } else { Ok(()) }
 }
 

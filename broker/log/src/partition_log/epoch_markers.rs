@@ -10,6 +10,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use kedge_files::names::EPOCH_MARKER;
 use kedge_protocol::batch::BatchHeader;
 
 use super::{Appender, PartitionLog};
@@ -29,7 +30,7 @@ pub(super) struct EpochMarker {
 
 impl EpochMarker {
     pub(super) fn parse(file_name: &str) -> Option<EpochMarker> {
-        let (start_offset, rest) = file_name.strip_suffix(".deleted")?.split_once(".epoch-")?;
+        let (start_offset, rest) = file_name.strip_suffix(".deleted")?.split_once(EPOCH_MARKER)?;
         let marker = EpochMarker {
             start_offset: start_offset.parse().ok().filter(|offset| *offset >= 0)?,
             leader_epoch: rest.trim_end_matches(GAPS).parse().ok().filter(|epoch| *epoch >= 0)?,
@@ -40,7 +41,7 @@ impl EpochMarker {
 
     pub(super) fn file_name(self) -> String {
         let gaps = if self.has_gaps { GAPS } else { "" };
-        format!("{:020}.epoch-{}{gaps}.deleted", self.start_offset, self.leader_epoch)
+        format!("{:020}{EPOCH_MARKER}{}{gaps}.deleted", self.start_offset, self.leader_epoch)
     }
 
     fn describes(self, batch: EpochMarker) -> bool {

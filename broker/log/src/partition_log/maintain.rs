@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use kedge_files::write_aside;
 use kedge_protocol::{MonotonicTime, Uuid};
 
 use super::producers::replay_producers;
@@ -15,7 +16,6 @@ use crate::checkpoint::{
 use crate::damage::Damage;
 use crate::deletions::Deleted;
 use crate::error::{LogError, Result};
-use crate::files::write_aside;
 use crate::names::FileKind;
 use crate::producer_state::ProducerState;
 use crate::segment::Segment;

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeSet;
 
+use kedge_files::names::ROLL_MARKER;
 use parking_lot::MutexGuard;
 
 use super::PartitionLog;
@@ -25,13 +26,13 @@ pub(super) struct RollMarker {
 
 impl RollMarker {
     pub(super) fn parse(file_name: &str) -> Option<RollMarker> {
-        let (base_offset, size_bytes) = file_name.strip_suffix(".deleted")?.split_once(".size-")?;
+        let (base_offset, size_bytes) = file_name.strip_suffix(".deleted")?.split_once(ROLL_MARKER)?;
         let marker = RollMarker { base_offset: base_offset.parse().ok()?, size_bytes: size_bytes.parse().ok()? };
         (marker.file_name() == file_name).then_some(marker)
     }
 
     fn file_name(self) -> String {
-        format!("{:020}.size-{}.deleted", self.base_offset, self.size_bytes)
+        format!("{:020}{ROLL_MARKER}{}.deleted", self.base_offset, self.size_bytes)
     }
 
     /// Whether this marker proves that `segment` has lost records.

@@ -18,7 +18,7 @@ use crate::error::{LogError, Result};
 use crate::names::{FileKind, SegmentMarker};
 use crate::producer_state::ProducerState;
 
-pub(super) const MARKER: SegmentMarker = SegmentMarker(".recovering.deleted");
+pub(super) const MARKER: SegmentMarker = SegmentMarker(kedge_files::names::RECOVERY_MARKER);
 /// The value of `PartitionLog::recovering_from` for a log that is recovered.
 pub(super) const NOT_RECOVERING: i64 = i64::MAX;
 

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, fs, io};
 
+use kedge_files::names;
 use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::Election;
 use openraft::{EntryPayload, Membership};
@@ -14,7 +15,7 @@ use crate::{
     core::applied_path,
     entry::MetadataEntry,
     files,
-    mode_files::{GENERATION_FILE, PassiveFile, enter_generation},
+    mode_files::{PassiveFile, enter_generation},
     newcomer,
     openraft_voter::OpenraftVoter,
     passive::log::{Committed, PassiveLog},
@@ -24,8 +25,6 @@ use crate::{
     wal,
 };
 
-/// Where a voter that rejoins keeps its former log and snapshots, until it rejoins again.
-const REPLACED_DIR: &str = "kedge-replaced";
 
 /// Of the sidecar, only the fact that the migration is finalized stays true while Apache Kafka leads.
 fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
@@ -60,8 +59,8 @@ pub(crate) fn remove_openraft_files(config: &RaftNodeConfig) -> io::Result<()> {
     let dir = config.dir();
     files::remove_optional_dir(&config.raft_log_dir())?;
     files::remove_optional(&applied_path(&dir))?;
-    files::remove_optional(&dir.join(GENERATION_FILE))?;
-    files::with_extensions(&dir, &["kedge"])?.iter().try_for_each(fs::remove_file)?;
+    files::remove_optional(&dir.join(names::GENERATION))?;
+    files::with_extensions(&dir, &[names::SNAPSHOT_COMPANION_EXTENSION])?.iter().try_for_each(fs::remove_file)?;
     files::sync_dir(&dir)?;
     config.crash_points.hit("passive.cleaned")
 }
@@ -138,7 +137,7 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation
 pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
     let dir = config.dir();
     guard(config)?;
-    files::remove_optional_dir(&dir.join(REPLACED_DIR))?;
+    files::remove_optional_dir(&dir.join(names::REJOIN_DIR))?;
     config.crash_points.hit("rejoin.guarded")?;
     PassiveFile { rejoins: Some(generation), ..PassiveFile::read_existing(&dir)? }.write(&dir)?;
     config.crash_points.hit("rejoin.committed")
@@ -147,7 +146,7 @@ pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Resu
 /// Sets the log aside, and leaves an empty Raft log that remembers the voter's epoch. It can be repeated after a crash.
 pub(crate) fn finish_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
     let dir = config.dir();
-    let replaced = dir.join(REPLACED_DIR);
+    let replaced = dir.join(names::REJOIN_DIR);
     newcomer::mark(&dir)?;
     remove_openraft_files(config)?;
     files::create_dir(&replaced)?;

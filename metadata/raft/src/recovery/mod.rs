@@ -12,6 +12,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::names::{FORMER_LOG_BACKUP, REPLACED_DIR_PREFIX, REPLACING};
 use kedge_metadata_state::{Image, TimestampMs, voters::VoterSet};
 use kedge_metadata_store::{OffsetAndEpoch, handover::Election};
 use openraft::Membership;
@@ -27,10 +28,6 @@ use crate::{
     wal,
 };
 
-const UNFINISHED_FILE: &str = "kedge-replacing";
-const BACKUP_FILE: &str = "kedge-former-log.backup";
-const REPLACED_PREFIX: &str = "kedge-replaced-";
-
 /// The content of a recovered log.
 pub struct RecoveredLog<'a> {
     /// The metadata, with the new ID of the log.
@@ -43,11 +40,11 @@ pub struct RecoveredLog<'a> {
 
 /// Whether a replacement of the log below `metadata.log.dir` was interrupted.
 pub fn is_unfinished(metadata_log_dir: &Path) -> bool {
-    metadata_log_dir.join(METADATA_LOG_DIR).join(UNFINISHED_FILE).exists()
+    metadata_log_dir.join(METADATA_LOG_DIR).join(REPLACING).exists()
 }
 
 pub(crate) fn check_is_finished(dir: &Path) -> io::Result<()> {
-    if dir.join(UNFINISHED_FILE).try_exists()? {
+    if dir.join(REPLACING).try_exists()? {
         return Err(io::Error::other(
             "kedge metadata-quorum recover or reset-controller has not completed. Run it again",
         ));
@@ -57,7 +54,7 @@ pub(crate) fn check_is_finished(dir: &Path) -> io::Result<()> {
 
 /// The backup that the last call of [`replace`] was given.
 pub fn backup_of_former_log(metadata_log_dir: &Path) -> io::Result<Option<Vec<u8>>> {
-    let name = if is_unfinished(metadata_log_dir) { UNFINISHED_FILE } else { BACKUP_FILE };
+    let name = if is_unfinished(metadata_log_dir) { REPLACING } else { FORMER_LOG_BACKUP };
     files::read_optional(&metadata_log_dir.join(METADATA_LOG_DIR).join(name))
 }
 
@@ -73,16 +70,16 @@ pub fn replace(
     files::create_dir(&dir)?;
     // Apache Kafka creates a directory that everybody can read.
     fs::set_permissions(&dir, fs::Permissions::from_mode(files::OWNER_ONLY))?;
-    files::replace(&dir.join(UNFINISHED_FILE), backup)?;
+    files::replace(&dir.join(REPLACING), backup)?;
     config.crash_points.hit("replace.begun")?;
-    let replaced = dir.join(format!("{REPLACED_PREFIX}{now_ms}"));
+    let replaced = dir.join(format!("{REPLACED_DIR_PREFIX}{now_ms}"));
     move_files(config, &replaced)?;
     match recovered {
         Some(recovered) => create(config, recovered, now_ms)?,
         None => newcomer::mark_as_joining(&dir)?,
     }
     config.crash_points.hit("replace.written")?;
-    fs::rename(dir.join(UNFINISHED_FILE), dir.join(BACKUP_FILE))?;
+    fs::rename(dir.join(REPLACING), dir.join(FORMER_LOG_BACKUP))?;
     files::sync_dir(&dir)?;
     Ok(replaced)
 }
@@ -92,7 +89,7 @@ fn move_files(config: &RaftNodeConfig, target: &Path) -> io::Result<()> {
     files::sync_dir(&config.dir())?;
     for entry in fs::read_dir(config.dir())?.collect::<io::Result<Vec<_>>>()? {
         let name = entry.file_name();
-        if name != UNFINISHED_FILE && !name.to_string_lossy().starts_with(REPLACED_PREFIX) {
+        if name != REPLACING && !name.to_string_lossy().starts_with(REPLACED_DIR_PREFIX) {
             fs::rename(entry.path(), target.join(name))?;
             config.crash_points.hit("replace.file-moved")?;
         }

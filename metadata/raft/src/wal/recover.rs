@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_files::names::RAFT_SEGMENT;
 use openraft::RaftLogId;
 
 use super::frame::{self, HardState, WalRecord};
@@ -98,7 +99,7 @@ impl Recovered {
 
 /// Path of the segment with this sequence number.
 pub(crate) fn segment_path(dir: &Path, sequence: u64) -> PathBuf {
-    dir.join(format!("{sequence:020}.wal"))
+    dir.join(format!("{sequence:020}{RAFT_SEGMENT}"))
 }
 
 /// Reads every segment in order and changes nothing: whoever is to write calls [`Recovered::mend`] first.
@@ -107,7 +108,7 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, WalError> {
     for file in fs::read_dir(dir).map_err(WalError::io(dir))? {
         let file = file.map_err(WalError::io(dir))?;
         let name = file.file_name();
-        let Some(sequence) = name.to_str().and_then(|name| name.strip_suffix(".wal")).and_then(|s| s.parse().ok())
+        let Some(sequence) = name.to_str().and_then(|name| name.strip_suffix(RAFT_SEGMENT)).and_then(|s| s.parse().ok())
         else {
             continue;
         };

@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::world::{Crash, World, execute};
-use crate::journal::{GUARD, JOURNAL_FILE};
+use crate::journal::GUARD;
 
 /// A command on broker 1, which must not be refused.
 type Command = fn(&World);
@@ -33,7 +33,7 @@ fn crashes(world: &World, command: Command, after: usize) -> bool {
 
 /// A journal beside the original `meta.properties` has no effect.
 fn effective_files(world: &World) -> BTreeMap<PathBuf, Vec<u8>> {
-    world.log_files().into_iter().filter(|(path, _)| !path.ends_with(JOURNAL_FILE)).collect()
+    world.log_files().into_iter().filter(|(path, _)| !path.ends_with(kedge_files::names::OFFLINE_JOURNAL)).collect()
 }
 
 /// The node is unchanged, complete, or unable to start; and the cluster stays locked unless it is unchanged.

@@ -1,31 +1,18 @@
 //! Changes of files that are atomic, and survive a power loss.
 
-use std::{
-    fs::{self, File, Permissions},
-    io::{self, ErrorKind, Write as _},
-    os::unix::fs::{PermissionsExt as _, fchown},
-    path::Path,
-};
+use std::{fs, io, path::Path};
+
+pub use kedge_files::Access;
+use kedge_files::{FileError, Temporary};
 
 use super::HostError;
 
-/// Who can read a file.
-#[derive(Clone, Copy)]
-pub enum Access {
-    Private,
-    User(u32),
-    Everyone,
-}
-
 pub(super) fn read_optional(path: &Path) -> Result<Option<String>, HostError> {
-    match fs::read_to_string(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        read => read.map(Some).map_err(HostError::at(path)),
-    }
+    kedge_files::optional(fs::read_to_string(path)).map_err(HostError::at(path))
 }
 
 pub(super) fn sync_parent(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
+    kedge_files::sync_dir(kedge_files::parent(path))
 }
 
 pub(super) fn create_dir(dir: &Path) -> Result<(), HostError> {
@@ -34,26 +21,14 @@ pub(super) fn create_dir(dir: &Path) -> Result<(), HostError> {
 }
 
 pub fn replace_file(path: &Path, content: impl AsRef<[u8]>, access: Access) -> Result<(), HostError> {
-    let dir = path.parent().expect("the path is absolute");
-    create_dir(dir)?;
-    let write = || -> io::Result<()> {
-        let mut file = tempfile::NamedTempFile::new_in(dir)?;
-        file.write_all(content.as_ref())?;
-        match access {
-            Access::Private => {}
-            Access::User(uid) => fchown(file.as_file(), Some(uid), None)?,
-            Access::Everyone => file.as_file().set_permissions(Permissions::from_mode(0o644))?,
-        }
-        file.as_file().sync_all()?;
-        file.persist(path)?;
-        sync_parent(path)
-    };
-    write().map_err(HostError::at(path))
+    create_dir(path.parent().expect("the path is absolute"))?;
+    kedge_files::replace_with_access(path, content.as_ref(), access, Temporary::Unique).map_err(at(path))
 }
 
 pub fn remove_file(path: &Path) -> Result<(), HostError> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        removed => removed.and_then(|()| sync_parent(path)).map_err(HostError::at(path)),
-    }
+    kedge_files::remove(path).map_err(at(path))
+}
+
+fn at(path: &Path) -> impl FnOnce(FileError) -> HostError {
+    |error| HostError::at(path)(error.source)
 }

@@ -7,6 +7,7 @@ mod features;
 mod house;
 mod outline;
 mod pitfalls;
+mod private_names;
 mod purity;
 mod sockets;
 mod source;
@@ -97,6 +98,7 @@ pub(crate) fn run(root: &Path) -> Result<(), String> {
     findings.extend(purity::check(&tree, &workspace));
     findings.extend(house::check(&tree));
     findings.extend(pitfalls::check(&tree));
+    findings.extend(private_names::check(&tree));
     findings.extend(sockets::check(&tree));
     findings.extend(test_layout::check(&tree, &workspace));
     findings.sort();

@@ -72,6 +72,7 @@ const BANNED: &[(&str, &str)] = &[
     ("socket2", OUTSIDE),
     ("tempfile", OUTSIDE),
     ("kedge_log::SystemClock", CLOCK),
+    ("kedge_files", OUTSIDE),
     ("kedge_log::LogManager", OUTSIDE),
     ("kedge_log::PartitionLog", OUTSIDE),
     ("kedge_log::FileCache", OUTSIDE),

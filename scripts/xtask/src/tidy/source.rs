@@ -35,6 +35,7 @@ pub(crate) struct Source {
     pub(crate) code: String,
     /// The tokens of `code`.
     pub(crate) tokens: Vec<Token>,
+    literals: Vec<Range<usize>>,
     pub(crate) outline: Outline,
 }
 
@@ -47,9 +48,9 @@ impl Source {
         let outline = Outline::of(&syn::parse2(stream)?);
 
         let blank: String = text.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
-        let without_literals = overlay(&text, &blank, literals.into_iter());
+        let without_literals = overlay(&text, &blank, literals.iter().cloned());
         let code = overlay(&blank, &text, tokens.iter().map(|token| token.bytes.clone()));
-        Ok(Source { text, without_literals, code, tokens, outline })
+        Ok(Source { text, without_literals, code, tokens, literals, outline })
     }
 
     /// The lines of the `//!` header, without the marker.
@@ -61,6 +62,12 @@ impl Source {
     /// The tokens that normal builds compile.
     pub(crate) fn non_test_tokens(&self) -> Vec<&Token> {
         self.tokens.iter().filter(|token| !self.outline.is_test_only(token.bytes.start)).collect()
+    }
+
+    /// The literals that normal builds compile, as they are written, each with its first byte's position.
+    pub(crate) fn non_test_literals(&self) -> impl Iterator<Item = (usize, &str)> {
+        let compiled = self.literals.iter().filter(|bytes| !self.outline.is_test_only(bytes.start));
+        compiled.map(|bytes| (bytes.start, &self.text[bytes.clone()]))
     }
 
     /// The modules declared as `#[cfg(test)] mod name;`. Their files are test code.

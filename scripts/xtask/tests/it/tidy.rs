@@ -155,6 +155,16 @@ fn a_good_workspace_passes() {
     assert!(text.contains("15 crates, nothing to mend"), "{text}");
 }
 
+#[test]
+fn a_private_file_is_named_in_one_crate_and_in_tests() {
+    let spelled = "//! Paths.\nfn f() {\n    format!(\"{dir}/kedge-passive\");\n}\n";
+    check("metadata/raft/src/paths.rs", spelled, "metadata/raft/src/paths.rs:3: private-name: kedge-passive");
+    check("broker/log/src/marker.rs", "//! A marker.\nconst END: &str = \".damaged\";\n", "private-name: .damaged");
+    let allowed = "//! About `kedge-passive`.\nconst CLIENT_ID: &str = \"kedge-raft-client\";\n\
+        #[cfg(test)]\nmod tests {\n    const FILE: &str = \"kedge-passive\";\n}\n";
+    check_passes("metadata/raft/src/paths.rs", allowed);
+}
+
 // ---- arrows -------------------------------------------------------------------------------------------------------
 
 #[test]

@@ -124,3 +124,17 @@ fn truncated_records_expire_by_time_and_by_size() {
         assert_eq!(saved(&bench), files[3 - kept..]);
     }
 }
+
+#[test]
+fn a_removed_replica_is_not_deleted_because_its_marker_is_damaged() {
+    let bench = Bench::new();
+    let manager = filled(&bench, bench.open(&["a"]).0);
+    manager.remove_and_keep(&orders(0)).unwrap();
+    let directory = manager.removed_logs()[0].directory();
+    let marker = directory.join("kedge-removed-replica");
+    let damaged = std::fs::read_to_string(&marker).unwrap().replace("orders 0 20", "orders 0 10");
+    let manager = restart(&bench, manager, || std::fs::write(&marker, damaged).unwrap());
+    bench.clock.advance(3_600_000);
+    manager.deletion_pass().unwrap();
+    assert_eq!((manager.removed_logs().len(), directory.exists()), (0, true));
+}

@@ -4,7 +4,8 @@
 use std::{collections::BTreeMap, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use kedge_log::{LogManager, OsFileSystem, write_atomically};
+use kedge_files::{Checksum, Copies, names};
+use kedge_log::LogManager;
 use kedge_metadata_state::{
     Authority, BrokerId, Record,
     image::{BrokerRegistration, ConfigResourceType},
@@ -13,6 +14,7 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{Member, Outcome, Unit};
 use kedge_net::{
+    blocking::may_block,
     client::{ClientError, NodeConnection},
     clock::SharedClock,
     connector::SharedConnector,
@@ -34,45 +36,42 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// In each log directory, from the first start on what an old broker has left until ZooKeeper has the note: opening the logs wipes the traces.
-const FILE_NAME: &str = "kedge-predecessor";
+const FILE: Copies = Copies { name: names::PREDECESSOR, checksum: Checksum::BlankLine };
 
 /// The Apache Kafka of before 3.7 that has had the log directories last.
 #[derive(Clone, Debug)]
 pub struct Predecessor {
     /// What it can have been, by what it left there.
     releases: RangeInclusive<Release>,
-    files: Vec<PathBuf>,
+    log_dirs: Vec<PathBuf>,
 }
 
 impl Predecessor {
     /// None for Kedge, a new broker, and 3.7 or later.
     pub fn find(logs: &LogManager) -> Option<Predecessor> {
         let dirs = logs.dirs();
-        let files: Vec<PathBuf> = dirs.iter().map(|dir| dir.path.join(FILE_NAME)).collect();
+        let log_dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.path.clone()).collect();
+        let found = FILE.read(&log_dirs, |text| text.parse::<Release>().ok());
+        let has_damage = !found.damaged.is_empty();
         let mut identities = dirs.into_iter().filter_map(|dir| dir.meta_properties);
         let has_topic_ids = || logs.partitions().iter().any(|(_, log)| log.topic_id().is_some());
-        let oldest = match files.iter().find_map(|file| std::fs::read_to_string(file).ok()?.parse().ok()) {
+        let oldest = match found.contents().min() {
             Some(oldest) => oldest,
+            // Too old a version only withholds features. Too new a one lets this broker write what the others cannot read.
+            None if has_damage => Release::OLDEST,
             None if identities.any(|identity| identity.cluster_id.is_none()) => Release::OLDEST,
             None if !logs.was_left_by_old_kafka() => return None,
             None if has_topic_ids() => Release::TOPIC_IDS,
             None => Release(2, 4),
         };
-        for file in &files {
-            if let Err(problem) = write_atomically(&OsFileSystem, file, oldest.to_string().as_bytes()) {
-                warn!(
-                    path = %file.display(), %problem,
-                    "[PeerVersion] cannot record which Apache Kafka version last used this log directory"
-                );
-            }
-        }
+        FILE.write(&log_dirs, &oldest.to_string());
         let newest = if oldest == Release::OLDEST { Release(2, 3) } else { Release(3, 6) };
-        Some(Predecessor { releases: oldest..=newest, files })
+        Some(Predecessor { releases: oldest..=newest, log_dirs })
     }
 
     /// A file that stays is found again, and tells nothing new.
     fn forget(self) {
-        self.files.iter().for_each(|file| drop(std::fs::remove_file(file)));
+        may_block(|| FILE.remove(&self.log_dirs));
     }
 }
 
@@ -248,6 +247,16 @@ mod tests {
         assert_eq!(again.releases, before_2_4);
         again.forget();
         assert!(left_by(as_kedge_leaves_it).is_none());
+
+        // Earlier releases wrote no checksum, and parse the whole file.
+        let file = dir.path().join(FILE.name);
+        std::fs::write(&file, "2.4").unwrap();
+        assert_eq!(left_by(as_kedge_leaves_it).unwrap().releases, Release(2, 4)..=Release(3, 6));
+        let written = std::fs::read_to_string(&file).unwrap();
+        assert_eq!(written.parse(), Ok(Release(2, 4)));
+
+        std::fs::write(&file, written.replace("2.4", "3.4")).unwrap();
+        assert_eq!(left_by(as_kedge_leaves_it).unwrap().releases, before_2_4);
     }
 
     #[test]

@@ -1,18 +1,21 @@
 //! `kedge-metadata-log-id` in each log directory names the metadata log that a broker's partitions belong to. Apache Kafka ignores it.
 
 use std::{
-    collections::BTreeSet,
-    fmt, fs, io,
-    path::{Path, PathBuf},
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
     sync::Arc,
 };
 
-use kedge_log::{LogManager, MetaProperties, OsFileSystem, write_atomically};
+use kedge_files::{Checksum, Copies, names};
+use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{MetadataLogId, TopicId, Uuid};
 use parking_lot::Mutex;
-use tracing::{info, warn};
+use tracing::info;
 
 use super::{StoredPosition, log_check::ExpectedLog};
+
+const FILE: Copies = Copies { name: names::METADATA_LOG_ID, checksum: Checksum::LastWord };
 
 /// The files of one broker. The default has none.
 #[derive(Default)]
@@ -21,8 +24,8 @@ pub struct LogIdFiles {
     directory_ids: Vec<Uuid>,
     topic_ids: BTreeSet<TopicId>,
     is_empty: bool,
-    /// The ID in each file that is intact.
-    stored: Mutex<Vec<Option<MetadataLogId>>>,
+    /// The ID in each directory whose file is intact.
+    stored: Mutex<BTreeMap<PathBuf, MetadataLogId>>,
     /// From the copy of the metadata that the previous process has left.
     pub(super) position: Option<StoredPosition>,
     can_roll_back: Option<Box<dyn Fn() -> bool + Send + Sync>>,
@@ -36,8 +39,8 @@ impl LogIdFiles {
             let Ok(properties) = MetaProperties::read(&OsFileSystem, dir) else { continue };
             files.log_dirs.push(dir.clone());
             files.directory_ids.extend(properties.and_then(|properties| properties.directory_id));
-            files.stored.get_mut().push(read_file(&dir.join(MetadataLogId::FILE_NAME)));
         }
+        files.stored.get_mut().extend(FILE.read(&files.log_dirs, |id| Some(id.into())).intact);
         files
     }
 
@@ -73,7 +76,7 @@ impl LogIdFiles {
     /// None if the broker may follow any log.
     pub(super) fn expected(&self) -> Option<ExpectedLog> {
         // A directory that was offline can still name an earlier log.
-        let id = self.stored.lock().iter().flatten().max().cloned();
+        let id = self.stored.lock().values().max().cloned();
         let has_log = id.is_some() || !self.topic_ids.is_empty();
         (has_log && !self.can_roll_back()).then(|| ExpectedLog {
             id,
@@ -86,7 +89,7 @@ impl LogIdFiles {
     /// The blocking work that makes the files name this log, unless they do already.
     pub(super) fn update_for(self: &Arc<Self>, id: &MetadataLogId) -> Option<impl FnOnce() + use<>> {
         let wanted = Some(id).filter(|_| !self.can_roll_back());
-        if self.stored.lock().iter().all(|stored| stored.as_ref() == wanted) {
+        if self.dirs_without(wanted).is_empty() {
             return None;
         }
         let files = self.clone();
@@ -94,39 +97,20 @@ impl LogIdFiles {
         Some(move || files.write(wanted.as_ref()))
     }
 
+    fn dirs_without(&self, id: Option<&MetadataLogId>) -> Vec<PathBuf> {
+        let stored = self.stored.lock();
+        self.log_dirs.iter().filter(|dir| stored.get(*dir) != id).cloned().collect()
+    }
+
     /// A failed disk must not stop the metadata, so a failure is only logged. The next start tries again.
     fn write(&self, id: Option<&MetadataLogId>) {
-        let before = std::mem::replace(&mut *self.stored.lock(), vec![id.cloned(); self.log_dirs.len()]);
-        for (dir, _) in self.log_dirs.iter().zip(before).filter(|(_, before)| before.as_ref() != id) {
-            let path = dir.join(MetadataLogId::FILE_NAME);
-            let written = match id {
-                Some(id) => write_atomically(&OsFileSystem, &path, content(id).as_bytes()).map_err(io::Error::other),
-                None => fs::remove_file(&path),
-            };
-            match (written, id) {
-                (Err(error), _) => warn!(path = %path.display(), %error, "cannot update the ID of the metadata log"),
-                (Ok(()), Some(id)) => info!("log directory {} belongs to the metadata log {id}", dir.display()),
-                (Ok(()), None) => {}
-            }
+        let dirs = self.dirs_without(id);
+        *self.stored.lock() = self.log_dirs.iter().filter_map(|dir| Some((dir.clone(), id?.clone()))).collect();
+        let Some(id) = id else { return FILE.remove(&dirs) };
+        for dir in FILE.write(&dirs, id.as_str()) {
+            info!("log directory {} belongs to the metadata log {id}", dir.display());
         }
     }
-}
-
-/// The ID and its checksum.
-fn content(id: &MetadataLogId) -> String {
-    format!("{} {:08x}\n", id.as_str(), crc32c::crc32c(id.as_str().as_bytes()))
-}
-
-fn read_file(path: &Path) -> Option<MetadataLogId> {
-    let parse = |text: String| Some(text.split_once(' ')?.0.into()).filter(|id| content(id) == text);
-    let id = match fs::read_to_string(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
-        text => text.ok().and_then(parse),
-    };
-    if id.is_none() {
-        warn!("{} is damaged, and will be written again when this broker has found its metadata log", path.display());
-    }
-    id
 }
 
 impl fmt::Debug for LogIdFiles {
@@ -137,7 +121,20 @@ impl fmt::Debug for LogIdFiles {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+
+    #[test]
+    fn the_file_is_read_and_written_as_by_0_2_0() {
+        let released = "1799164390469-IYXcKbtOQFOBVvLHfEXh3A 4f70a8b4\n";
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let paths = dirs.each_ref().map(|dir| dir.path().to_owned());
+        fs::write(paths[0].join(FILE.name), released).unwrap();
+        let files = Arc::new(LogIdFiles::read(&paths));
+        files.update_for(&files.expected().unwrap().id.unwrap()).unwrap()();
+        assert_eq!(fs::read_to_string(paths[1].join(FILE.name)).unwrap(), released);
+    }
 
     #[test]
     fn the_id_is_kept_unless_the_migration_can_be_rolled_back() {
@@ -149,7 +146,8 @@ mod tests {
         files.update_for(&id).unwrap()();
         assert!(files.update_for(&id).is_none());
 
-        fs::write(paths[0].join(MetadataLogId::FILE_NAME), content(&id).replacen('0', "8", 1)).unwrap();
+        let first = paths[0].join(FILE.name);
+        fs::write(&first, fs::read_to_string(&first).unwrap().replacen('0', "8", 1)).unwrap();
         assert_eq!(LogIdFiles::read(&paths).unless(|| false).expected().unwrap().id, Some(id.clone()));
         assert!(LogIdFiles::read(&paths[..1]).expected().is_none());
 

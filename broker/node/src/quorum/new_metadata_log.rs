@@ -25,10 +25,6 @@ use crate::{
 };
 
 const METADATA_LOG: &str = "__cluster_metadata-0";
-/// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
-const RAFT_LOG: &str = "kedge-raft";
-/// The file that a passive voter has instead of the Raft log.
-const PASSIVE_VOTER_FILE: &str = "kedge-passive";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -50,8 +46,9 @@ pub(crate) async fn check(
     to_controllers: &Connectors,
 ) -> Result<bool, StartupError> {
     let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
-    let has_run = OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
-        || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?;
+    let has = |name: &str| OsFileSystem.exists(&metadata_log.join(name)).map_err(kedge_log::LogError::from);
+    // A passive voter has no Raft log.
+    let has_run = has(kedge_files::names::RAFT_LOG_DIR)? || has(kedge_files::names::PASSIVE)?;
     let dirs = settings::all_dirs(config);
     let partition = if has_run { None } else { first_partition(&dirs)? };
     let Some(partition) = partition else {

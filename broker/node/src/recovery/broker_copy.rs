@@ -9,7 +9,7 @@ use std::{
 
 use kedge_api::services::Broker;
 use kedge_cluster::metadata_source::{AppliedLog, StoredPosition};
-use kedge_config::create_private_file;
+use kedge_files::{Access, Temporary, names::METADATA_COPY};
 use kedge_metadata_state::Authority;
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_net::blocking::elsewhere;
@@ -23,7 +23,6 @@ use tokio::{
 };
 use tracing::warn;
 
-pub(crate) const FILE_NAME: &str = "kedge-metadata-copy";
 /// Lets a failover finish first.
 const DELAY_MIN: Duration = Duration::from_secs(1);
 /// Each write has all the metadata. This keeps their share of the time the same in a cluster of any size.
@@ -49,7 +48,7 @@ impl CopyWriter {
     pub(crate) async fn stop(mut self) {
         self.stop.send_replace(true);
         if timeout(SHUTDOWN_TIMEOUT, &mut self.task).await.is_err() {
-            warn!("shutting down before {FILE_NAME} is up to date");
+            warn!("shutting down before {METADATA_COPY} is up to date");
         }
     }
 }
@@ -89,7 +88,7 @@ async fn keep_written(broker: Arc<Broker>, mut stopping: watch::Receiver<bool>) 
                 delay = DELAY_MIN.max(started.elapsed() * DELAY_PER_WRITE_TIME);
             }
             Err(error) => {
-                warn!(%error, "cannot update {FILE_NAME} in any log directory");
+                warn!(%error, "cannot update {METADATA_COPY} in any log directory");
                 delay = RETRY_DELAY;
             }
         }
@@ -127,28 +126,18 @@ fn write(broker: &Broker, published: &Published) -> io::Result<()> {
         }
         dirs.remove(written?);
     }
-    dirs.iter().try_for_each(|dir| remove_if_present(&dir.join(FILE_NAME)))
+    dirs.iter().try_for_each(|dir| kedge_files::remove(&dir.join(METADATA_COPY))).map_err(io::Error::other)
 }
 
 fn replace(dir: &Path, content: &[u8]) -> io::Result<()> {
-    let temporary = dir.join(FILE_NAME).with_extension("tmp");
-    remove_if_present(&temporary)?;
-    create_private_file(&temporary, content)?;
-    fs::rename(&temporary, dir.join(FILE_NAME))?;
-    fs::File::open(dir)?.sync_all()
-}
-
-pub(crate) fn remove_if_present(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
-    }
+    kedge_files::replace_with_access(&dir.join(METADATA_COPY), content, Access::Private, Temporary::InLogDir)
+        .map_err(io::Error::other)
 }
 
 /// The newest intact copy. Files that cannot be used are added to `damage`.
 pub fn read(log_dirs: &[PathBuf], damage: &mut Vec<String>) -> Option<Metadata> {
     let mut copies = Vec::new();
-    for path in log_dirs.iter().map(|dir| dir.join(FILE_NAME)) {
+    for path in log_dirs.iter().map(|dir| dir.join(METADATA_COPY)) {
         match fs::read(&path).and_then(|bytes| backup::decode(bytes.into()).map_err(io::Error::other)) {
             Ok(backups) => copies.extend(backups.into_iter().filter_map(|backup| backup.metadata)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

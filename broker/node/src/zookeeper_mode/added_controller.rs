@@ -28,7 +28,7 @@ use crate::{
 
 /// Lets a node with `process.roles` continue with the metadata log that it had as a ZooKeeper-mode broker, if it had one.
 pub fn adopt_added_controller(config: &KafkaConfig, cluster_id: &str) -> Result<Origin, VoterDirectoryError> {
-    let files = SourceFiles::read(&config.log_dirs, Some(cluster_id));
+    let files = SourceFiles::read(&config.log_dirs, Some(cluster_id))?;
     let directory = VoterDirectory::of(config);
     if !files.is_voter(config.node_id) && !directory.has_files()? {
         return Ok(Origin::Other);

@@ -80,7 +80,7 @@ mod tests {
         }
 
         fn start(&self, configured: &str) -> ZooKeeperAddress {
-            let files = SourceFiles::read(&[self.0.path().to_owned()], Some("c"));
+            let files = SourceFiles::read(&[self.0.path().to_owned()], Some("c")).unwrap();
             ZooKeeperAddress::new(configured.to_owned(), Arc::new(files))
         }
     }

@@ -82,7 +82,7 @@ mod tests {
             let dirs = [tempfile::tempdir().unwrap()];
             let paths = [dirs[0].path().to_owned()];
             if is_final {
-                SourceFiles::read(&paths, Some("cluster")).remember_final("cluster");
+                SourceFiles::read(&paths, Some("cluster")).unwrap().remember_final("cluster");
             }
             let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
             image.features.zk_migration_state = state;
@@ -90,7 +90,7 @@ mod tests {
                 let record = RegisterBrokerRecord { broker_id: 1, log_dirs: vec![directory_id], ..Default::default() };
                 image.cluster.brokers.insert(1, BrokerRegistration::from_record(&record).into());
             }
-            let files = Arc::new(SourceFiles::read(&paths, Some("cluster")));
+            let files = Arc::new(SourceFiles::read(&paths, Some("cluster")).unwrap());
             let source = Box::new(Snapshot(Arc::new(image)));
             let mut log = FinalizedLog { source, files, broker_id: 1, directory_id: own };
             let SourceEvent::Image { image, .. } = log.next().await else { panic!("not an image") };

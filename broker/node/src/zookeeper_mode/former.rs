@@ -5,8 +5,7 @@
 
 use std::{
     collections::BTreeSet,
-    io,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -14,15 +13,14 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_log::{LogError, OsFileSystem, write_atomically};
+use kedge_files::{Checksum, Copies, names};
 use kedge_net::blocking::may_block;
 use kedge_zookeeper::zk::{Zk, ZkConnector, ZkError, ZkEvents};
 use parking_lot::Mutex;
-use tracing::warn;
 
 use super::session::Sessions;
 
-const FILE_NAME: &str = "kedge-zookeeper-sessions.json";
+const FILE: Copies = Copies { name: names::ZOOKEEPER_SESSIONS, checksum: Checksum::BlankLine };
 /// Enough session IDs for a broker that restarts repeatedly while one of its earlier sessions is still alive.
 const NOTED_MAX: usize = 50;
 
@@ -52,9 +50,7 @@ impl NotedSessions {
     }
 
     fn write(&self) {
-        for problem in may_block(|| self.files.write()) {
-            warn!(%problem, "cannot record the ZooKeeper session ID in a log directory");
-        }
+        may_block(|| self.files.write());
     }
 }
 
@@ -68,7 +64,7 @@ struct SessionFiles {
 impl SessionFiles {
     fn read(log_dirs: &[PathBuf]) -> SessionFiles {
         let mut session_ids = Vec::new();
-        for session_id in log_dirs.iter().flat_map(|dir| read(dir)) {
+        for session_id in FILE.read(log_dirs, |json| serde_json::from_str::<Vec<i64>>(json).ok()).contents().flatten() {
             if !session_ids.contains(&session_id) {
                 session_ids.push(session_id);
             }
@@ -83,34 +79,16 @@ impl SessionFiles {
         session_ids.drain(..surplus);
     }
 
-    /// Returns an error for each directory that cannot be written.
-    fn write(&self) -> Vec<LogError> {
+    /// Returns the directories that were written.
+    fn write(&self) -> Vec<&PathBuf> {
         // Held until the files are written: two writers would share one temporary file.
         let session_ids = self.lock();
-        let text = serde_json::to_string(&*session_ids).expect("numbers");
-        let write = |dir: &PathBuf| write_atomically(&OsFileSystem, &dir.join(FILE_NAME), text.as_bytes()).err();
-        self.log_dirs.iter().filter_map(write).collect()
+        FILE.write(&self.log_dirs, &serde_json::to_string(&*session_ids).expect("numbers"))
     }
 
     fn lock(&self) -> parking_lot::MutexGuard<'_, Vec<i64>> {
         self.session_ids.lock()
     }
-}
-
-fn read(dir: &Path) -> Vec<i64> {
-    let path = dir.join(FILE_NAME);
-    let text = match std::fs::read_to_string(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
-        Err(problem) => {
-            warn!(path = %path.display(), %problem, "ignoring a ZooKeeper session file that cannot be read");
-            return Vec::new();
-        }
-    };
-    serde_json::from_str(&text).unwrap_or_else(|problem| {
-        warn!(path = %path.display(), %problem, "ignoring a ZooKeeper session file that cannot be parsed");
-        Vec::new()
-    })
 }
 
 #[async_trait]
@@ -139,12 +117,28 @@ mod tests {
                 scope.spawn(|| {
                     for session_id in session_ids {
                         files.add(session_id);
-                        let problems = files.write();
-                        assert!(problems.is_empty(), "{problems:?}");
+                        assert_eq!(files.write().len(), 1);
                     }
                 });
             }
         });
-        assert_eq!(BTreeSet::from_iter(read(dir.path())), BTreeSet::from_iter(0..40));
+        let stored = SessionFiles::read(&files.log_dirs).session_ids.into_inner();
+        assert_eq!(BTreeSet::from_iter(stored), BTreeSet::from_iter(0..40));
+    }
+
+    #[test]
+    fn the_file_has_a_checksum_and_is_compatible_with_0_2_0() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let paths = dirs.each_ref().map(|dir| dir.path().to_owned());
+        let file = paths[0].join(FILE.name);
+        std::fs::write(&file, "[72057833147465728,72057835103322113]").unwrap();
+        let expected = [72057833147465728, 72057835103322113];
+        SessionFiles::read(&paths).write();
+        let written = std::fs::read_to_string(&file).unwrap();
+        assert_eq!(serde_json::from_str::<Vec<i64>>(&written).unwrap(), expected, "0.2.0 parses the whole file");
+
+        // That could be the session of another broker.
+        std::fs::write(&file, written.replace("728", "729")).unwrap();
+        assert_eq!(*SessionFiles::read(&paths).lock(), expected);
     }
 }

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use kedge_config::KafkaConfig;
+use kedge_files::names::{METADATA_COPY, METADATA_LOG_ID, METADATA_SOURCE};
 use kedge_log::LogError;
-use kedge_metadata_state::MetadataLogId;
 use kedge_metadata_store::Member as _;
 use kedge_migration::switch::TreeRule;
 use kedge_zookeeper::ZooKeeperMember;
 
 use super::{
     boot,
-    source_file::{self, SourceFiles},
+    source_file::SourceFiles,
     voter_directory::VoterDirectory,
 };
 use crate::{
-    node::Environment, recovery::broker_copy, security::node_keys::ZooKeeperKeys, startup_error::StartupError,
+    node::Environment, security::node_keys::ZooKeeperKeys, startup_error::StartupError,
 };
 
 /// Why the broker has to keep its quorum.
@@ -47,10 +47,11 @@ pub async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), Refusal
     let answer =
         boot::wait_for_zookeeper(connect, boot::connection_timeout(config), &Environment::of_process(), read).await;
     let (found_id, controller) = answer.map_err(Refusal::NoAnswer)?;
+    let files = || SourceFiles::read(&config.log_dirs, Some(cluster_id)).map_err(StartupError::from);
     match TreeRule::of(&controller) {
         _ if found_id.as_deref() != Some(cluster_id) => Err(Refusal::OtherCluster),
         TreeRule::Quorum => Err(Refusal::QuorumInControl),
-        TreeRule::Nobody if SourceFiles::read(&config.log_dirs, Some(cluster_id)).is_final() => Err(Refusal::Finalized),
+        TreeRule::Nobody if files()?.is_final() => Err(Refusal::Finalized),
         TreeRule::Nobody | TreeRule::Broker => Ok(()),
     }
 }
@@ -58,13 +59,13 @@ pub async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), Refusal
 /// Deletes the broker's voter and what it has stored about the quorum. It can be repeated after a crash.
 pub fn forget_quorum(config: &KafkaConfig, cluster_id: &str) -> Result<(), StartupError> {
     let directory = VoterDirectory::of(config);
-    if SourceFiles::read(&config.log_dirs, Some(cluster_id)).is_voter(config.node_id) {
+    if SourceFiles::read(&config.log_dirs, Some(cluster_id))?.is_voter(config.node_id) {
         directory.reclaim()?;
     }
     directory.remove()?;
-    for name in [broker_copy::FILE_NAME, MetadataLogId::FILE_NAME, source_file::FILE_NAME] {
+    for name in [METADATA_COPY, METADATA_LOG_ID, METADATA_SOURCE] {
         for path in config.log_dirs.iter().map(|dir| dir.join(name)) {
-            broker_copy::remove_if_present(&path).map_err(LogError::storage("delete", &path))?;
+            kedge_files::remove(&path).map_err(LogError::from)?;
         }
     }
     Ok(())

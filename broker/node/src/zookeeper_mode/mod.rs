@@ -197,7 +197,7 @@ impl Found {
     async fn gather(config: &Arc<KafkaConfig>, common: &Common) -> Result<Found, StartupError> {
         let connect = config.zookeeper_connect.clone().expect("checked when the configuration was read");
         let disk = OnDisk::read(config)?;
-        let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id()));
+        let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id())?);
         let address = Arc::new(ZooKeeperAddress::new(connect, files.clone()));
         let added_controller = Arc::new(AddedController::new(config.clone(), common.clone(), files.clone()));
         if let Some(cluster_id) = disk.cluster_id() {
@@ -257,6 +257,7 @@ impl Found {
         let predecessor = Predecessor::find(&logs);
         write_meta_properties(&logs, config.node_id, &cluster_id, !voters.is_empty())?;
         noted.own();
+        files.repair();
         let first_directory_id = logs.online_directories().first().copied().unwrap_or(Uuid::ZERO);
         let arming = known.unwrap_or_else(|| new_arming(&cluster_id, first_directory_id));
         log = log.or_else(|| arming.witness());

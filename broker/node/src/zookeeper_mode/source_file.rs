@@ -5,12 +5,13 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use kedge_log::{OsFileSystem, write_atomically};
+use kedge_files::{Checksum, Copies, names};
+use kedge_log::LogError;
 use kedge_metadata_state::{Authority, BrokerId};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-pub(super) const FILE_NAME: &str = "kedge-metadata-source.json";
+const FILE: Copies = Copies { name: names::METADATA_SOURCE, checksum: Checksum::BlankLine };
 
 /// The file's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,32 +52,43 @@ pub(super) struct SourceFiles {
 }
 
 impl SourceFiles {
-    /// Reads the newest copy. One that is unreadable or belongs to another cluster is logged and ignored, because the boot rule can still
-    /// consult ZooKeeper and the metadata log.
-    pub(super) fn read(log_dirs: &[PathBuf], cluster_id: Option<&str>) -> SourceFiles {
+    /// Reads the newest intact copy. One that belongs to another cluster is logged and ignored.
+    ///
+    /// # Errors
+    /// There are only damaged copies. To go on as if the file had never been written would be a guess: a broker whose migration was
+    /// finalized could start on an outdated ZooKeeper, and one that is a voter would not start its controller.
+    pub(super) fn read(log_dirs: &[PathBuf], cluster_id: Option<&str>) -> Result<SourceFiles, LogError> {
+        let found = FILE.read(log_dirs, |json| serde_json::from_str::<Remembered>(json).ok());
         let mut newest: Option<Remembered> = None;
-        for dir in log_dirs {
-            let path = dir.join(FILE_NAME);
-            let read = std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice::<Remembered>(&bytes)?));
-            match read {
-                Ok(found) if cluster_id != Some(found.cluster_id.as_str()) => {
-                    let file_of = found.cluster_id;
-                    warn!(
-                        path = %path.display(), file_of,
-                        "ignoring a metadata source file that belongs to another cluster"
-                    );
-                }
-                Ok(found) if newest.as_ref().is_none_or(|newest| newest.revision < found.revision) => {
-                    newest = Some(found);
-                }
-                Ok(_) => {}
-                Err(problem) if problem.kind() == std::io::ErrorKind::NotFound => {}
-                Err(problem) => {
-                    warn!(path = %path.display(), %problem, "ignoring a metadata source file that cannot be read")
-                }
+        for (dir, copy) in found.intact {
+            if cluster_id != Some(copy.cluster_id.as_str()) {
+                warn!(
+                    path = %dir.join(FILE.name).display(), file_of = copy.cluster_id,
+                    "ignoring a metadata source file that belongs to another cluster"
+                );
+            } else if newest.as_ref().is_none_or(|newest| newest.revision < copy.revision) {
+                newest = Some(copy);
             }
         }
-        SourceFiles { log_dirs: log_dirs.to_vec(), present: parking_lot::Mutex::new(newest) }
+        if let (None, Some(path)) = (&newest, found.damaged.into_iter().next()) {
+            let what = "the file is damaged or cannot be read, and no log directory has an intact copy, so this node cannot \
+                        tell whether its metadata is in ZooKeeper or in a KRaft quorum. Replace the file with that of \
+                        another broker of this cluster (docs/files.md)";
+            return Err(LogError::InvalidFile { path, what: what.to_owned() });
+        }
+        Ok(SourceFiles { log_dirs: log_dirs.to_vec(), present: parking_lot::Mutex::new(newest) })
+    }
+
+    /// Writes the current content again, which replaces the copies that are damaged, missing, outdated or without a checksum. The log
+    /// directories must be locked.
+    pub(super) fn repair(&self) {
+        if let Some(present) = &*self.present.lock() {
+            self.write(present);
+        }
+    }
+
+    fn write(&self, content: &Remembered) {
+        FILE.write(&self.log_dirs, &serde_json::to_string_pretty(content).expect("the document has string keys only"));
     }
 
     pub(super) fn present(&self) -> Option<Remembered> {
@@ -90,13 +102,7 @@ impl SourceFiles {
         change(&mut next);
         next.cluster_id = cluster_id.to_owned();
         next.revision += 1;
-        let text = serde_json::to_string_pretty(&next).expect("the document has string keys only");
-        for dir in &self.log_dirs {
-            let path = dir.join(FILE_NAME);
-            if let Err(problem) = write_atomically(&OsFileSystem, &path, text.as_bytes()) {
-                warn!(path = %path.display(), %problem, "cannot write the metadata source file");
-            }
-        }
+        self.write(&next);
         *present = Some(next);
     }
 
@@ -147,15 +153,78 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dirs: Vec<PathBuf> = ["a", "b", "c"].iter().map(|name| root.path().join(name)).collect();
         dirs.iter().for_each(|dir| std::fs::create_dir_all(dir).unwrap());
-        let files = SourceFiles::read(&dirs, None);
+        let files = SourceFiles::read(&dirs, None).unwrap();
         assert_eq!(files.present(), None);
         files.remember_authority("cluster", Authority::KRaft);
         files.remember("cluster", |remembered| drop(remembered.voters.insert(3000, "h:1".to_owned())));
-        std::fs::write(dirs[1].join(FILE_NAME), "{").unwrap();
-        std::fs::remove_file(dirs[0].join(FILE_NAME)).unwrap();
-        let found = SourceFiles::read(&dirs, Some("cluster")).present().unwrap();
+        std::fs::write(dirs[1].join(FILE.name), "{").unwrap();
+        std::fs::remove_file(dirs[0].join(FILE.name)).unwrap();
+        let found = SourceFiles::read(&dirs, Some("cluster")).unwrap().present().unwrap();
         assert!(found.follows_log && found.revision == 2 && found.voters.len() == 1, "{found:?}");
         // A directory that was moved to another cluster must not make its broker wait for the first cluster's quorum.
-        assert_eq!(SourceFiles::read(&dirs, Some("another")).present(), None);
+        assert_eq!(SourceFiles::read(&dirs, Some("another")).unwrap().present(), None);
+    }
+
+    #[test]
+    fn a_damaged_copy_is_repaired_from_an_intact_one_and_is_never_taken_for_no_file() {
+        let temporary = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let dirs = temporary.each_ref().map(|dir| dir.path().to_owned());
+        let read = || SourceFiles::read(&dirs, Some("cluster"));
+        // The damaged copy still parses, and has the highest revision.
+        let damage = |dir: &PathBuf| {
+            let text = std::fs::read_to_string(dir.join(FILE.name)).unwrap();
+            let damaged = text.replace("is_final", "is_fjnal").replace("\"revision\": 1", "\"revision\": 9");
+            std::fs::write(dir.join(FILE.name), damaged).unwrap();
+        };
+        read().unwrap().remember_final("cluster");
+        damage(&dirs[0]);
+        assert!(read().unwrap().is_final());
+        read().unwrap().repair();
+        damage(&dirs[1]);
+        assert!(read().unwrap().is_final());
+
+        damage(&dirs[0]);
+        assert!(read().unwrap_err().to_string().contains("no log directory has an intact copy"));
+        std::fs::remove_file(dirs[0].join(FILE.name)).unwrap();
+        assert!(read().is_err(), "a directory without the file may be a new one");
+    }
+
+    /// The files of the archives `final` of `2aa3760`, and `dynamic` of 0.2.0.
+    #[test]
+    fn released_files_are_read_and_0_2_0_reads_them_after_a_repair() {
+        let oldest = r#"{
+  "revision": 2,
+  "cluster_id": "gtOHXcWlQIeukh3fpP42ug",
+  "follows_log": true,
+  "voters": {
+    "3001": "127.0.0.1:26911",
+    "3002": "127.0.0.1:26912",
+    "3003": "127.0.0.1:26913"
+  }
+}"#;
+        let newest = r#"{
+  "revision": 3,
+  "cluster_id": "gb0weIx2QNyUnPxudFMnoA",
+  "follows_log": true,
+  "is_final": true,
+  "voters": {
+    "1": "127.0.0.1:27911",
+    "2": "127.0.0.1:27912",
+    "3": "127.0.0.1:27913"
+  },
+  "is_on_brokers": true
+}"#;
+        for released in [oldest, newest] {
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join(FILE.name);
+            std::fs::write(&file, released).unwrap();
+            let expected: Remembered = serde_json::from_str(released).unwrap();
+            let files = SourceFiles::read(&[dir.path().to_owned()], Some(&expected.cluster_id)).unwrap();
+            assert_eq!(files.present().as_ref(), Some(&expected));
+            files.repair();
+            let written = std::fs::read_to_string(&file).unwrap();
+            assert_eq!(written, FILE.checksum.add(released));
+            assert_eq!(serde_json::from_str::<Remembered>(&written).unwrap(), expected, "0.2.0 parses the whole file");
+        }
     }
 }

@@ -13,9 +13,12 @@ pub struct StoredRoles {
 }
 
 pub fn stored_roles(config: &KafkaConfig, cluster_id: &str) -> Result<StoredRoles, StartupError> {
-    let files = SourceFiles::read(&config.log_dirs, Some(cluster_id));
+    if config.is_kraft() && !config.process_roles.controller {
+        return Ok(StoredRoles { controller: None, follows_log: true });
+    }
+    let files = SourceFiles::read(&config.log_dirs, Some(cluster_id))?;
     let mut controller = match config.is_kraft() {
-        true => config.process_roles.controller.then(|| config.clone()),
+        true => Some(config.clone()),
         false => {
             files.is_voter(config.node_id).then(|| config.added_controller(&files.voters_on_brokers())).transpose()?
         }

@@ -16,19 +16,24 @@ use std::{
 
 use kedge_api::settings;
 use kedge_config::KafkaConfig;
-use kedge_log::{FileSystem as _, LogError, OsFileSystem, VOTER_DIR, lock_log_dir, write_atomically};
+use kedge_files::names::{FOUNDER, VOTER_DIR};
+use kedge_log::{FileSystem as _, LogError, OsFileSystem, lock_log_dir, write_atomically};
 use kedge_raft::{config::METADATA_LOG_DIR, create_private_dir};
 use tracing::info;
 
 use crate::startup_error::VoterDirectoryError;
 
-/// In the metadata log's directory, so that it is lost with the log. Only a voter that has it may form a new quorum.
-const FOUNDER_FILE: &str = "kedge-founder";
+/// The file is in the metadata log's directory, so that it is lost with the log. Only a voter that has it may form a new quorum.
 const FOUNDER_TEXT: &str = "kedge migrate prepare has allowed this voter to form a new quorum.\n";
-const PLACEHOLDER_TEXT: &str = "This file keeps Apache Kafka from starting. Do not delete it.\n\
-    This Kedge broker is also a controller, and its metadata log is in __kedge_voter-0.\n\
-    To start Apache Kafka in ZooKeeper mode, first run: kedge migrate dismiss\n\
-    After kedge migrate finalize, a clean shutdown of Kedge moves the metadata log here.\n";
+
+fn placeholder_text() -> String {
+    format!(
+        "This file keeps Apache Kafka from starting. Do not delete it.\n\
+         This Kedge broker is also a controller, and its metadata log is in {VOTER_DIR}.\n\
+         To start Apache Kafka in ZooKeeper mode, first run: kedge migrate dismiss\n\
+         After kedge migrate finalize, a clean shutdown of Kedge moves the metadata log here.\n"
+    )
+}
 
 type Result<T> = std::result::Result<T, VoterDirectoryError>;
 
@@ -114,7 +119,7 @@ impl VoterDirectory {
             return Ok(false);
         }
         let names = OsFileSystem.list(&log).map_err(LogError::storage("list", &log))?;
-        Ok(names.iter().any(|(name, _)| !name.starts_with(FOUNDER_FILE)))
+        Ok(names.iter().any(|(name, _)| !name.starts_with(FOUNDER)))
     }
 
     /// Fails if a new voter would mistake an existing metadata log for its own.
@@ -139,7 +144,7 @@ impl VoterDirectory {
         let log = self.own_log();
         create_private_dir(&log).map_err(LogError::storage("create", &log))?;
         if is_directory(&self.standard_log())? != Some(false) {
-            write_atomically(&OsFileSystem, &self.standard_log(), PLACEHOLDER_TEXT.as_bytes())?;
+            write_atomically(&OsFileSystem, &self.standard_log(), placeholder_text().as_bytes())?;
         }
         Ok(())
     }
@@ -150,7 +155,7 @@ impl VoterDirectory {
         remove_dir(&self.own_dir())?;
         self.create()?;
         if may_form_quorum {
-            write_atomically(&OsFileSystem, &self.own_log().join(FOUNDER_FILE), FOUNDER_TEXT.as_bytes())?;
+            write_atomically(&OsFileSystem, &self.own_log().join(FOUNDER), FOUNDER_TEXT.as_bytes())?;
         }
         Ok(())
     }
@@ -169,7 +174,7 @@ impl VoterDirectory {
         self.check_other_dirs()?;
         self.create()?;
         let lock = lock_log_dir(&self.own_dir())?;
-        let may_form_quorum = is_directory(&self.own_log().join(FOUNDER_FILE))?.is_some();
+        let may_form_quorum = is_directory(&self.own_log().join(FOUNDER))?.is_some();
         Ok(OpenDirectory { path: self.own_dir(), may_form_quorum, _lock: Some(lock) })
     }
 

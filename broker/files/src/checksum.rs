@@ -32,7 +32,7 @@ const BLANK_LINE_START: &str = "\n\t";
 
 impl Checksum {
     /// The text of a file with this content.
-    pub fn add(self, content: &str) -> String {
+    pub fn add_to(self, content: &str) -> String {
         let crc = crc32c::crc32c(content.as_bytes());
         match self {
             Checksum::BlankLine => {
@@ -54,7 +54,7 @@ impl Checksum {
             Checksum::FirstLine => text.split_once('\n').map(|(_, content)| content.trim_end_matches('\n')),
             Checksum::LastWord => text.rsplit_once(' ').map(|(content, _)| content),
         };
-        let is_right = |content: &&str| self.add(content).trim_end_matches('\n') == text.trim_end_matches('\n');
+        let is_right = |content: &&str| self.add_to(content).trim_end_matches('\n') == text.trim_end_matches('\n');
         content.filter(is_right).ok_or(ChecksumError::Mismatch)
     }
 }
@@ -68,16 +68,16 @@ mod tests {
     /// The CRC32C of these nine digits is the algorithm's check value, 0xe3069283.
     #[test]
     fn the_stored_formats_do_not_change() {
-        assert_eq!(FirstLine.add("123456789"), "e3069283\n123456789\n");
-        assert_eq!(LastWord.add("123456789"), "123456789 e3069283\n");
-        let shown = BlankLine.add("123456789").replace('\t', ">").replace(' ', ".");
+        assert_eq!(FirstLine.add_to("123456789"), "e3069283\n123456789\n");
+        assert_eq!(LastWord.add_to("123456789"), "123456789 e3069283\n");
+        let shown = BlankLine.add_to("123456789").replace('\t', ">").replace(' ', ".");
         assert_eq!(shown, "123456789\n>>>>...>>.....>>.>..>..>.>.....>>\n");
     }
 
     #[test]
     fn any_changed_byte_is_noticed() {
         for (checksum, content) in [BlankLine, FirstLine, LastWord].iter().flat_map(|it| CONTENTS.map(|c| (it, c))) {
-            let file = checksum.add(content).into_bytes();
+            let file = checksum.add_to(content).into_bytes();
             assert_eq!(checksum.verify(&file), Ok(content));
             for position in 0..file.len() {
                 for byte in (0..=u8::MAX).filter(|byte| *byte != file[position]) {
@@ -95,7 +95,7 @@ mod tests {
             assert_eq!(BlankLine.verify(content.as_bytes()), Ok(content));
             assert_eq!(FirstLine.verify(content.as_bytes()), Err(ChecksumError::Mismatch));
             assert_eq!(LastWord.verify(content.as_bytes()), Err(ChecksumError::Mismatch));
-            let file = BlankLine.add(content);
+            let file = BlankLine.add_to(content);
             assert_eq!(BlankLine.verify(&file.as_bytes()[..file.len() - 9]), Err(ChecksumError::Mismatch));
         }
         assert_eq!(BlankLine.verify(b""), Err(ChecksumError::Empty));

@@ -53,14 +53,18 @@ impl Copies {
         found
     }
 
-    fn read_one<T>(self, path: &Path, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>, Box<dyn std::error::Error>> {
+    fn read_one<T>(
+        self,
+        path: &Path,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Option<T>, Box<dyn std::error::Error>> {
         let Some(file) = crate::optional(fs::read(path))? else { return Ok(None) };
         Ok(Some(parse(self.checksum.verify(&file)?).ok_or("the file's content cannot be parsed")?))
     }
 
     /// Durably replaces every copy, and returns the directories in which that has succeeded. Two writers must take turns.
     pub fn write<'a>(self, log_dirs: &'a [PathBuf], content: &str) -> Vec<&'a PathBuf> {
-        let text = self.checksum.add(content);
+        let text = self.checksum.add_to(content);
         let write = |dir: &&PathBuf| {
             let written = crate::replace(&OsFileSystem, &dir.join(self.name), text.as_bytes());
             written.inspect_err(|problem| warn!(%problem, "cannot write {} in a log directory", self.name)).is_ok()

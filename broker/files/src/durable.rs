@@ -175,9 +175,11 @@ mod tests {
         let own_uid = fs::metadata(dir.path()).unwrap().uid();
         // Only root can give a file away.
         let uid = if own_uid == 0 { 1234 } else { own_uid };
-        for (access, expected) in
-            [(Access::Everyone, (0o644, own_uid)), (Access::User(uid), (0o600, uid)), (Access::Private, (0o600, own_uid))]
-        {
+        for (access, expected) in [
+            (Access::Everyone, (0o644, own_uid)),
+            (Access::User(uid), (0o600, uid)),
+            (Access::Private, (0o600, own_uid)),
+        ] {
             replace_with_access(&path, b"content", access, Temporary::Unique).unwrap();
             let metadata = fs::metadata(&path).unwrap();
             assert_eq!((metadata.mode() & 0o777, metadata.uid()), expected, "{access:?}");

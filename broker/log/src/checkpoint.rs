@@ -45,7 +45,10 @@ pub fn read_offset_checkpoint(file_system: &dyn FileSystem, path: &Path) -> Resu
 }
 
 /// Reads a private file that has the format of an offset checkpoint, and a checksum. A missing file has no entries.
-pub(crate) fn read_private_checkpoint(file_system: &dyn FileSystem, path: &Path) -> Result<BTreeMap<TopicPartition, i64>> {
+pub(crate) fn read_private_checkpoint(
+    file_system: &dyn FileSystem,
+    path: &Path,
+) -> Result<BTreeMap<TopicPartition, i64>> {
     let Some(text) = read_optional(file_system, path)? else { return Ok(BTreeMap::new()) };
     let content = Checksum::BlankLine.verify(text.as_bytes());
     parse_offsets(path, content.map_err(|error| LogError::invalid_file(path, error.to_string()))?)
@@ -77,7 +80,7 @@ pub(crate) fn write_private_checkpoint(
     path: &Path,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> Result<()> {
-    write_atomically(file_system, path, Checksum::BlankLine.add(&offsets_text(offsets)).as_bytes())
+    write_atomically(file_system, path, Checksum::BlankLine.add_to(&offsets_text(offsets)).as_bytes())
 }
 
 fn offsets_text(offsets: &BTreeMap<TopicPartition, i64>) -> String {

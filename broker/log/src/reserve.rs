@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use kedge_config_schema::log_config::InvalidValue;
-use kedge_files::DiskSpace;
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 
 use crate::error::{LogError, Result};

@@ -48,7 +48,9 @@ impl State {
     const fn encoded(self) -> &'static [u8] {
         match self {
             State::MayForm => b"This voter started with an empty directory and has not caught up with a leader.\n",
-            State::Joining => b"This voter started with an empty directory and waits for the leader of the existing quorum.\n",
+            State::Joining => {
+                b"This voter started with an empty directory and waits for the leader of the existing quorum.\n"
+            }
         }
     }
 
@@ -271,7 +273,8 @@ mod tests {
         let flipped = joining.replace("waits", "wajts");
         for (found, left) in [(may_form, may_form), (joining, joining), (&flipped, joining), ("", joining)] {
             let dir = tempfile::tempdir().unwrap();
-            let config = RaftNodeConfig { may_form_quorum: true, ..RaftNodeConfig::new(1, [1, 2, 3], dir.path(), "cluster") };
+            let config =
+                RaftNodeConfig { may_form_quorum: true, ..RaftNodeConfig::new(1, [1, 2, 3], dir.path(), "cluster") };
             files::create_dir(&config.dir()).unwrap();
             std::fs::write(path(&config.dir()), found).unwrap();
             let newcomer = Newcomer::open(&config, false).unwrap();

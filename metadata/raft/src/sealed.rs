@@ -8,7 +8,7 @@ use crate::codec::CodecError;
 /// The file's bytes.
 pub(crate) fn seal<T: Serialize>(document: &T) -> Vec<u8> {
     let json = serde_json::to_string(document).expect("our own plain structures serialise");
-    Checksum::FirstLine.add(&json).into_bytes()
+    Checksum::FirstLine.add_to(&json).into_bytes()
 }
 
 /// Reads a sealed file; `what` names it in errors.

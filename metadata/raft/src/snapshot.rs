@@ -301,7 +301,8 @@ pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
     let initial = read_initial_voters(dir)?.map(|_| checkpoint_path(dir, OffsetAndEpoch::default()));
     for file in fs::read_dir(dir)? {
         let path = file?.path();
-        let (companion, checkpoint) = (path.with_extension(SNAPSHOT_COMPANION_EXTENSION), path.with_extension("checkpoint"));
+        let (companion, checkpoint) =
+            (path.with_extension(SNAPSHOT_COMPANION_EXTENSION), path.with_extension("checkpoint"));
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("checkpoint") if initial.as_ref() == Some(&path) => {}
             Some("checkpoint") if !companion.exists() => listed.lone_checkpoints.push(path),

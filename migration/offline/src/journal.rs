@@ -47,17 +47,20 @@ impl Journal {
     pub(crate) fn read(dir: &Path) -> Result<Option<Result<Journal, String>>, OfflineError> {
         let Some(bytes) = files::read_optional(&dir.join(OFFLINE_JOURNAL))? else { return Ok(None) };
         let content = Checksum::BlankLine.verify(&bytes).map_err(|error| error.to_string());
-        Ok(Some(match content.and_then(|json| serde_json::from_str::<Journal>(json).map_err(|error| error.to_string())) {
-            Ok(journal) if journal.format == FORMAT => Ok(journal),
-            Ok(journal) => Err(format!("{OFFLINE_JOURNAL} has the unknown format {}", journal.format)),
-            Err(error) => Err(format!("{OFFLINE_JOURNAL} cannot be read: {error}")),
-        }))
+        Ok(Some(
+            match content.and_then(|json| serde_json::from_str::<Journal>(json).map_err(|error| error.to_string())) {
+                Ok(journal) if journal.format == FORMAT => Ok(journal),
+                Ok(journal) => Err(format!("{OFFLINE_JOURNAL} has the unknown format {}", journal.format)),
+                Err(error) => Err(format!("{OFFLINE_JOURNAL} cannot be read: {error}")),
+            },
+        ))
     }
 
     pub(crate) fn write(&self, dir: &Path) -> Result<(), OfflineError> {
         let path = dir.join(OFFLINE_JOURNAL);
-        let text = serde_json::to_string_pretty(self).map_err(|error| OfflineError::io("write", &path)(error.into()))?;
-        Ok(write_atomically(&OsFileSystem, &path, Checksum::BlankLine.add(&text).as_bytes())?)
+        let text =
+            serde_json::to_string_pretty(self).map_err(|error| OfflineError::io("write", &path)(error.into()))?;
+        Ok(write_atomically(&OsFileSystem, &path, Checksum::BlankLine.add_to(&text).as_bytes())?)
     }
 }
 

@@ -69,7 +69,13 @@ impl LogManager {
         Ok(())
     }
 
-    fn open_removed(&self, dir: usize, path: &Path, topic_partition: TopicPartition, high_watermark: i64) -> Result<PartitionLog> {
+    fn open_removed(
+        &self,
+        dir: usize,
+        path: &Path,
+        topic_partition: TopicPartition,
+        high_watermark: i64,
+    ) -> Result<PartitionLog> {
         // Only its last segment is recovered. Whoever reads from it checks every batch.
         let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
         let disk = self.dirs[dir].watch.clone();

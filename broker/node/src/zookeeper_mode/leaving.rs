@@ -9,14 +9,8 @@ use kedge_metadata_store::Member as _;
 use kedge_migration::switch::TreeRule;
 use kedge_zookeeper::ZooKeeperMember;
 
-use super::{
-    boot,
-    source_file::SourceFiles,
-    voter_directory::VoterDirectory,
-};
-use crate::{
-    node::Environment, security::node_keys::ZooKeeperKeys, startup_error::StartupError,
-};
+use super::{boot, source_file::SourceFiles, voter_directory::VoterDirectory};
+use crate::{node::Environment, security::node_keys::ZooKeeperKeys, startup_error::StartupError};
 
 /// Why the broker has to keep its quorum.
 #[derive(Debug, thiserror::Error)]

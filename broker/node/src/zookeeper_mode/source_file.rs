@@ -223,7 +223,7 @@ mod tests {
             assert_eq!(files.present().as_ref(), Some(&expected));
             files.repair();
             let written = std::fs::read_to_string(&file).unwrap();
-            assert_eq!(written, FILE.checksum.add(released));
+            assert_eq!(written, FILE.checksum.add_to(released));
             assert_eq!(serde_json::from_str::<Remembered>(&written).unwrap(), expected, "0.2.0 parses the whole file");
         }
     }

@@ -25,7 +25,6 @@ use crate::{
     wal,
 };
 
-
 /// Of the sidecar, only the fact that the migration is finalized stays true while Apache Kafka leads.
 fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
     let facts = image.sidecar.migration.clone().filter(|facts| facts.phase == MigrationPhase::Final);

@@ -108,7 +108,8 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, WalError> {
     for file in fs::read_dir(dir).map_err(WalError::io(dir))? {
         let file = file.map_err(WalError::io(dir))?;
         let name = file.file_name();
-        let Some(sequence) = name.to_str().and_then(|name| name.strip_suffix(RAFT_SEGMENT)).and_then(|s| s.parse().ok())
+        let Some(sequence) =
+            name.to_str().and_then(|name| name.strip_suffix(RAFT_SEGMENT)).and_then(|s| s.parse().ok())
         else {
             continue;
         };

@@ -11,6 +11,7 @@ use super::{Finding, Tree};
 
 const PROTOCOL: &str = "kedge-protocol";
 const SCHEMA: &str = "kedge-schema";
+const FILES: &str = "kedge-files";
 const LOG: &str = "kedge-log";
 const CONFIG: &str = "kedge-config";
 const SECURITY: &str = "kedge-security";
@@ -58,10 +59,11 @@ const REAL_PARTS: &str = "kedge-real-parts";
 const ARROWS: &[(&str, &[&str])] = &[
     (PROTOCOL, &[SCHEMA]),
     (METRICS, &[]),
+    (FILES, &[]),
     (MONITORING, &[METRICS, CONFIG, SECURITY, NET]),
     (SCHEMA, &[]),
-    (LOG, &[CLOCK, CONFIG_SCHEMA, METRICS, PROTOCOL]),
-    (CONFIG, &[CONFIG_SCHEMA, STATE, SECURITY]),
+    (LOG, &[CLOCK, CONFIG_SCHEMA, FILES, METRICS, PROTOCOL]),
+    (CONFIG, &[CONFIG_SCHEMA, FILES, STATE, SECURITY]),
     (SECURITY, &[]),
     (NET, &[METRICS, CLOCK, STATE, PROTOCOL, SECURITY]),
     (REPLICA, &[CONFIG_SCHEMA, METRICS, CONFIG, CONTROLLER, LOG, STATE, STORE, NET, PROTOCOL]),
@@ -70,7 +72,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
     (ADMIN, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, STORE, MIGRATION, INSPECT, REPORT, TREE_READER]),
-    (RUN, &[ADMIN, CLIENT, CONFIG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT]),
+    (RUN, &[ADMIN, CLIENT, CONFIG, FILES, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT]),
     (PLAN, &[CONFIG, SECURITY, PROTOCOL, STATE, MIGRATION, INSPECT, REPORT]),
     (
         MIGRATION_CLI,
@@ -102,10 +104,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     (STORE, &[STATE]),
     (ZOOKEEPER, &[METRICS, STORE, STATE, SECURITY]),
     (TREE_READER, &[]),
-    (RAFT, &[METRICS, STORE, STATE, PROTOCOL]),
+    (RAFT, &[FILES, METRICS, STORE, STATE, PROTOCOL]),
     (MIGRATION, &[BALANCE, STORE, STATE]),
     (INSPECT, &[CONFIG, SECURITY, NET, PROTOCOL, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
-    (OFFLINE, &[CONFIG, CONFIG_SCHEMA, INSPECT, LOG, STATE, STORE, MIGRATION, RAFT, SECURITY, TREE_READER, ZOOKEEPER]),
+    (
+        OFFLINE,
+        &[CONFIG, CONFIG_SCHEMA, FILES, INSPECT, LOG, STATE, STORE, MIGRATION, RAFT, SECURITY, TREE_READER, ZOOKEEPER],
+    ),
     (
         REHEARSAL,
         &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, REPORT, ZOOKEEPER, TREE_READER, RAFT],
@@ -115,7 +120,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (CLOCK, &[PROTOCOL]),
     (CONFIG_SCHEMA, &[STATE, PROTOCOL]),
     (LOGGING, &[STATE, NET, CLOCK]),
-    (CLUSTER, &[AUTHORIZER, CONFIG, CONTROLLER, SHELL, COORDINATOR, LOG, STATE, STORE, NET, PROTOCOL, REPLICA]),
+    (CLUSTER, &[AUTHORIZER, CONFIG, CONTROLLER, SHELL, COORDINATOR, FILES, LOG, STATE, STORE, NET, PROTOCOL, REPLICA]),
     (
         API,
         &[
@@ -149,6 +154,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             CONTROLLER,
             SHELL,
             COORDINATOR,
+            FILES,
             INSPECT,
             LOG,
             LOGGING,
@@ -222,7 +228,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
     ("kedge-reference-loop", &[PROTOCOL]),
     (REAL_PARTS, &[]),
-    ("xtask", &[SCHEMA]),
+    ("xtask", &[FILES, SCHEMA]),
     // It may name any crate.
     (TEST_FEATURES, &[]),
     ("kedge-manifests", &[]),

@@ -22,7 +22,7 @@ export KEDGE_CACHE
 KEDGE_PARTS_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/../parts" && pwd)"
 # What the feature `kerberos` is built with.
 KEDGE_KERBEROS_BUILD=(libkrb5-dev libclang-dev pkg-config)
-KEDGE_LAST_RELEASE=8c4999a
+KEDGE_LAST_RELEASE=42f17a95
 # This version of actionlint compiles with Debian 12's Go.
 declare -A KEDGE_TOOL_VERSIONS=([actionlint]=1.7.7 [cargo-deny]=0.19.0 [cargo-nextest]=0.9.132 [lychee]=0.23.0 [mdbook]=0.5.2)
 KEDGE_NEXTEST_OF_CACHE="$KEDGE_CACHE/cargo-nextest-${KEDGE_TOOL_VERSIONS[cargo-nextest]}/bin/cargo-nextest"

@@ -15,6 +15,7 @@ use kedge_real_parts::{
 const FORMAT_1: &str = "2aa3760";
 const FORMAT_2: &str = "45d1eda";
 const FORMAT_3: &str = "8c4999a";
+const RELEASE_0_2_0: &str = "42f17a95";
 const MOVED_CLUSTER_ID: &str = "gtOHXcWlQIeukh3fpP42ug";
 
 fn released_file(release: &str, name: &str) -> PathBuf {
@@ -246,7 +247,7 @@ fn a_cluster_that_has_moved_needs_no_zookeeper_and_can_return_to_an_empty_one() 
     cluster.is_whole();
 }
 
-/// The brokers and then the controllers of the cluster in the archives of formats 2 and 3.
+/// The brokers and then the controllers of the cluster in the archives from format 2 on.
 const NODES: [&str; 6] = ["broker1", "broker2", "broker3", "controller1", "controller2", "controller3"];
 const PORTS: [u16; 6] = [27901, 27902, 27903, 27911, 27912, 27913];
 const ENSEMBLE: Option<(&str, u16)> = Some(("zk/data", 27900));
@@ -265,27 +266,56 @@ impl Released {
     }
 }
 
-#[test]
-fn transactions_groups_and_security_open_in_every_state() {
-    for release in [FORMAT_2, FORMAT_3] {
+/// Each archive of a release that stores the cluster of [`NODES`] has a function here.
+mod open {
+    use super::*;
+
+    pub(super) fn zookeeper(release: &str) {
         Released::unpack(release, "zookeeper", &PORTS, ENSEMBLE).has_its_contents(&NODES[..3]);
+    }
+
+    pub(super) fn dual(release: &str) {
         Released::unpack(release, "dual", &PORTS, ENSEMBLE).has_its_contents(&NODES);
+    }
+
+    pub(super) fn finalized(release: &str) {
         Released::unpack(release, "final", &PORTS, None).has_its_contents(&NODES);
     }
-}
 
-#[test]
-fn voters_on_the_brokers_open_in_a_static_and_in_a_dynamic_quorum() {
-    let is_usable = |cluster: &mut Released| {
+    pub(super) fn combined(release: &str) {
+        voters_on_the_brokers(Released::unpack(release, "combined", &PORTS, ENSEMBLE));
+    }
+
+    pub(super) fn dynamic(release: &str) {
+        // A dynamic quorum has the voters' addresses in its log, so they must stay as they are.
+        let voter_ports = || PortBlock::take_around(PORTS[3]).unwrap();
+        let _voter_ports =
+            eventually(10 * SOON, "the end of the test that has the voters' ports", voter_ports).unwrap();
+        voters_on_the_brokers(Released::unpack(release, "dynamic", &PORTS[..3], None));
+    }
+
+    fn voters_on_the_brokers(mut cluster: Released) {
         cluster.has_its_contents(&NODES[..3]);
         let broker = cluster.address(PORTS[0]);
         kedge_harness::topics::create_on_brokers(&broker, "after-the-upgrade", &[1, 2, 3], &[]);
         kedge_harness::topics::wait_for_full_isr(&broker, "after-the-upgrade", SOON);
-    };
-    is_usable(&mut Released::unpack(FORMAT_3, "combined", &PORTS, ENSEMBLE));
-
-    // A dynamic quorum has the voters' addresses in its log, so they must stay as they are.
-    let voter_ports = || PortBlock::take_around(PORTS[3]).unwrap();
-    let _voter_ports = eventually(10 * SOON, "the end of the test that has the voters' ports", voter_ports).unwrap();
-    is_usable(&mut Released::unpack(FORMAT_3, "dynamic", &PORTS[..3], None));
+    }
 }
+
+/// A module for a release, with one test for each of its archives.
+macro_rules! archives {
+    ($module:ident, $release:ident: $($archive:ident),+) => {
+        mod $module {
+            $(
+                #[test]
+                fn $archive() {
+                    super::open::$archive(super::$release);
+                }
+            )+
+        }
+    };
+}
+
+archives!(of_45d1eda, FORMAT_2: zookeeper, dual, finalized);
+archives!(of_8c4999a, FORMAT_3: zookeeper, dual, finalized, combined, dynamic);
+archives!(of_0_2_0, RELEASE_0_2_0: zookeeper, dual, finalized, combined, dynamic);

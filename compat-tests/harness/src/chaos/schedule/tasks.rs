@@ -97,8 +97,6 @@ impl Builder {
         }
         if route == Route::Combined {
             self.forward(StepName::Prepare);
-            // In `dual`, the last release crashes when a topic is created on this route.
-            self.upgrade();
         }
         self.forward(StepName::Migrate);
         self.upgrade();

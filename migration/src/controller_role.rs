@@ -76,7 +76,7 @@ pub fn voters(
         let host = match brokers.get(id) {
             None => Err("it is not registered in ZooKeeper"),
             Some(Err(why)) => Err(why.0.as_str()),
-            Some(Ok(node)) => node.inter_broker_host.clone().ok_or("it runs an older Kedge, or has process.roles set"),
+            Some(Ok(node)) => node.inter_broker_host.clone().ok_or("it has process.roles set"),
         };
         match host.map(|host| hosts::address(&host, port)) {
             Err(why) => places.push(format!("broker {id} ({why})")),
@@ -159,7 +159,7 @@ mod tests {
         let expected = [
             "broker 2 (broker 1 would use a:9093 too; pass ID:PORT)",
             "broker 3 (timeout)",
-            "broker 4 (it runs an older Kedge, or has process.roles set)",
+            "broker 4 (it has process.roles set)",
             "broker 5 (it is not registered in ZooKeeper)",
         ];
         assert_eq!(problem.places, expected);

@@ -13,7 +13,6 @@ pub const SHARED_SECRETS: [&[&str]; 2] =
 
 /// What a node says of its own files. There is no secret in it: a digest of one byte tells that two nodes differ, and proves no guess.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct FileSecurity {
     /// `authorizer.class.name` is set: it judges by ACLs.
     pub has_authorizer: bool,
@@ -29,8 +28,8 @@ pub struct FileSecurity {
     pub secrets: BTreeMap<String, String>,
     /// Digests of the passwords of users that its file names, by user.
     pub users: BTreeMap<String, String>,
-    /// Effective values of the settings that the active controller applies to the whole cluster. Older versions report none.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    /// Effective values of the settings that the active controller applies to the whole cluster.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub controller_settings: BTreeMap<String, String>,
 }
 
@@ -138,7 +137,7 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
 /// Any broker may be the controller before the migration and any voter after it, so every difference is a possible change.
 fn changed_settings(files: &Files) -> Vec<String> {
     let keys: BTreeSet<&String> = files.all().flat_map(|(_, files)| files.controller_settings.keys()).collect();
-    if files.controllers.is_empty() || keys.is_empty() {
+    if files.controllers.is_empty() {
         return Vec::new();
     }
     let changed = keys.into_iter().filter_map(|key| {
@@ -147,8 +146,7 @@ fn changed_settings(files: &Files) -> Vec<String> {
         );
         (!values.is_empty()).then(|| format!("{key} ({})", values.join("; ")))
     });
-    let older = files.all().filter(|(_, files)| files.controller_settings.is_empty());
-    changed.chain(older.map(|(node, _)| format!("{node} (too old to report its settings)"))).collect()
+    changed.collect()
 }
 
 /// Which nodes look for ACLs where, if not all in one place.
@@ -236,12 +234,11 @@ pub(crate) mod tests {
         files.brokers.insert(1, with_factor("3"));
         files.controllers.insert(10, with_factor("3"));
         assert!(found(&files).is_empty());
-        files.controllers.extend([(11, with_factor("1")), (12, FileSecurity::default())]);
+        files.controllers.insert(11, with_factor("1"));
         assert_eq!(
             found(&files),
-            ["KM418 settings that would change with the migration (2): \
-              default.replication.factor (1: controller 11; 3: broker 1, controller 10), \
-              controller 12 (too old to report its settings)"]
+            ["KM418 settings that would change with the migration (1): \
+              default.replication.factor (1: controller 11; 3: broker 1, controller 10)"]
         );
     }
 }

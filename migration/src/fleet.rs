@@ -92,7 +92,6 @@ impl BrokerKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerStatus {
     /// Its program and mode.
-    #[serde(default)]
     pub kind: BrokerKind,
     /// The release of Apache Kafka that answers, such as `3.9` or `4.x`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,7 +119,6 @@ pub struct BrokerStatus {
     /// Sends heartbeats and is not fenced.
     pub is_alive: bool,
     /// It has read the quorum's log to where it was registered, or further: what the quorum decides reaches it.
-    #[serde(default)]
     pub has_read_log: bool,
     /// Its ephemeral is under `/brokers/ids`.
     pub has_ephemeral: bool,
@@ -133,10 +131,8 @@ pub struct BrokerStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zk_controller_epoch: Option<i32>,
     /// Why this controller cannot ask it, with the address that it asked; none if it answers, or has no address.
-    #[serde(default)]
     pub unreachable: Option<String>,
     /// What answers at its address is no Kedge of this version.
-    #[serde(default)]
     pub is_foreign: bool,
     /// It is running with `process.roles=broker`, so it cannot go back to ZooKeeper.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -40,8 +40,7 @@ pub struct ClusterFacts {
     pub controller_listener_name: String,
     /// `controller.quorum.voters`.
     pub voters: BTreeMap<BrokerId, String>,
-    /// For each broker, the dynamic configs that its properties file must repeat. A controller before 0.2.0 sends none.
-    #[serde(default)]
+    /// For each broker, the dynamic configs that its properties file must repeat.
     pub startup_configs: BTreeMap<BrokerId, BTreeMap<String, String>>,
 }
 

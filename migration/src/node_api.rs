@@ -52,11 +52,9 @@ pub enum NodeRequest {
         /// The cluster meant.
         cluster_id: String,
         /// Highest controller epoch in any `state` of the tree, if the quorum knows it: the broker need not read them all.
-        #[serde(default)]
         highest_stamp: Option<i32>,
         /// The dataVersion of `/controller_epoch` under the claim that the broker may replace. It keeps a late request from
-        /// replacing the claim of a later migration. Older versions omit and ignore it.
-        #[serde(default)]
+        /// replacing the claim of a later migration.
         controller_epoch_zk_version: Option<i32>,
     },
     /// A controller: where a broker that cannot register yet listens. A rollback may need it to take over.
@@ -162,7 +160,6 @@ pub struct ArmCommand {
 
 /// Whom a node is to try.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Ways {
     /// Controllers, with their addresses. A node that knows the voters takes its own.
     pub controllers: BTreeMap<BrokerId, String>,
@@ -347,10 +344,8 @@ pub struct NodeDescription {
     /// `reserved.broker.max.id`: ids above it are generated. None where `broker.id.generation.enable` is false.
     pub reserved_broker_max_id: Option<BrokerId>,
     /// Lines that stand for `port`, `host.name` and their like in its file, which Apache Kafka 3.x drops.
-    #[serde(default)]
     pub old_listener_lines: Vec<String>,
     /// What secures it and stands in its files alone.
-    #[serde(default)]
     pub files: FileSecurity,
     /// The incarnation ID with which this process registers with the quorum. Only a broker that can migrate reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -358,13 +353,13 @@ pub struct NodeDescription {
     /// This process has not registered in ZooKeeper yet. A znode with its id belongs to an earlier process.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_zookeeper_registration: bool,
-    /// Highest ZooKeeper controller epoch from which this broker has accepted a request, −1 before the first. Older versions omit it.
+    /// Highest ZooKeeper controller epoch from which this broker has accepted a request, −1 before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zk_controller_epoch: Option<i32>,
     /// It is a broker with `process.roles` set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_kraft_only: bool,
-    /// It can connect to ZooKeeper again after `kedge migrate undo`. Older versions omit it.
+    /// Always true. A controller of 0.2.0 refuses `kedge migrate undo` unless every node says so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub supports_undo: bool,
     /// `zookeeper.connect` in a controller's properties file.
@@ -410,8 +405,7 @@ pub struct MigrationStatus {
     pub is_active: bool,
     /// The one word, with its reason: `joining`, `holding(…)`, `blocked(KM…)`.
     pub state: MigrationState,
-    /// The cluster was created in KRaft mode and has no migration. `state` is then `zk`, which older tools can parse.
-    #[serde(default)]
+    /// The cluster was created in KRaft mode and has no migration. `state` is then `zk`.
     pub is_created_in_kraft: bool,
     /// Exit code of `status --exit-code`.
     pub exit_code: i32,
@@ -430,12 +424,10 @@ pub struct MigrationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rollback_pending: Vec<String>,
     /// Writes to the tree under the quorum that were not the mirror's.
-    #[serde(default)]
     pub foreign_writes: ForeignWrites,
     /// Records the mirror is behind; none while it is not known, or there is none.
     pub mirror_lag: Option<i64>,
     /// Why ZooKeeper does not answer the active controller; none if it does, or is not asked any more.
-    #[serde(default)]
     pub zookeeper_silence: Option<String>,
     /// The ZooKeeper that the last `kedge migrate undo` named; none if there was no undo since the last finalization.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -449,7 +441,6 @@ pub struct MigrationStatus {
     /// Brokers by id.
     pub brokers: BTreeMap<BrokerId, BrokerStatus>,
     /// Those of them that are dead and were accepted so.
-    #[serde(default)]
     pub left_behind: BTreeSet<BrokerId>,
     /// Voters, and whether each is ready for a move.
     pub controllers: BTreeMap<BrokerId, bool>,
@@ -457,35 +448,26 @@ pub struct MigrationStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_on_brokers: bool,
     /// Voters that have not answered the active controller for some seconds. They may be ready: that is what they registered.
-    #[serde(default)]
     pub silent_controllers: BTreeSet<BrokerId>,
     /// Voters that have not registered yet: whether they are ready is not known.
-    #[serde(default)]
     pub unregistered_controllers: BTreeSet<BrokerId>,
     /// The last copy: records, entries and how long the controller was frozen for it, ms.
     pub copy: Option<CopyView>,
     /// What it does now, as far as that can be counted.
-    #[serde(default)]
     pub progress: Option<ProgressView>,
     /// Works of the move that failed on this controller since its process started. They are tried again.
-    #[serde(default)]
     pub faults: FaultsView,
     /// What happened, oldest first, bounded.
     pub timeline: Vec<TimelineEntry>,
     /// The commands, changes of state and comparisons, also under earlier active controllers.
-    #[serde(default)]
     pub history: History,
     /// The settings of `kedge migrate monitor`.
-    #[serde(default)]
     pub monitoring: Monitoring,
     /// None unless the canary is running.
-    #[serde(default)]
     pub canary: Option<CanaryView>,
     /// None unless the quorum is in control.
-    #[serde(default)]
     pub partitions: Option<PartitionHealth>,
     /// What a rollback would be refused with. None if there is nothing to roll back, or it is not known yet.
-    #[serde(default)]
     pub rollback_problems: Option<Vec<ProblemView>>,
 }
 
@@ -560,14 +542,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_take_over_request_of_an_older_or_a_newer_version_is_read() {
+    fn a_field_of_a_newer_version_is_ignored() {
         let cluster_id = "c".to_owned();
         let expected = NodeRequest::TakeOver { cluster_id, highest_stamp: Some(7), controller_epoch_zk_version: None };
-        let older = r#"{"take-over": {"cluster_id": "c", "highest_stamp": 7}}"#;
-        let newer = r#"{"take-over": {"cluster_id": "c", "highest_stamp": 7, "unknown": 1}}"#;
-        for text in [older, newer] {
-            assert_eq!(serde_json::from_str::<NodeRequest>(text).expect("it is read"), expected);
-        }
+        let text = r#"{"take-over": {"cluster_id": "c", "highest_stamp": 7, "unknown": 1}}"#;
+        assert_eq!(serde_json::from_str::<NodeRequest>(text).expect("it is read"), expected);
     }
 
     /// Maps with integer keys must survive both ways, whatever carries them.

@@ -542,6 +542,8 @@ pub(crate) mod tests {
         findings.apache_brokers.insert(4, apache_brokers::tests::migrating(&unfit, &["password.encoder.secret"]));
         let broker = findings.files.brokers.get_mut(&1).expect("there");
         broker.controller_settings.insert("num.partitions".to_owned(), "3".to_owned());
+        let controller = findings.files.controllers.get_mut(&3000).expect("there");
+        controller.controller_settings.insert("num.partitions".to_owned(), "1".to_owned());
         let quorum = findings.quorum.as_mut().expect("there");
         (quorum.zk_migration_state, quorum.metadata_version) = (ZkMigrationState::None, Some(16));
         quorum.cluster_id = "d".to_owned();

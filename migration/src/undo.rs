@@ -64,10 +64,6 @@ pub(crate) fn other_broker(image: &Image, znodes: &BTreeMap<BrokerId, Vec<Endpoi
 /// What a Kedge node says of itself, as far as it matters to an undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KedgeNode {
-    /// It can connect to ZooKeeper again.
-    pub supports_undo: bool,
-    /// Its version knows an undo only after a finalization.
-    pub lacks_undo_in_dual: bool,
     /// It is a broker with `process.roles`.
     pub is_kraft_only: bool,
     /// `zookeeper.connect` in a controller's properties file.
@@ -112,7 +108,7 @@ fn descriptions(nodes: &BTreeMap<BrokerId, NodeAnswer>) -> impl Iterator<Item = 
 }
 
 impl UndoFindings {
-    /// The highest ZooKeeper controller epoch that a running broker remembers. Older versions did not record it in the quorum.
+    /// The highest ZooKeeper controller epoch that a running broker remembers. The quorum lacks it if an early release migrated the cluster.
     pub(crate) fn highest_zk_controller_epoch(&self) -> Option<i32> {
         descriptions(&self.brokers).filter_map(|(_, broker)| broker.zk_controller_epoch).filter(|it| *it >= 0).max()
     }
@@ -192,9 +188,6 @@ impl UndoFindings {
             let why = match answer {
                 NodeAnswer::Silent(why) => format!("does not answer: {why}"),
                 NodeAnswer::ApacheKafka => "runs Apache Kafka".to_owned(),
-                NodeAnswer::Kedge(node) if !node.supports_undo || (node.lacks_undo_in_dual && !is_finalized(image)) => {
-                    "runs an older version of Kedge".to_owned()
-                }
                 // Other clusters may share that ensemble, and dual-write would delete the ACLs that they have added.
                 NodeAnswer::Kedge(node) if node.files.acl_place.is_some() => "sets authorizer.zookeeper.url".to_owned(),
                 NodeAnswer::Kedge(_) => return None,
@@ -267,7 +260,7 @@ mod tests {
     use crate::reconcile::tests::image;
 
     fn kedge(change: impl FnOnce(&mut KedgeNode)) -> NodeAnswer {
-        let mut node = KedgeNode { supports_undo: true, ..KedgeNode::default() };
+        let mut node = KedgeNode::default();
         change(&mut node);
         NodeAnswer::Kedge(Box::new(node))
     }
@@ -290,11 +283,11 @@ mod tests {
     }
 
     #[test]
-    fn an_undo_in_dual_needs_upgraded_nodes_and_no_running_broker_in_migration_mode() {
+    fn an_undo_in_dual_needs_no_running_broker_in_migration_mode() {
         let findings = UndoFindings {
             destination: Destination::Empty,
             brokers: BTreeMap::from([(1, NodeAnswer::ApacheKafka), (2, NodeAnswer::ApacheKafka)]),
-            controllers: BTreeMap::from([(100, kedge(|_| {})), (101, kedge(|node| node.lacks_undo_in_dual = true))]),
+            controllers: BTreeMap::from([(100, kedge(|_| {}))]),
             rejected_metadata: Vec::new(),
             is_quorum_dynamic: false,
         };
@@ -304,8 +297,7 @@ mod tests {
         });
         let mut image = image(Dialect::kraft(MetadataVersion::LATEST), &registered);
         image.features.zk_migration_state = ZkMigrationState::Migration;
-        let unfit = ["controller 101 (runs an older version of Kedge)", "broker 1 (runs Apache Kafka)"];
-        assert_eq!(findings.unfit_nodes(&image), unfit);
+        assert_eq!(findings.unfit_nodes(&image), ["broker 1 (runs Apache Kafka)"]);
         image.features.zk_migration_state = ZkMigrationState::PostMigration;
         assert_eq!(findings.unfit_nodes(&image), [""; 0]);
     }
@@ -317,8 +309,7 @@ mod tests {
             destination: Destination::Empty,
             brokers: BTreeMap::from([
                 (1, kedge(|node| node.files.owns_znodes = true)),
-                (2, kedge(|node| node.supports_undo = false)),
-                (3, kedge(|node| (node.supports_undo, node.is_kraft_only) = (false, true))),
+                (3, kedge(|node| node.is_kraft_only = true)),
                 (4, NodeAnswer::ApacheKafka),
                 (5, silent()),
                 (6, silent()),
@@ -337,7 +328,6 @@ mod tests {
         KM417 controller 100
         KM616 controller 101 (runs Apache Kafka)
         KM616 controller 102 (does not answer: refused)
-        KM616 broker 2 (runs an older version of Kedge)
         KM616 broker 5 (does not answer: refused)
         KM616 broker 7 (sets authorizer.zookeeper.url)
         KM617 ACLs of a/b

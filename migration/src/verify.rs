@@ -42,16 +42,12 @@ pub struct TreeSummary {
     /// Non-empty broker overrides by broker id, empty for the default.
     pub broker_configs: BTreeMap<String, BTreeMap<String, String>>,
     /// ACLs, each as [`AclWords`] says it.
-    #[serde(default)]
     pub acls: BTreeSet<String>,
     /// Quotas by entity, as [`entity_name`] says it, and key.
-    #[serde(default)]
     pub quotas: BTreeMap<String, f64>,
     /// SCRAM users by name and mechanism: [`credential_digest`] of the credential.
-    #[serde(default)]
     pub scram_users: BTreeMap<String, String>,
     /// Delegation tokens by id.
-    #[serde(default)]
     pub tokens: BTreeMap<String, TokenSummary>,
     /// First producer id after the last block.
     pub next_producer_id: i64,
@@ -202,7 +198,6 @@ pub struct Proof {
     /// The result.
     pub verdict: Verdict,
     /// How ZooKeeper was read; none if the controller did not report it.
-    #[serde(default)]
     pub zookeeper_client: Option<ZooKeeperClient>,
     /// Why the sides are not comparable.
     pub reasons: Vec<String>,

@@ -26,7 +26,7 @@ pub fn serve(apis: &mut ApiTable, log_id: impl Fn() -> Option<MetadataLogId> + S
     });
 }
 
-/// None if the controller runs Apache Kafka or an earlier version of Kedge.
+/// None if the controller runs Apache Kafka.
 pub async fn ask(connection: &mut NodeConnection, timeout: Duration) -> Result<Option<LogIdResponse>, ClientError> {
     let api_version = match connection.agree(METADATA_LOG_ID_API, 0..=0, timeout).await {
         Err(ClientError::NotServed { .. }) => return Ok(None),

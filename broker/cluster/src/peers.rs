@@ -238,7 +238,7 @@ mod tests {
         let left_by = |identity: &str| {
             std::fs::write(dir.path().join("meta.properties"), format!("version=0\nbroker.id=1\n{identity}")).unwrap();
             let (config, clock) = (LogManagerConfig::new(vec![dir.path().to_owned()]), Arc::new(ManualClock::new(0)));
-            let opened = LogManager::open(config, Arc::new(OsFileSystem), clock, Box::new(random_uuid));
+            let opened = LogManager::open(config, Arc::new(kedge_files::OsFileSystem), clock, Box::new(random_uuid));
             Predecessor::find(&opened.unwrap().0)
         };
         let (before_2_4, as_kedge_leaves_it) = (Release::OLDEST..=Release(2, 3), "cluster.id=MkU3OEVBNTcwNTJENDM2Qg");

@@ -15,7 +15,7 @@ use bytes::{Buf, Bytes, BytesMut, buf::Chain};
 use kedge_protocol::{
     ApiKey, Message, Request,
     header::{self, RequestHeader},
-    messages::ApiVersionsRequest,
+    messages::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response::ApiVersion},
     wire::{DecodeError, Decoder, EncodeError, Encoder},
 };
 use tokio::{
@@ -29,6 +29,7 @@ use crate::{
     dispatch::KEDGE_SOFTWARE,
     limits::{FIRST_READ_BYTES, TRUSTED_RESPONSE_BYTES},
     node_api::own_identity,
+    old_kedge::{self, OldKedge},
     rights::{RAFT_RPC_API, is_private},
 };
 
@@ -52,6 +53,9 @@ pub enum ClientError {
         /// What this node could have sent.
         spoken: RangeInclusive<i16>,
     },
+    /// The peer is too old for Kedge's private APIs: nothing was sent.
+    #[error(transparent)]
+    OldKedge(#[from] OldKedge),
     /// The socket failed, or the peer closed it.
     #[error("{0}")]
     Io(#[from] io::Error),
@@ -118,6 +122,8 @@ pub struct NodeConnection {
     has_said_who_it_is: bool,
     /// The result of [`NodeConnection::is_apache_voter`], once it was asked.
     is_apache_voter: Option<bool>,
+    /// What [`NodeConnection::identify`] has found.
+    is_old_kedge: bool,
 }
 
 impl NodeConnection {
@@ -143,6 +149,7 @@ impl NodeConnection {
             served: None,
             has_said_who_it_is: false,
             is_apache_voter: None,
+            is_old_kedge: false,
         })
     }
 
@@ -178,13 +185,16 @@ impl NodeConnection {
         self.reopen_if_closed(deadline).await?;
         if self.served.is_none() {
             // Version 0 is what every peer answers, whatever its age.
-            self.ask_served(0, &ApiVersionsRequest::default(), deadline).await?;
+            let listed = self.call(0, &ApiVersionsRequest::default(), deadline).await?.api_keys;
+            self.note_served(&listed);
         }
         let knows_identities = self.versions_of(ApiKey::API_VERSIONS).is_some_and(|versions| versions.contains(&3));
         if is_private(key) && knows_identities && !self.has_said_who_it_is {
-            self.ask_served(3, &own_identity(), deadline).await?;
+            let listed = self.identify(deadline).await?.api_keys;
+            self.note_served(&listed);
             self.has_said_who_it_is = true;
         }
+        self.check_not_old(key)?;
         let served = self.versions_of(key);
         let newest = served.as_ref().map(|served| (*served.end()).min(*spoken.end()));
         newest
@@ -192,15 +202,24 @@ impl NodeConnection {
             .ok_or(ClientError::NotServed { key, served, spoken })
     }
 
-    async fn ask_served(
-        &mut self,
-        api_version: i16,
-        request: &ApiVersionsRequest,
-        deadline: Duration,
-    ) -> Result<(), ClientError> {
-        let listed = self.call(api_version, request, deadline).await?.api_keys;
+    /// Sends ApiVersions v3 as Kedge, to which another Kedge node also lists its private APIs. A node that is [too old](old_kedge) is
+    /// logged, and gets no private request on this connection.
+    pub async fn identify(&mut self, deadline: Duration) -> Result<ApiVersionsResponse, ClientError> {
+        let response = self.call(3, &own_identity(), deadline).await?;
+        self.is_old_kedge = old_kedge::is_listed_by_old_node(&response.api_keys);
+        if self.is_old_kedge {
+            let node = self.addressee.map_or("the node".to_owned(), |node_id| format!("node {node_id}"));
+            old_kedge::report(format!("{node} at {}", self.address));
+        }
+        Ok(response)
+    }
+
+    fn check_not_old(&self, key: ApiKey) -> Result<(), OldKedge> {
+        if self.is_old_kedge && is_private(key) { Err(OldKedge) } else { Ok(()) }
+    }
+
+    fn note_served(&mut self, listed: &[ApiVersion]) {
         self.served = Some(listed.iter().map(|api| (ApiKey(api.api_key), api.min_version..=api.max_version)).collect());
-        Ok(())
     }
 
     fn versions_of(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
@@ -214,9 +233,8 @@ impl NodeConnection {
         if let Some(known) = self.is_apache_voter {
             return Ok(known);
         }
-        let listed = self.call(3, &own_identity(), deadline).await?.api_keys;
+        let listed = self.identify(deadline).await?.api_keys;
         let lists = |key: ApiKey| listed.iter().any(|api| api.api_key == key.0);
-        // Early versions of Kedge list neither.
         Ok(*self.is_apache_voter.insert(lists(ApiKey::VOTE) && !lists(RAFT_RPC_API)))
     }
 
@@ -266,6 +284,7 @@ impl NodeConnection {
         deadline: Duration,
     ) -> Result<Decoder, ClientError> {
         self.reopen_if_closed(deadline).await?;
+        self.check_not_old(key)?;
         let header = self.next_header(key, api_version);
         if let Some(metrics) = self.connector.metrics() {
             metrics.requests.record(1.0);

@@ -28,6 +28,7 @@ pub mod lines_for_test;
 pub mod listener;
 pub mod node_api;
 pub mod old_clients;
+pub mod old_kedge;
 pub mod pool;
 pub mod progress;
 pub mod quotas;

@@ -104,7 +104,7 @@ fn parse<Q: DeserializeOwned>(context: &RequestContext, body: &[u8]) -> Result<Q
 }
 
 /// What a Kedge says of itself with ApiVersions, from version 3 on.
-pub fn own_identity() -> ApiVersionsRequest {
+pub(crate) fn own_identity() -> ApiVersionsRequest {
     ApiVersionsRequest {
         client_software_name: KEDGE_SOFTWARE.to_owned(),
         client_software_version: KEDGE_VERSION.to_owned(),
@@ -114,8 +114,11 @@ pub fn own_identity() -> ApiVersionsRequest {
 /// What a node of any age serves. A Kedge lists [`NODE_API`] only to one that says who it is, which [`NodeConnection::agree`] does not.
 pub async fn served(connection: &mut NodeConnection, timeout: Duration) -> Result<Vec<ApiVersion>, ClientError> {
     let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, timeout).await?;
-    let request = if api_version < 3 { ApiVersionsRequest::default() } else { own_identity() };
-    Ok(connection.call(api_version, &request, timeout).await?.api_keys)
+    let response = match api_version {
+        ..3 => connection.call(api_version, &ApiVersionsRequest::default(), timeout).await?,
+        _ => connection.identify(timeout).await?,
+    };
+    Ok(response.api_keys)
 }
 
 /// Asks a node, on a connection of its own.
@@ -129,7 +132,7 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
     let foreign = |problem: String, served| NodeCallError::Foreign { address: address.to_owned(), problem, served };
     let body = serde_json::to_vec(request).expect("a request has string keys only");
     let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await.map_err(failed)?;
-    let served = match connection.call(3, &own_identity(), timeout).await {
+    let served = match connection.identify(timeout).await {
         // Before 2.4, Apache Kafka answers in version 0.
         Err(ClientError::Decode(problem)) => return Err(foreign(problem.to_string(), None)),
         served => served.map_err(failed)?,
@@ -178,7 +181,8 @@ mod tests {
     async fn an_answer_is_waited_for_as_long_as_the_node_is_there() {
         const SILENCE: Duration = Duration::from_secs(5);
         let (near, far) = ([10, 0, 0, 1].into(), [10, 0, 0, 2].into());
-        let (network, mut table) = (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::new());
+        let (network, mut table) =
+            (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::of_current_node_for_test());
         serve(&mut table, |_, seconds: u64| sleep(Duration::from_secs(seconds)));
         let incoming = network.listen((far, 9092).into()).unwrap();
         let _node = listener::start(incoming, ListenerShared::for_test("L", table)).unwrap();

@@ -492,8 +492,9 @@ impl Fetcher {
         let mut connection = opened.await?.meant_for(self.leader);
         let mut fetch_version =
             connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, timeout).await?;
-        let may_lack_ids = self.shared.context.image().dialect.authority == Authority::ZooKeeper
-            && node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
+        // Asked in every mode, because it also logs a leader whose version of Kedge is too old.
+        let is_apache = node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
+        let may_lack_ids = is_apache && self.shared.context.image().dialect.authority == Authority::ZooKeeper;
         if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }

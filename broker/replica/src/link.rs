@@ -106,13 +106,12 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
     async fn alter_partition(&self, changes: Vec<IsrChange>) -> Result<Vec<IsrReply>, LinkError>;
 
     /// Asks whether this broker may lead partitions of which it may have lost records; one verdict per comparison, in order.
-    /// Apache Kafka and older versions of Kedge refuse with UNSUPPORTED_VERSION.
+    /// Apache Kafka refuses with UNSUPPORTED_VERSION.
     async fn compare_logs(&self, _comparisons: Vec<Comparison>) -> Result<Vec<Verdict>, LinkError> {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }
 
-    /// Asks for other leaders of partitions whose logs are damaged here. Apache Kafka and older versions of Kedge refuse with
-    /// UNSUPPORTED_VERSION.
+    /// Asks for other leaders of partitions whose logs are damaged here. Apache Kafka refuses with UNSUPPORTED_VERSION.
     async fn transfer_leadership(&self, _transfers: Vec<Transfer>) -> Result<(), LinkError> {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }

@@ -181,9 +181,9 @@ impl Broker {
                     action = Action::Start;
                 }
                 Err(ClientError::NotServed { .. }) => {
-                    let reason = "it runs Apache Kafka, or a version of Kedge that cannot scrub";
-                    self.outcome = Outcome::NotChecked(reason.to_owned());
+                    self.outcome = Outcome::NotChecked("it runs Apache Kafka".to_owned());
                 }
+                Err(ClientError::OldKedge(old)) => self.outcome = Outcome::NotChecked(old.to_string()),
                 Err(error) if Instant::now() >= deadline => {
                     self.outcome = Outcome::NotChecked(format!("{} does not answer: {error}", self.address));
                 }

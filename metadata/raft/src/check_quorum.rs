@@ -2,8 +2,7 @@
 //! It does no I/O and takes the time as an argument.
 //!
 //! Kafka's followers fetch from the leader, which also shows that its listener can be reached. Here the leader opens the connections,
-//! so followers send it probes, and a voter is in contact only if it answers and its probes arrive. For a voter of an older version,
-//! which sends no probes, answers are enough.
+//! so followers send it probes, and a voter is in contact only if it answers and its probes arrive.
 //!
 //! openraft cannot step down by itself. A resigned leader therefore keeps its term, but does not act as the leader until a majority
 //! is in contact again. It sends nothing for the time of two elections, then tries to reach the voters for one timeout, and so on. It
@@ -24,12 +23,11 @@ use crate::config::Timeouts;
 struct Contact {
     answered_at: Option<Instant>,
     probed_at: Option<Instant>,
-    sends_probes: bool,
 }
 
 impl Contact {
     fn confirmed_at(&self) -> Option<Instant> {
-        if self.sends_probes { self.answered_at.min(self.probed_at) } else { self.answered_at }
+        self.answered_at.min(self.probed_at)
     }
 }
 
@@ -66,10 +64,8 @@ impl CheckQuorum {
     }
 
     /// A voter accepted this node as its leader in a response.
-    pub(crate) fn answered(&mut self, voter_id: i32, sends_probes: bool, now: Instant) {
-        let contact = self.contacts.entry(voter_id).or_default();
-        contact.answered_at = Some(now);
-        contact.sends_probes = sends_probes;
+    pub(crate) fn answered(&mut self, voter_id: i32, now: Instant) {
+        self.contacts.entry(voter_id).or_default().answered_at = Some(now);
     }
 
     /// A voter's probe arrived.
@@ -148,7 +144,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn both_ways(check: &mut CheckQuorum, now: Instant) {
-        check.answered(2, true, now);
+        check.answered(2, now);
         check.probed(2, now);
     }
 
@@ -179,7 +175,7 @@ mod tests {
     #[test]
     fn a_leader_resigns_three_seconds_after_losing_its_majority_in_either_direction() {
         assert_eq!(resignation(3, |_, _| ()), Some((SECOND * 3, true)));
-        assert_eq!(resignation(3, |check, now| check.answered(2, true, now)), Some((SECOND * 3, true)));
+        assert_eq!(resignation(3, |check, now| check.answered(2, now)), Some((SECOND * 3, true)));
         assert_eq!(resignation(3, |check, now| check.probed(2, now)), Some((SECOND * 3, true)));
         assert_eq!(resignation(4, both_ways), Some((SECOND * 3, true)));
     }
@@ -188,7 +184,6 @@ mod tests {
     fn a_leader_with_a_majority_stays() {
         assert_eq!(resignation(1, |_, _| ()), None);
         assert_eq!(resignation(3, both_ways), None);
-        assert_eq!(resignation(3, |check, now| check.answered(2, false, now)), None, "an older follower");
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(crate) async fn call_voter(
     let request = rpc::json_request(&address, &request);
     let answer = environment.transport.call(&Peer::static_voter(to), RaftRpc::Handover, request, timeout).await;
     let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
-    answer.map(drop).map_err(|error| error.problem)
+    answer.map_err(|error| error.problem)
 }
 
 /// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.

@@ -93,6 +93,7 @@ pub use handover::HandoverError;
 pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
 pub use metrics::VoterMetrics;
 pub use node::{NotRunning, RaftNode};
+pub use rpc::refused;
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
 pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError};

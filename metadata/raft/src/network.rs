@@ -29,7 +29,7 @@ use crate::{
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
     members::Members,
     other_logs::StoredLogId,
-    rpc::{self, Address, Answer, Directories, ReconfigurationRpc},
+    rpc::{self, Address, Directories, ReconfigurationRpc},
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
     types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
     validation,
@@ -121,7 +121,7 @@ impl Network {
             TransportError::TimedOut { timeout, .. } => format!("no response within {timeout:?}"),
             TransportError::ApacheKafka { .. } => "it runs Apache Kafka".to_owned(),
         })?;
-        rpc::read_answer(answer).map(|answer| answer.body).map_err(|error| error.problem)
+        rpc::read_answer(answer).map_err(|error| error.problem)
     }
 
     /// Notes how a call ended, and logs what is new about it.
@@ -153,9 +153,9 @@ impl Network {
         (epoch < its_epoch && its_epoch < i32::MAX).then(|| Vote::new(term_of(its_epoch), raft_node_id(target)))
     }
 
-    fn note_append_answer(&self, voter_id: i32, answer: &Answer<AppendEntriesResponse<u64>>) {
-        if !matches!(answer.body, AppendEntriesResponse::HigherVote(_)) {
-            self.check_quorum().answered(voter_id, answer.sends_probes, Instant::now());
+    fn note_append_answer(&self, voter_id: i32, answer: &AppendEntriesResponse<u64>) {
+        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+            self.check_quorum().answered(voter_id, Instant::now());
         }
     }
 
@@ -224,7 +224,7 @@ impl Connection {
         self.network.address(&self.target)
     }
 
-    async fn call<T, E>(&self, rpc: RaftRpc, request: Bytes, timeout: Duration) -> Result<Answer<T>, Failure<E>>
+    async fn call<T, E>(&self, rpc: RaftRpc, request: Bytes, timeout: Duration) -> Result<T, Failure<E>>
     where
         T: serde::de::DeserializeOwned,
         E: std::error::Error,
@@ -303,9 +303,9 @@ impl RaftNetwork<TypeConfig> for Connection {
             return Ok(AppendEntriesResponse::HigherVote(vote));
         }
         let answer = answer?;
-        validation::append_response(&answer.body, &request).map_err(|error| self.refuse_answer(&error))?;
+        validation::append_response(&answer, &request).map_err(|error| self.refuse_answer(&error))?;
         self.network.note_append_answer(self.node_id, &answer);
-        Ok(answer.body)
+        Ok(answer)
     }
 
     async fn install_snapshot(
@@ -322,16 +322,14 @@ impl RaftNetwork<TypeConfig> for Connection {
         if let Some(vote) = self.network.begin_epoch_on_apache(self.node_id, request.vote).await {
             return Ok(InstallSnapshotResponse { vote });
         }
-        let answer: Answer<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>> = answer?;
-        if let Ok(response) = &answer.body {
+        let answer: Result<InstallSnapshotResponse<u64>, InstallSnapshotError> = answer?;
+        if let Ok(response) = &answer {
             validation::others_vote(&response.vote, &request.vote).map_err(|error| self.refuse_answer(&error))?;
         }
-        if answer.body.as_ref().is_ok_and(|response| response.vote == request.vote) {
-            self.network.check_quorum().answered(self.node_id, answer.sends_probes, Instant::now());
+        if answer.as_ref().is_ok_and(|response| response.vote == request.vote) {
+            self.network.check_quorum().answered(self.node_id, Instant::now());
         }
-        answer
-            .body
-            .map_err(|error| RPCError::RemoteError(RemoteError::new(self.node_id as u64, RaftError::APIError(error))))
+        answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.node_id as u64, RaftError::APIError(error))))
     }
 
     async fn vote(
@@ -346,7 +344,7 @@ impl RaftNetwork<TypeConfig> for Connection {
             return Err(RPCError::Unreachable(Unreachable::new(&error)));
         }
         let bytes = rpc::vote_request(&self.address(), &request);
-        let answer: VoteResponse<u64> = self.call(RaftRpc::Vote, bytes, self.network.timeouts.election).await?.body;
+        let answer: VoteResponse<u64> = self.call(RaftRpc::Vote, bytes, self.network.timeouts.election).await?;
         validation::vote(&answer.vote).map_err(|error| self.refuse_answer(&error))?;
         self.network.elections.answered(&request, &answer);
         Ok(answer)

@@ -1,7 +1,7 @@
 //! One voter for the life of its process. It runs openraft, except that it is passive while Apache Kafka has the quorum.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_state::voters::{VoterEndpoint, VoterSet};
+use kedge_metadata_state::voters::VoterSet;
 use kedge_metadata_store::{
     LeaderAndEpoch,
     handover::{Reaction, VoterMode, VoterRequest, VoterResponse, VoterStatus},
@@ -251,16 +251,11 @@ impl RaftNode {
         voter.reconfiguration.change_voters(change, timeout).await
     }
 
-    /// On the leader: makes a static quorum dynamic. It records the endpoint that each voter advertises. `endpoints` are those of
-    /// `controller.quorum.voters`, for voters whose version does not report one. Returns as [`RaftNode::change_voters`] does.
-    pub async fn upgrade_kraft_version(
-        &self,
-        endpoints: BTreeMap<i32, VoterEndpoint>,
-        validate_only: bool,
-        timeout: Duration,
-    ) -> Result<(), VoterChangeError> {
+    /// On the leader: makes a static quorum dynamic. It records the endpoint that each voter advertises.
+    /// Returns as [`RaftNode::change_voters`] does.
+    pub async fn upgrade_kraft_version(&self, validate_only: bool, timeout: Duration) -> Result<(), VoterChangeError> {
         let voter = self.openraft().ok_or(VoterChangeError::NotLeader)?;
-        voter.reconfiguration.upgrade(endpoints, validate_only, timeout).await
+        voter.reconfiguration.upgrade(validate_only, timeout).await
     }
 
     /// Waits until this node leads and has committed voters that the metadata log does not list yet. False after `timeout`.

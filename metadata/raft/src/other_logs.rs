@@ -18,7 +18,7 @@ pub(crate) type StoredLogId = Arc<Mutex<SendersLog>>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum SendersLog {
-    /// The sender runs an earlier version, or this kind of request has no place for it.
+    /// This kind of request has no place for it.
     #[default]
     NotStated,
     /// The sender has not applied an ID yet.

@@ -9,13 +9,13 @@
 //!   handover: JSON HandoverRpc
 //!   reconfiguration: JSON ReconfigurationRpc
 //! answer:   u8 status (0 answered, 1 refused), then JSON of openraft's answer, or the reason as text
-//!           after the JSON, u8 1 if the voter probes its leader; older versions neither write nor read it
+//!           after the JSON, u8 1, without which a leader of 0.2.0 would not expect probes from this voter
 //! ```
 //!
-//! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Generation 0 uses
-//! format 1, which older versions read. Only a dynamic quorum, or the upgrade to one, uses format 3.
+//! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Only a dynamic
+//! quorum, or the upgrade to one, uses format 3. Format 1 is only read: 0.2.0 sends it in generation 0.
 //!
-//! The JSON of an append, a vote and a snapshot also has the field `senders_log`, which older versions ignore.
+//! The JSON of an append, a vote and a snapshot also has the field `senders_log`.
 
 use bytes::{BufMut, Bytes};
 use kedge_metadata_state::{
@@ -94,8 +94,7 @@ pub(crate) struct Identity {
     pub(crate) leader_id: Option<i32>,
     /// The voters in its log. Empty if it has no log of a dynamic quorum.
     pub(crate) voters: Vec<Voter>,
-    /// The endpoint that it advertises. Older versions do not send it.
-    #[serde(default)]
+    /// The endpoint that it advertises.
     pub(crate) endpoint: Option<VoterEndpoint>,
 }
 
@@ -151,18 +150,12 @@ fn read_senders_log(body: Bytes) -> SendersLog {
 }
 
 fn put_address(address: &Address) -> Vec<u8> {
-    let format = match (address.directories, address.generation) {
-        (Some(_), _) => FORMAT_WITH_DIRECTORIES,
-        (None, 0) => FORMAT,
-        (None, _) => FORMAT_WITH_GENERATION,
-    };
+    let format = if address.directories.is_some() { FORMAT_WITH_DIRECTORIES } else { FORMAT_WITH_GENERATION };
     let mut out = vec![format];
     put_bytes(&mut out, address.cluster_id.as_bytes());
     out.put_i32(address.from);
     out.put_i32(address.to);
-    if format != FORMAT {
-        out.put_i32(address.generation);
-    }
+    out.put_i32(address.generation);
     if let Some(Directories { from, to }) = address.directories {
         out.put_slice(from.as_bytes());
         out.put_slice(to.as_bytes());
@@ -208,7 +201,7 @@ pub(crate) fn append_request(address: &Address, request: &AppendEntriesRequest<T
     Bytes::from(out)
 }
 
-/// A follower's probe of its leader: an empty append in term 0. No leader has that term, so older versions reject it without effect.
+/// A follower's probe of its leader: an empty append in term 0, which no leader has.
 pub(crate) fn probe_request(address: &Address) -> Bytes {
     let vote = Vote::new_committed(0, raft_node_id(address.from));
     append_request(address, &AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None })
@@ -303,8 +296,8 @@ pub(crate) fn higher_vote(rpc: RaftRpc, vote: Vote) -> Bytes {
     }
 }
 
-/// A refusal that says why.
-pub(crate) fn refused(problem: &str) -> Bytes {
+/// The answer that refuses a request of another voter, and says why.
+pub fn refused(problem: &str) -> Bytes {
     let mut out = vec![REFUSED];
     put_bytes(&mut out, problem.as_bytes());
     Bytes::from(out)
@@ -320,24 +313,36 @@ pub(crate) fn superseded() -> Bytes {
     refused("the quorum was recovered without the sender")
 }
 
-/// A decoded answer.
-pub(crate) struct Answer<T> {
-    pub(crate) body: T,
-    pub(crate) sends_probes: bool,
-}
-
 /// Reads an answer; a refusal is an error with its reason.
-pub(crate) fn read_answer<T: DeserializeOwned>(answer: Bytes) -> Result<Answer<T>, CodecError> {
+pub(crate) fn read_answer<T: DeserializeOwned>(answer: Bytes) -> Result<T, CodecError> {
     let mut reader = Reader(answer);
     match reader.u8("RPC status")? {
-        ANSWERED => {
-            let body = reader.json("RPC answer")?;
-            Ok(Answer { body, sends_probes: reader.0.first() == Some(&SENDS_PROBES) })
-        }
+        ANSWERED => reader.json("RPC answer"),
         REFUSED => {
             let problem = reader.bytes("RPC refusal")?;
             Err(CodecError::new("refused", String::from_utf8_lossy(&problem)))
         }
         status => Err(CodecError::new("RPC status", format!("unknown value {status}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_of_0_2_0_in_generation_0_is_read() {
+        let mut request = vec![1];
+        put_bytes(&mut request, b"cluster");
+        request.extend([0, 0, 0, 2, 0, 0, 0, 3]);
+        put_json(&mut request, &HandoverRpc::Sealed);
+        let (address, body) = read_address(request.into()).unwrap();
+        assert_eq!((address.from, address.to, address.generation, address.directories), (2, 3, 0, None));
+        assert_eq!(read_json::<HandoverRpc>(body).unwrap(), HandoverRpc::Sealed);
+    }
+
+    #[test]
+    fn an_answer_tells_a_leader_of_0_2_0_to_expect_probes() {
+        assert!(answered(&true).ends_with(b"true\x01"));
     }
 }

@@ -156,7 +156,7 @@ pub trait RaftTransport: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError>;
 
-    /// Whether a static voter says that its log does not have this ID. Apache Kafka and earlier versions of Kedge cannot be asked.
+    /// Whether a static voter says that its log does not have this ID. Apache Kafka cannot be asked.
     async fn lacks_log(&self, _target: i32, _id: &MetadataLogId, _timeout: Duration) -> Result<bool, TransportError> {
         Ok(false)
     }

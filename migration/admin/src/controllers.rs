@@ -14,7 +14,7 @@ use kedge_migration::{
 use kedge_net::{
     client::NodeConnection,
     connector::SharedConnector,
-    node_api::{self, NodeCallError, call, call_while_alive},
+    node_api::{NodeCallError, call, call_while_alive},
 };
 use kedge_protocol::ErrorCode;
 use kedge_report::view;
@@ -247,7 +247,7 @@ pub async fn voters(
 /// The finalized `metadata.version`, if the active controller reports it.
 pub async fn metadata_version(connector: &SharedConnector, active_address: &str) -> Option<i16> {
     let mut node = NodeConnection::connect(connector, active_address, "kedge-migrate", ASK_TIMEOUT).await.ok()?;
-    let served = node.call(3, &node_api::own_identity(), ASK_TIMEOUT).await.ok()?;
+    let served = node.identify(ASK_TIMEOUT).await.ok()?;
     let level = served.finalized_features.iter().find(|feature| feature.name == METADATA_VERSION_FEATURE);
     level.map(|feature| feature.max_version_level)
 }

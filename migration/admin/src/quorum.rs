@@ -17,12 +17,6 @@ use crate::{
 /// DescribeCluster's EndpointType for controllers.
 const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
 
-/// Asks one controller. The error says why it cannot take part in a handover.
-pub async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
-    let answer = identify(connector, address).await?;
-    answer.ok_or_else(|| format!("{address} is not a controller, or runs an older version of Kedge"))
-}
-
 /// The quorum, and how to reach its voters.
 pub struct Quorum {
     pub connector: SharedConnector,
@@ -45,7 +39,7 @@ impl Quorum {
         let connector = places.logins.controllers.clone();
         let mut reasons = Vec::new();
         for address in &places.controllers {
-            let found = match ask(&connector, address).await {
+            let found = match identify(&connector, address).await {
                 Ok(Answer::Kedge(facts)) => Ok((facts.cluster_id, facts.voters)),
                 Ok(Answer::ApacheKafka { .. }) => registered_controllers(&connector, address).await,
                 Err(reason) => Err(ToolError(reason)),
@@ -61,7 +55,7 @@ impl Quorum {
 
     /// Asks all voters at once.
     pub async fn survey(&self) -> Survey {
-        let asked = self.addresses.iter().map(async |(id, address)| (*id, ask(&self.connector, address).await));
+        let asked = self.addresses.iter().map(async |(id, address)| (*id, identify(&self.connector, address).await));
         let mut voters = BTreeMap::new();
         let mut log_end_offsets = BTreeMap::new();
         let mut all_facts = BTreeMap::new();
@@ -129,7 +123,7 @@ async fn registered_controllers(
     let addresses: BTreeMap<BrokerId, String> = addresses.collect();
     // Prefer the answer of a Kedge voter: it knows the configured voters, which may differ from the registered controllers.
     for address in addresses.values() {
-        if let Ok(Answer::Kedge(facts)) = ask(connector, address).await
+        if let Ok(Answer::Kedge(facts)) = identify(connector, address).await
             && facts.cluster_id == described.cluster_id
         {
             return Ok((facts.cluster_id, facts.voters));

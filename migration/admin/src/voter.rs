@@ -26,11 +26,10 @@ pub enum Answer {
     },
 }
 
-/// Asks one controller. The error says why it could not be asked. None stands for
-/// a node that does not serve Kafka's Raft protocol, such as a voter that runs an older version of Kedge.
-pub(crate) async fn identify(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, String> {
+/// Asks one controller. The error says why it could not be asked.
+pub async fn identify(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
     match node_api::call(connector, address, &NodeRequest::HandoverVoter, VOTER_TIMEOUT).await {
-        Ok(NodeReply::HandoverVoter(facts)) => Ok(Some(Answer::Kedge(facts))),
+        Ok(NodeReply::HandoverVoter(facts)) => Ok(Answer::Kedge(facts)),
         Ok(NodeReply::Refused { problems }) => {
             let reasons = problems.iter().map(|problem| format!("{} {}", problem.code, problem.places.join(", ")));
             Err(reasons.collect::<Vec<_>>().join("; "))
@@ -44,10 +43,10 @@ pub(crate) async fn identify(connector: &SharedConnector, address: &str) -> Resu
     }
 }
 
-async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, ToolError> {
+async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, ToolError> {
     let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
     let Some(vote_version) = peer.version::<VoteRequest>(ANY_VERSION) else {
-        return Ok(None);
+        return Err(ToolError(format!("{address} is not a controller")));
     };
     let described = peer.describe_quorum().await?;
     if described.error_code != ErrorCode::NONE.0 {
@@ -59,5 +58,5 @@ async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<
         let offsets = partition.current_voters.iter().map(|voter| (voter.replica_id, voter.log_end_offset));
         (partition.leader_id, offsets.collect())
     });
-    Ok(Some(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader }))
+    Ok(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader })
 }

@@ -23,7 +23,7 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// How long a check may keep failing. That covers an election, the nodes' registrations, and the session of a failed run.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(90);
-/// Older versions cannot run on a broker that has seen a finalization.
+/// Older versions of Apache Kafka cannot run on a broker that has seen a finalization.
 const OLDEST_RELEASE_AFTER_FINALIZE: (u8, u8) = (3, 7);
 
 #[derive(Clone, Copy, Debug)]

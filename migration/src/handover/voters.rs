@@ -180,7 +180,6 @@ impl Voters {
             Some(Leader::Kedge(id)) => id,
             None => return Err(no_kedge_leader()),
         };
-        // An older version of Kedge cannot apply the seal, and counts as silent.
         self.check_all_answer()?;
         self.check_no_apache_kafka_3()?;
         if self.kedge().count() == self.0.len() {

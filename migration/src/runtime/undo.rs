@@ -48,8 +48,6 @@ impl Worker {
 fn answers(described: BTreeMap<BrokerId, Described>) -> BTreeMap<BrokerId, NodeAnswer> {
     let answer = |described: Described| match described {
         Ok(node) => NodeAnswer::Kedge(Box::new(KedgeNode {
-            supports_undo: node.supports_undo,
-            lacks_undo_in_dual: node.kedge_version.starts_with("0.1."),
             is_kraft_only: node.is_kraft_only,
             zookeeper_connect: node.zookeeper_connect,
             zk_controller_epoch: node.zk_controller_epoch,

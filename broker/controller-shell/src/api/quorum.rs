@@ -304,7 +304,7 @@ fn described(
         last_caught_up_timestamp: replica.last_caught_up_timestamp_ms,
     };
     answer.current_voters = voters.into_iter().map(state).collect();
-    // In released versions, the broker of a combined node fetches with its node ID. Kafka lists the node once.
+    // A node that has fetched as an observer may be a voter by now. Kafka lists it once.
     let is_voter = |id: i32| answer.current_voters.iter().any(|voter| voter.replica_id == id);
     answer.observers = observers.into_iter().filter(|replica| !is_voter(replica.replica_id)).map(state).collect();
     answer

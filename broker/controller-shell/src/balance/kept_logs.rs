@@ -8,8 +8,7 @@ use kedge_metadata_state::{BrokerId, Image, image::Endpoint};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
-    node_api::{self, NodeCallError},
-    rights::SCRUB_API,
+    node_api::{self, NODE_API, NodeCallError},
 };
 use tokio::time::timeout;
 use tracing::warn;
@@ -56,8 +55,8 @@ async fn count(broker_id: BrokerId, image: &Image, config: &BalanceConfig) -> Op
 async fn ask(connector: &SharedConnector, address: &str) -> Result<Option<usize>, NoAnswer> {
     let mut connection = NodeConnection::connect(connector, address, "kedge-balance", TIMEOUT).await?;
     let apis = node_api::served(&mut connection, TIMEOUT).await?;
-    // Apache Kafka and Kedge 0.1.0 neither scrub nor keep logs.
-    if apis.iter().all(|api| api.api_key != SCRUB_API.0) {
+    // Apache Kafka neither scrubs nor keeps logs.
+    if apis.iter().all(|api| api.api_key != NODE_API.0) {
         return Ok(Some(0));
     }
     match node_api::call(connector, address, &Node::Balance(Ask::Logs), TIMEOUT).await? {

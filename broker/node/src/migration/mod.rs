@@ -39,11 +39,7 @@ use kedge_migration::{
         ports::{Described, FleetPort, Ports, QuorumPort},
     },
 };
-use kedge_net::{
-    blocking::may_block,
-    connector::SharedConnector,
-    node_api::{self, KEDGE_VERSION},
-};
+use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
 use kedge_zookeeper::{ExistingTree, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
@@ -339,12 +335,6 @@ impl FleetPort for Nodes {
         files: &mut Files,
     ) {
         let described = self.describe_controllers(voters.clone()).await;
-        // Older versions do not check the cluster ID, so only the same address as here is known to be right.
-        let may_be_wrong = |node: &&NodeDescription| {
-            node.kedge_version != KEDGE_VERSION && node.zookeeper_connect != self.zookeeper.config.zookeeper_connect
-        };
-        let unchecked = described.values().flatten().filter(may_be_wrong);
-        files.unchecked.extend(unchecked.map(|node| format!("controller {} (zookeeper.connect)", node.node_id)));
         files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
         let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
         let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper: true };
@@ -632,7 +622,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_successor_that_has_to_read_every_state_is_waited_for() {
-        let (network, mut table) = (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::new());
+        let (network, mut table) =
+            (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::of_current_node_for_test());
         node_api::serve(&mut table, async |_, request: NodeRequest| {
             if matches!(request, NodeRequest::TakeOver { .. }) {
                 tokio::time::sleep(TAKE_OVER_TIMEOUT * 10).await;

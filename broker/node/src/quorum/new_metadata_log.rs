@@ -241,7 +241,7 @@ mod tests {
             std::fs::write(log.join("00000000000000000000.log"), content).unwrap();
             assert_eq!(check(&config, "cluster", Origin::Other, &connector).await.is_ok(), may_start);
         }
-        std::fs::create_dir(log.join(RAFT_LOG)).unwrap();
+        std::fs::create_dir(log.join(kedge_files::names::RAFT_LOG_DIR)).unwrap();
         check(&config, "cluster", Origin::Other, &connector).await.unwrap();
     }
 

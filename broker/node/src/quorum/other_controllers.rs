@@ -7,7 +7,6 @@ use kedge_config::KafkaConfig;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
-    node_api::own_identity,
 };
 use kedge_protocol::{ErrorCode, messages::FetchRequest};
 use tokio::task::JoinSet;
@@ -19,7 +18,6 @@ use super::{
 };
 use crate::startup_error::StartupError;
 
-const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const FETCH_VERSION: i16 = 15;
 const FETCH_TIMEOUT: Duration = Duration::from_millis(2_500);
 
@@ -72,8 +70,8 @@ async fn has_metadata(
     timeout: Duration,
 ) -> Result<bool, RequestError> {
     let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await?;
-    // Every version reports finalized features once it has applied records. A passive voter may know only its log's ID.
-    let versions = connection.call(FIRST_VERSION_WITH_FEATURES, &own_identity(), timeout).await?;
+    // A controller reports finalized features once it has applied records. A passive voter may know only its log's ID.
+    let versions = connection.identify(timeout).await?;
     let has_features = !versions.finalized_features.is_empty() && versions.finalized_features_epoch >= 0;
     if !has_features {
         let response = log_id_api::ask(&mut connection, timeout).await;

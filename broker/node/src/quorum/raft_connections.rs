@@ -11,7 +11,9 @@ use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
+    context::RequestContext,
     dispatch::InvalidRequest,
+    old_kedge,
     rights::RAFT_RPC_API,
 };
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
@@ -20,7 +22,14 @@ use parking_lot::Mutex;
 use self::kafka_requests::Sender;
 
 /// The first byte of `body` identifies the RPC, and the rest is its request.
-pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, InvalidRequest> {
+pub(crate) async fn handle_raft_rpc(
+    node: RaftNode,
+    context: RequestContext,
+    body: Bytes,
+) -> Result<Bytes, InvalidRequest> {
+    if let Err(old) = old_kedge::check_sender(&context) {
+        return Ok(kedge_raft::refused(&format!("the sender is refused: {old}")));
+    }
     let rpc = match body.first() {
         Some(0) => RaftRpc::Append,
         Some(1) => RaftRpc::Vote,
@@ -152,12 +161,10 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// Apache Kafka lists Vote. Kedge lists its private API, and lists Vote only in newer versions.
-    fn start_voter(network: &MemoryNetwork, lists_vote: bool, is_kedge: bool) -> RunningListener {
+    /// Both programs list Vote. Kedge also lists its private API.
+    fn start_voter(network: &MemoryNetwork, is_kedge: bool) -> RunningListener {
         let mut apis = ApiTable::new();
-        if lists_vote {
-            apis.serve(0..=2, |_, _: VoteRequest| async { VoteResponse::default().into() });
-        }
+        apis.serve(0..=2, |_, _: VoteRequest| async { VoteResponse::default().into() });
         if is_kedge {
             apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, |_, _| async { Ok(Bytes::from_static(b"yes")) });
         }
@@ -170,8 +177,8 @@ mod tests {
         let network = MemoryNetwork::new(|| Duration::from_millis(1));
         let voters = BTreeMap::from([(2, "10.0.0.2:9093".to_owned())]);
         let transport = RaftConnections::new(network.connector([10, 0, 0, 1].into()), 1, "cluster", &voters);
-        for (lists_vote, is_kedge) in [(false, true), (true, true), (true, true), (true, false), (true, true)] {
-            let voter = start_voter(&network, lists_vote, is_kedge);
+        for is_kedge in [true, true, false, true] {
+            let voter = start_voter(&network, is_kedge);
             let answer =
                 transport.call(&Peer::static_voter(2), RaftRpc::Vote, Bytes::from_static(b"ask"), TIMEOUT).await;
             let expected =

@@ -112,7 +112,7 @@ impl Quorum for RaftQuorum {
 
     async fn upgrade_kraft_version(&self, validate_only: bool, timeout: Duration) -> Result<(), VoterChangeError> {
         let _upgrade = self.voters.upgrades.begin(|| self.log.image())?;
-        self.raft.upgrade_kraft_version(self.voters.endpoints(), validate_only, timeout).await
+        self.raft.upgrade_kraft_version(validate_only, timeout).await
     }
 
     async fn change_voters(&self, change: VoterChange, timeout: Duration) -> Result<(), VoterChangeError> {

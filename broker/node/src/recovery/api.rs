@@ -38,7 +38,7 @@ const BACKUP_TIMEOUT: Duration = Duration::from_secs(60);
 pub enum NoBackup {
     #[error("it does not answer ({0})")]
     Unreachable(ClientError),
-    #[error("it runs Apache Kafka or an earlier version of Kedge")]
+    #[error("it runs Apache Kafka")]
     OtherProgram,
     /// The node is running.
     #[error("{0}")]
@@ -146,6 +146,7 @@ pub(super) async fn ask(
 ) -> Result<Backup, NoBackup> {
     let not_connected = |error: ClientError| match error {
         ClientError::NotServed { .. } => NoBackup::OtherProgram,
+        ClientError::OldKedge(old) => NoBackup::Failed(old.to_string()),
         error if error.is_refusal() => NoBackup::Failed(error.to_string()),
         error => NoBackup::Unreachable(error),
     };
@@ -161,4 +162,26 @@ pub(super) async fn ask(
     };
     let backup = decoded.and_then(|mut backups| backups.pop().ok_or(BackupError::NoBackup));
     backup.map_err(|error| NoBackup::Failed(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_net::{
+        connector::memory::MemoryNetwork,
+        listener::{self, ListenerShared},
+        node_api,
+    };
+
+    use super::*;
+
+    /// A recovery goes on without a controller that is unreachable, and trusts the file of a broker that runs Apache Kafka.
+    #[tokio::test(start_paused = true)]
+    async fn a_node_before_0_2_0_counts_as_running_and_not_as_apache_kafka() {
+        let (network, mut apis) = (MemoryNetwork::new(|| Duration::ZERO), ApiTable::new());
+        node_api::serve(&mut apis, |_, ()| async {});
+        let incoming = network.listen(([10, 0, 0, 2], 9093).into()).unwrap();
+        let _node = listener::start(incoming, ListenerShared::for_test("L", apis)).unwrap();
+        let answer = ask(&network.connector([10, 0, 0, 1].into()), "10.0.0.2:9093", CONNECT_TIMEOUT).await;
+        assert!(matches!(answer, Err(NoBackup::Failed(reason)) if reason.contains("upgrade the cluster to 0.2.0")));
+    }
 }

@@ -52,7 +52,7 @@ async fn check_one(
                 Ok(leader_id) => Ok(Some(leader_id)),
                 Err(NoLeader::OtherCluster(_)) => Ok(None),
                 Err(NoLeader::Unknown(error)) => Err(RequestError::Failed(format!(
-                    "it runs Apache Kafka or an earlier Kedge, and must be stopped for a recovery ({error})"
+                    "it runs Apache Kafka, and must be stopped for a recovery ({error})"
                 ))),
             },
             Err(NoBackup::Unreachable(error)) => Err(RequestError::Connection(error)),

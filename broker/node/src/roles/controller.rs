@@ -169,9 +169,8 @@ pub(crate) async fn start(
     log_id_api::serve(&mut apis, move || log.id());
     recovery::api::serve_on_controller(&mut apis, raft.clone(), cluster_id.to_owned(), common.clock.clone());
     let node = raft.clone();
-    apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |_context, body| {
-        let node = node.clone();
-        async move { handle_raft_rpc(node, body).await }
+    apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |context, body| {
+        handle_raft_rpc(node.clone(), context, body)
     });
     let answering = Arc::new(migration::ControllerNodeApi {
         node_id: config.node_id,

@@ -227,7 +227,7 @@ impl<'a> Peers<'a> {
 }
 
 impl ReplicaManager {
-    /// Sends a Scrub request. None if the broker runs Apache Kafka, or a version of Kedge that does not scrub.
+    /// Sends a Scrub request. None if the broker runs Apache Kafka.
     pub(super) async fn ask_about_scrub(
         &self,
         broker_id: BrokerId,

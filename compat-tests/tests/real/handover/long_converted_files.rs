@@ -53,7 +53,7 @@ impl Case {
     fn fault(&self, new_meaning: &str) -> Option<&'static str> {
         let is_blocked = names(&self.review.rejected_values, &self.key);
         if new_meaning.starts_with("rejected") {
-            let is_named = is_blocked || names(&self.review.plugin_classes, &self.key);
+            let is_named = is_blocked || self.review.plugin_classes.iter().any(|class| class.place == self.key);
             return (!is_named).then_some("is rejected without notice");
         }
         if !self.review.rejected_values.is_empty() {

@@ -143,20 +143,14 @@ impl Reconfiguration {
     }
 
     /// See [`crate::RaftNode::upgrade_kraft_version`]. Every voter must answer, because the membership needs all directory IDs.
-    pub(crate) async fn upgrade(
-        &self,
-        mut endpoints: BTreeMap<i32, VoterEndpoint>,
-        validate_only: bool,
-        timeout: Duration,
-    ) -> Outcome {
+    pub(crate) async fn upgrade(&self, validate_only: bool, timeout: Duration) -> Outcome {
         let permit = self.begin(Instant::now() + timeout).await?;
         if self.committed_members().is_dynamic() {
             return Ok(());
         }
         let mut members = BTreeMap::new();
         for &id in &self.config().voter_ids {
-            let (directory_id, advertised) = self.identity_of_static_voter(id).await?;
-            let endpoint = advertised.or(endpoints.remove(&id));
+            let (directory_id, endpoint) = self.identity_of_static_voter(id).await?;
             let endpoint = endpoint.ok_or_else(|| VoterChangeError::Invalid(format!("voter {id} has no address")))?;
             let voter = Voter { id, directory_id, endpoint };
             check_identity(&voter)?;

@@ -72,7 +72,7 @@ fn snapshot(last: LogId, membership: Membership<u64, Member>) -> (RaftRpc, Bytes
 async fn send(node: &RaftNode, (kind, request): (RaftRpc, Bytes)) -> Result<serde_json::Value, String> {
     let answer = tokio::time::timeout(Duration::from_secs(1), node.handle_rpc(kind, request)).await;
     let answer = answer.map_err(|_| "no answer".to_owned())?;
-    rpc::read_answer(answer).map(|answer| answer.body).map_err(|error| error.problem)
+    rpc::read_answer(answer).map_err(|error| error.problem)
 }
 
 fn committed_vote_for_nobody() -> Vote {

@@ -8,7 +8,7 @@ use kedge_metadata_state::{
     metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, MetadataVersion},
 };
 use kedge_metadata_store::handover::VoterMode;
-use kedge_net::{client::NodeConnection, connector::SharedConnector, node_api};
+use kedge_net::{client::NodeConnection, connector::SharedConnector};
 
 use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
 use crate::voter::{Answer, identify};
@@ -18,7 +18,7 @@ use crate::voter::{Answer, identify};
 pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
     let ask = async {
         let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
-        node.call(3, &node_api::own_identity(), REQUEST_TIMEOUT).await
+        node.identify(REQUEST_TIMEOUT).await
     };
     let features = ask.await.ok()?.finalized_features;
     let are_known = features.iter().any(|feature| feature.name == METADATA_VERSION_FEATURE);
@@ -43,13 +43,12 @@ pub(super) async fn ask(
     let program = async |id: BrokerId| -> Result<Program, String> {
         let address = addresses.get(&id).ok_or("its address is unknown")?;
         match identify(connector, address).await? {
-            Some(Answer::Kedge(facts)) if facts.node_id != id => Err(format!("{address} is node {}", facts.node_id)),
-            Some(Answer::Kedge(facts)) => Ok(match facts.status.mode {
+            Answer::Kedge(facts) if facts.node_id != id => Err(format!("{address} is node {}", facts.node_id)),
+            Answer::Kedge(facts) => Ok(match facts.status.mode {
                 VoterMode::Openraft { .. } => Program::Kedge,
                 VoterMode::Passive { .. } => Program::PassiveKedge,
             }),
-            Some(Answer::ApacheKafka { .. }) => Ok(Program::ApacheKafka),
-            None => Ok(Program::Kedge),
+            Answer::ApacheKafka { .. } => Ok(Program::ApacheKafka),
         }
     };
     join_all(voters.iter().map(async |id| (*id, program(*id).await))).await.into_iter().collect()

@@ -6,7 +6,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use kedge_admin::{
     kraft_properties::{self, WrittenFile},
-    quorum,
+    voter::identify,
 };
 use kedge_client::tool::ToolError;
 use kedge_inspect::brokers::Connectors;
@@ -127,7 +127,7 @@ async fn silent_voters(connector: &SharedConnector, cluster: &ClusterFacts) -> B
     let asked = cluster
         .voters
         .iter()
-        .map(async |(id, address)| quorum::ask(connector, address).await.err().map(|reason| (*id, reason)));
+        .map(async |(id, address)| identify(connector, address).await.err().map(|reason| (*id, reason)));
     join_all(asked).await.into_iter().flatten().collect()
 }
 

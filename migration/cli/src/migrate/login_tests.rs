@@ -25,7 +25,7 @@ const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule re
 
 /// A node that answers every request as the active controller. With a password, its listener uses SASL/PLAIN.
 async fn node(password: Option<&str>) -> RunningListener {
-    let mut apis = ApiTable::new();
+    let mut apis = ApiTable::of_current_node_for_test();
     node_api::serve(&mut apis, |_, _: NodeRequest| ready(NodeReply::Status(Box::new(status("final")))));
     let sasl = password.map(|password| {
         let users = jaas::parse_property(&format!("{MODULE} user_admin=\"{password}\";")).unwrap();
@@ -161,10 +161,10 @@ fn start_needs_to_reach_only_the_brokers_without_the_settings() {
 #[test]
 fn start_is_refused_if_it_would_not_send_the_settings_to_another_version() {
     let asked = |node| AskedBroker { way: None, answer: Ok(Box::new(node)), apache: None };
-    let older = NodeDescription { kedge_version: "0.1.0".to_owned(), ..kedge_inspect::sample::kedge(2) };
+    let older = NodeDescription { kedge_version: "0.2.0".to_owned(), ..kedge_inspect::sample::kedge(2) };
     let brokers = [(1, asked(kedge_inspect::sample::kedge(1))), (2, asked(older))].into();
     let mut status = status("prepared");
     status.brokers.clear();
     let problem = command::unreached_brokers(&brokers, &status, &[]).unwrap();
-    assert_eq!(problem.places, [format!("broker 2 (it runs Kedge 0.1.0, and this command is {KEDGE_VERSION})")]);
+    assert_eq!(problem.places, [format!("broker 2 (it runs Kedge 0.2.0, and this command is {KEDGE_VERSION})")]);
 }

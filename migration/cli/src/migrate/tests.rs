@@ -78,7 +78,7 @@ struct FakeNode {
 impl FakeNode {
     async fn start(answer: impl Fn(&NodeRequest) -> NodeReply + Send + Sync + 'static) -> FakeNode {
         let asked: Arc<Mutex<Vec<NodeRequest>>> = Arc::default();
-        let mut apis = ApiTable::new();
+        let mut apis = ApiTable::of_current_node_for_test();
         let heard = asked.clone();
         node_api::serve(&mut apis, move |_, request| {
             let reply = answer(&request);

@@ -34,8 +34,8 @@ pub(super) struct Stored {
     pub stamp: Stamp,
     pub original: Option<Original>,
     pub nodes: BTreeMap<BrokerId, StoredNode>,
-    /// The journal, if the next write has to replace the key `journal`. Earlier versions stored it here, in the key `state`.
-    #[serde(rename = "journal", skip_serializing)]
+    /// The journal, if the next write has to replace the key `journal`.
+    #[serde(skip)]
     pub new_journal: Option<Vec<Entry>>,
 }
 
@@ -104,21 +104,22 @@ mod tests {
         }
     }
 
-    /// The data of an earlier version, after a step of the plan `a`.
-    fn with_journal_in_state(direction: &str, nodes: Value) -> Value {
+    /// The data after a step of the plan `a`.
+    fn after_a_step(direction: &str, nodes: Value) -> Value {
         let entry = json!({"at_ms": 1, "step": "prepare", "direction": direction, "fact": "completed"});
-        json!({"state": json!({"format": 1, "plan_id": "a", "nodes": nodes, "journal": [entry]}).to_string()})
+        let state = json!({"format": 1, "plan_id": "a", "nodes": nodes});
+        json!({"state": state.to_string(), "journal": json!([entry]).to_string()})
     }
 
     #[test]
-    fn the_first_write_moves_the_journal_to_its_key_and_later_ones_leave_it() {
+    fn a_write_of_the_state_leaves_the_journal_in_its_key() {
         let node = json!({"intent": {"step": "first-broker", "setup": Setup::Migration}, "is_restarting": true});
-        let mut data = with_journal_in_state("forward", json!({"1": node}));
-        for changed_keys in [2, 1, 1] {
+        let mut data = after_a_step("forward", json!({"1": node}));
+        for _ in 0..2 {
             let stored = parse(&data, "a").unwrap();
             assert_eq!(stored.setup(1), Setup::Migration);
             assert_eq!(stored.journal(&data).unwrap().len(), 1);
-            assert_eq!(stored.changes().len(), changed_keys);
+            assert_eq!(stored.changes().len(), 1);
             write(&mut data, &stored);
         }
         data["journal"].take();
@@ -127,8 +128,8 @@ mod tests {
 
     #[test]
     fn another_plan_begins_only_after_the_way_back_and_with_an_empty_journal() {
-        assert_eq!(parse(&with_journal_in_state("forward", json!({})), "b").err(), Some(Unusable::OtherPlan));
-        let mut data = with_journal_in_state("back", json!({}));
+        assert_eq!(parse(&after_a_step("forward", json!({})), "b").err(), Some(Unusable::OtherPlan));
+        let mut data = after_a_step("back", json!({}));
         for (plan_id, entries) in [("a", 1), ("b", 0), ("b", 0)] {
             let stored = parse(&data, plan_id).unwrap();
             assert_eq!(stored.journal(&data).unwrap().len(), entries);

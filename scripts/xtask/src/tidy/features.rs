@@ -88,7 +88,8 @@ fn missing(released: &Features, tested: &Features) -> Vec<Finding> {
 fn not_fixed(fixed: &Features, tested: &Features) -> Vec<Finding> {
     let finding = |(package, has): (&String, &BTreeSet<String>)| {
         let lacking: Vec<&str> = tested.get(package)?.difference(has).map(String::as_str).collect();
-        let what = format!("the tests build {package} with {}: add the dependency that asks for it", lacking.join(", "));
+        let what =
+            format!("the tests build {package} with {}: add the dependency that asks for it", lacking.join(", "));
         (!lacking.is_empty()).then(|| Finding::new("scripts/features/Cargo.toml", 1, "features", what))
     };
     fixed.iter().filter_map(finding).collect()

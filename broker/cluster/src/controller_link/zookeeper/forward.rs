@@ -88,7 +88,7 @@ impl ZooKeeperLink {
         let connection =
             NodeConnection::connect(&config.connector, &controller.address, &client_id, ELECTED_TIMEOUT).await;
         let mut connection = connection.map_err(unreachable)?.meant_for(controller_id);
-        // Apache Kafka advertises Envelope but accepts it only during its own migration. An older Kedge does not advertise it.
+        // Apache Kafka advertises Envelope but accepts it only during its own migration. Kedge has it only on its inter-broker listener.
         let served = node_api::served(&mut connection, ELECTED_TIMEOUT).await.map_err(unreachable)?;
         if ![NODE_API, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
             return Err(NOT_FORWARDED);

@@ -507,7 +507,7 @@ async fn a_forwarded_request_waits_for_an_election() {
 }
 
 #[tokio::test]
-async fn nothing_is_forwarded_to_apache_kafka_or_an_older_kedge() {
+async fn nothing_is_forwarded_to_apache_kafka_or_to_a_listener_without_envelope() {
     for advertised in [ApiKey::ENVELOPE, NODE_API] {
         let cluster = start_cluster_serving(&[advertised]).await;
         let refused = ask(&cluster.brokers[1 - cluster.ruler], 7, &CreateTopicsRequest::default()).await;

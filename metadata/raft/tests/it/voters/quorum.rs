@@ -231,8 +231,7 @@ impl Quorum {
     }
 
     pub(super) async fn upgrade(&self) -> Result<(), VoterChangeError> {
-        let endpoints = self.static_ids.iter().map(|id| (*id, self.identities[id].endpoint.clone())).collect();
-        self.leader().await.upgrade_kraft_version(endpoints, false, CHANGE_TIMEOUT).await
+        self.leader().await.upgrade_kraft_version(false, CHANGE_TIMEOUT).await
     }
 
     pub(super) async fn add(&self, id: i32) -> Result<(), VoterChangeError> {

@@ -2,10 +2,7 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use kedge_metadata_state::{
-    ErrorCode, Uuid,
-    voters::{Voter, VoterEndpoint},
-};
+use kedge_metadata_state::{ErrorCode, Uuid, voters::Voter};
 use kedge_metadata_store::{
     MetadataStore,
     voter_change::{VoterChange, VoterChangeError},
@@ -214,9 +211,7 @@ async fn the_upgrade_records_the_endpoint_that_each_voter_advertises() {
     for ids in [&[1][..], &[1, 2, 3]] {
         let mut quorum = Quorum::of_static_voters(ids).await;
         sleep(SECOND).await;
-        let local = |id: &i32| VoterEndpoint { host: "localhost".to_owned(), ..quorum.identities[id].endpoint.clone() };
-        let configured = ids.iter().map(|id| (*id, local(id))).collect();
-        quorum.leader().await.upgrade_kraft_version(configured, false, CHANGE_TIMEOUT).await.unwrap();
+        quorum.upgrade().await.unwrap();
         let advertised = ids.iter().map(|id| quorum.identities[id].clone()).collect();
         assert_eq!(quorum.voters().await, advertised);
         quorum.check().await;

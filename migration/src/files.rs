@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, record::HIDDEN};
 use serde::{Deserialize, Serialize};
 
 use crate::{codes, readiness::Problem};
@@ -31,6 +31,13 @@ pub struct FileSecurity {
     /// Effective values of the settings that the active controller applies to the whole cluster.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub controller_settings: BTreeMap<String, String>,
+}
+
+impl FileSecurity {
+    /// Keeps only the names of the users. A client could use a digest to rule out most guesses before it tries to log in.
+    pub fn hide_password_digests(&mut self) {
+        self.users.values_mut().for_each(|digest| *digest = HIDDEN.to_owned());
+    }
 }
 
 /// Somebody who does not let a node in.
@@ -125,7 +132,10 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     });
     let users: BTreeSet<&String> = files.brokers.values().flat_map(|files| files.users.keys()).collect();
     let passwords = users.into_iter().flat_map(|user| {
-        let said = files.brokers.iter().map(|(id, files)| (format!("broker {id}"), told(files.users.get(user))));
+        // If one broker hides the digest, only the presence of the user can be compared.
+        let hidden = files.brokers.values().filter_map(|files| files.users.get(user)).find(|digest| *digest == HIDDEN);
+        let digest = |files: &FileSecurity| told(files.users.get(user).map(|digest| hidden.unwrap_or(digest)));
+        let said = files.brokers.iter().map(|(id, files)| (format!("broker {id}"), digest(files)));
         differing(said).into_iter().map(move |place| format!("password of {user}, {place}"))
     });
     let places: Vec<String> = secrets.chain(passwords).collect();
@@ -196,6 +206,18 @@ pub(crate) mod tests {
         files.brokers.extend([(1, node(&["User:admin"])), (2, node(&["User:admin"]))]);
         files.controllers.insert(3000, node(&all));
         assert!(found(&files).is_empty(), "{:?}", found(&files));
+    }
+
+    #[test]
+    fn a_hidden_password_digest_differs_only_from_a_missing_user() {
+        let with_ann = FileSecurity { users: [("ann".to_owned(), "0a".to_owned())].into(), ..Default::default() };
+        let mut hidden = with_ann.clone();
+        hidden.hide_password_digests();
+        assert_eq!(hidden.users["ann"], HIDDEN);
+        let mut files = Files { brokers: [(1, with_ann), (2, hidden)].into(), ..Default::default() };
+        assert!(found(&files).is_empty(), "{:?}", found(&files));
+        files.brokers.insert(3, FileSecurity::default());
+        assert!(found(&files)[0].contains("password of ann, none: broker 3"), "{:?}", found(&files));
     }
 
     pub(crate) fn nodes_that_disagree() -> Files {

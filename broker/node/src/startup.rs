@@ -169,6 +169,7 @@ pub async fn start_in(
         incarnation_id: (environment.new_id)(),
         metadata_fault: watch::Sender::new(None),
         caught_up_at: watch::Sender::new(Instant::now()),
+        secret_changes: Default::default(),
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.clone(),
         environment,

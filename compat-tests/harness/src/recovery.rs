@@ -20,6 +20,12 @@ use super::{
 pub const TOPIC: &str = "orders";
 pub const PARTITIONS: i32 = 3;
 
+/// The broker whose `backup --config` a refusal of `kedge metadata-quorum recover` asks for, to get the secrets.
+pub fn broker_named_for_secrets(refusal: &str) -> Option<i32> {
+    let (_, rest) = refusal.split_once("To get them, run this on the host of broker ")?;
+    rest.split_once(',')?.0.parse().ok()
+}
+
 /// The first segment of a partition, in whichever log directory has it.
 pub fn segment(config: &KafkaConfig, topic: &str, partition: i32) -> Option<PathBuf> {
     let file = format!("{topic}-{partition}/00000000000000000000.log");

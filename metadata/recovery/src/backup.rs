@@ -6,6 +6,8 @@
 //! a JSON array with an object for each role\n
 //! the metadata of each role that has any, as a snapshot in Kafka's format
 //! ```
+//!
+//! The first line ends with 2 if any metadata lacks its [secrets](crate::secrets). A reader that knows nothing of this rejects that format.
 
 use bytes::Bytes;
 use kedge_metadata_state::Fingerprint;
@@ -13,8 +15,11 @@ use kedge_metadata_state::{BrokerId, Image, MetadataLogId, PartitionId, Record, 
 use kedge_raft::{CodecError, initial_log, recovery::StoredMetadata};
 use serde::{Deserialize, Serialize};
 
+use super::secrets::Withheld;
+
 const NAME: &str = "kedge-metadata-backup ";
-const FORMAT: &str = "1";
+const FORMAT_COMPLETE: &str = "1";
+const FORMAT_WITHOUT_SECRETS: &str = "2";
 
 /// What a controller or a broker knows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,6 +45,9 @@ pub struct Metadata {
     pub topics_count: usize,
     pub fingerprint: Fingerprint,
     pub sidecar: Vec<SidecarRecord>,
+    /// None if the snapshot is complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withheld: Option<Withheld>,
     snapshot_size_bytes: usize,
     #[serde(skip)]
     snapshot: Bytes,
@@ -68,6 +76,13 @@ pub struct Replica {
     pub end_offset: i64,
     /// Its topic may have been created after the broker's metadata was stored.
     pub may_be_new: bool,
+}
+
+impl Backup {
+    /// The secrets that its metadata lacks.
+    pub fn withheld(&self) -> Option<&Withheld> {
+        self.metadata.as_ref()?.withheld.as_ref()
+    }
 }
 
 impl Replica {
@@ -103,6 +118,7 @@ impl Metadata {
             topics_count: stored.image.topics.by_id.len(),
             fingerprint: Fingerprint::of(&stored.image),
             sidecar: stored.sidecar(),
+            withheld: None,
             snapshot_size_bytes: snapshot.len(),
             snapshot,
         })
@@ -149,7 +165,9 @@ pub fn encode(backups: &[Backup]) -> Vec<u8> {
     for metadata in backups.iter().filter_map(|backup| backup.metadata.as_ref()) {
         body.extend_from_slice(&metadata.snapshot);
     }
-    [format!("{NAME}{FORMAT}\n{}\n", checksum(&body)).as_bytes(), &body].concat()
+    let is_complete = backups.iter().all(|backup| backup.withheld().is_none());
+    let format = if is_complete { FORMAT_COMPLETE } else { FORMAT_WITHOUT_SECRETS };
+    [format!("{NAME}{format}\n{}\n", checksum(&body)).as_bytes(), &body].concat()
 }
 
 fn checksum(body: &[u8]) -> String {
@@ -165,8 +183,8 @@ pub fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
     check_start(&bytes)?;
     match &take_line(&mut bytes)?[NAME.len()..] {
         [.., b'\r'] => return Err(damaged("its line endings were converted; copy it as a binary file")),
-        format if format != FORMAT.as_bytes() => return Err(BackupError::UnknownFormat),
-        _ => {}
+        format if [FORMAT_COMPLETE, FORMAT_WITHOUT_SECRETS].map(str::as_bytes).contains(&format) => {}
+        _ => return Err(BackupError::UnknownFormat),
     }
     if take_line(&mut bytes)? != checksum(&bytes) {
         return Err(damaged("it is incomplete or was changed, because its checksum does not match"));

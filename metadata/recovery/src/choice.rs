@@ -11,7 +11,10 @@ use kedge_metadata_state::{
     sidecar::MigrationFacts,
 };
 
-use super::backup::{Backup, BackupError, BrokerState, Metadata};
+use super::{
+    backup::{Backup, BackupError, BrokerState, Metadata},
+    secrets::Withheld,
+};
 
 /// An older file does not say what its broker has now.
 const BROKER_FILE_AGE_MS_MAX: i64 = 3_600_000;
@@ -89,6 +92,21 @@ pub enum Refusal {
          deleted one, and name them with --without-broker"
     )]
     TwoTopics { topic: String, first: BrokerId, second: BrokerId },
+    #[error(
+        "Broker {broker_id} has the newest metadata, but brokers do not send its secrets ({withheld}), and no other source is known \
+         to have the current ones. To get them, run this on the host of broker {broker_id}, with its properties file:\n  \
+         kedge metadata-quorum backup --config FILE --out broker-{broker_id}.backup\n\
+         Then add --from broker-{broker_id}.backup to this command. The broker can keep running. If you have done that already, \
+         stop the broker, and take another backup"
+    )]
+    BrokerWithoutSecrets { broker_id: BrokerId, withheld: Withheld },
+    #[error(
+        "The newest metadata is that of {name}. That file was taken with --bootstrap-server, so it lacks the secrets ({withheld}), \
+         and no other source is known to have the current ones. On the host of a node that has this metadata, run \
+         kedge metadata-quorum backup --config FILE --out FILE, and pass the result with --from. If there is none, leave that file \
+         out, to recover from older metadata"
+    )]
+    FileWithoutSecrets { name: String, withheld: Withheld },
     #[error("The recovered metadata would be invalid: {0}")]
     Invalid(String),
     #[error(transparent)]
@@ -111,7 +129,10 @@ pub struct Request {
 pub struct Choice<'a> {
     pub source: &'a Source,
     pub metadata: &'a Metadata,
+    /// It lacks what [`Metadata::withheld`] names.
     pub image: Image,
+    /// All sources with metadata of this log, or of one that it was recovered from.
+    pub(crate) copies: Vec<(&'a Source, &'a Metadata)>,
     /// These are newer, but lack something that the brokers have.
     pub passed_over: Vec<&'a Source>,
     /// From the newest source that has them. A broker has none.
@@ -164,6 +185,7 @@ pub fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>
             && (with_replicas().all(|broker| broker.metadata().is_some())
                 || with_replicas().any(|broker| broker.place == Place::RunningNode)),
         brokers: brokers.iter().filter_map(|(id, source)| Some((*id, source.backup.broker.as_ref()?))).collect(),
+        copies,
     })
 }
 

@@ -4,10 +4,12 @@
 //!
 //! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.
 //! - [`choice`]: whether a recovery may go ahead, and from which backup.
+//! - [`secrets`]: what a broker leaves out of its answer, and where a recovery gets it.
 //! - [`rebuild`]: the metadata with which the recovered quorum starts.
 
 pub mod backup;
 pub mod choice;
 pub mod rebuild;
+pub mod secrets;
 #[cfg(test)]
 mod tests;

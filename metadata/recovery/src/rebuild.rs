@@ -19,7 +19,10 @@ use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::internal_topics::is_internal;
 
 pub use self::partitions::Findings;
-use super::choice::{Choice, Refusal, Request};
+use super::{
+    choice::{Choice, Refusal, Request},
+    secrets,
+};
 
 /// Voters without a majority raise the epoch about once a second.
 const QUORUM_EPOCHS_SKIPPED: i32 = 1_000_000;
@@ -40,6 +43,8 @@ pub struct Rebuilt {
     /// Where the recovered log begins.
     pub start: OffsetAndEpoch,
     pub findings: Findings,
+    /// The name of the source of the secrets, if the chosen metadata lacks them.
+    pub source_of_secrets: Option<String>,
     /// The topics that have been given [`KEEP_ALL_RECORDS`].
     pub topics_without_retention: BTreeSet<String>,
 }
@@ -47,6 +52,8 @@ pub struct Rebuilt {
 /// `random` becomes part of the log's ID.
 pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<Rebuilt, Refusal> {
     choice.check_brokers(request)?;
+    let (mut image, source_of_secrets) = secrets::restore(choice)?;
+    let source_of_secrets = source_of_secrets.map(|source| source.name.clone());
     let metadata = choice.metadata;
     // The time keeps these numbers rising even if the same backup is used twice.
     let lowest_epoch = i32::try_from(request.now_ms / MS_PER_QUORUM_EPOCH).unwrap_or(0);
@@ -60,12 +67,17 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
         start_offset: end_offset,
         without_brokers: request.without_brokers.clone(),
     };
-    let mut image = choice.image.clone();
     image.features.metadata_log_id =
         Some(MetadataLogId::recovered(request.now_ms, random, metadata.log_id.as_ref(), &recovery));
     let start = OffsetAndEpoch { end_offset, leader_epoch };
     if !choice.is_authoritative() {
-        return Ok(Rebuilt { image, start, findings: Findings::default(), topics_without_retention: BTreeSet::new() });
+        return Ok(Rebuilt {
+            image,
+            start,
+            findings: Findings::default(),
+            source_of_secrets,
+            topics_without_retention: BTreeSet::new(),
+        });
     }
 
     image.next_producer_id = image.next_producer_id.saturating_add(PRODUCER_IDS_SKIPPED).max(lowest_producer_id);
@@ -88,7 +100,7 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
     let internal = findings.created_topics.iter().filter(|topic| is_internal(topic));
     let compacted = internal.map(|topic| topic_config(topic, ("cleanup.policy", "compact")));
     let image = image.with_records(kept.chain(compacted)).map_err(|error| Refusal::Invalid(error.to_string()))?;
-    Ok(Rebuilt { image, start, findings, topics_without_retention })
+    Ok(Rebuilt { image, start, findings, source_of_secrets, topics_without_retention })
 }
 
 fn topic_config(topic: &str, (key, value): (&str, &str)) -> Record {

@@ -1,5 +1,7 @@
 //! The choice of the metadata, and the leaders that a recovery elects.
 
+mod secrets;
+
 use kedge_metadata_state::{
     BrokerId, Dialect, Image, MetadataVersion, Record, Uuid,
     image::{BrokerRegistration, PartitionImage, ZkMigrationState},

@@ -14,7 +14,10 @@ use kedge_controller::{
     configs::{self, ConfigSource},
     group_configs::{self, GROUP_CONFIGS},
 };
-use kedge_metadata_state::{Image, image::ConfigResourceType};
+use kedge_metadata_state::{
+    Image,
+    image::{CORDONED_LOG_DIRS, ConfigResourceType},
+};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::{Answer, ApiTable},
@@ -238,8 +241,7 @@ fn broker_configs(
                     value: Some(value.clone()),
                     synonyms: vec![synonym(key, value, source)],
                     type_code: kind.unwrap_or(UNKNOWN),
-                    // What nobody knows may be a plugin's password, as Kafka sees it.
-                    is_sensitive: kind.is_none_or(|kind| kind == Kind::Password as i8),
+                    is_sensitive: is_secret(ConfigResourceType::Broker, key),
                     read_only: key_spec(key).is_none_or(|spec| spec.dynamic == Dynamic::ReadOnly),
                 }
             })
@@ -305,6 +307,18 @@ fn dynamic_kind(name: &str) -> Option<i8> {
     at_run_time.or_else(|| key_spec(name).map(|spec| spec.kind as i8))
 }
 
+/// Whether a broker must never send the value of this dynamic config. As in Kafka's `ConfigHelper`, that includes every config of unknown
+/// type, which may be a plugin's password.
+pub fn is_secret(resource_type: ConfigResourceType, name: &str) -> bool {
+    match resource_type {
+        ConfigResourceType::Broker if name == CORDONED_LOG_DIRS => false,
+        ConfigResourceType::Broker => dynamic_kind(name).is_none_or(|kind| kind == Kind::Password as i8),
+        ConfigResourceType::Topic => TOPIC_CONFIGS.iter().all(|key| key.name != name),
+        ConfigResourceType::Group => !GROUP_CONFIGS.contains(&name),
+        ConfigResourceType::ClientMetrics => false,
+    }
+}
+
 /// DescribeConfigsResponse.ConfigType of what has no definition.
 const UNKNOWN: i8 = 0;
 
@@ -319,5 +333,37 @@ fn type_code(config_type: ConfigType) -> i8 {
         ConfigType::Double => 6,
         ConfigType::List => 7,
         ConfigType::Class => 8,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passwords_and_configs_of_unknown_type_are_secret() {
+        use ConfigResourceType::{Broker, ClientMetrics, Group, Topic};
+        for (resource_type, name, expected) in [
+            (Broker, "listener.name.clients.ssl.keystore.password", true),
+            (Broker, "listener.name.clients.ssl.keystore.key", true),
+            (Broker, "listener.name.clients.plain.sasl.jaas.config", true),
+            (Broker, "ssl.key.password", true),
+            (Broker, "password.encoder.secret", true),
+            (Broker, "com.example.plugin.token", true),
+            (Topic, "com.example.plugin.token", true),
+            (Group, "com.example.plugin.token", true),
+            (Broker, "listener.name.clients.ssl.keystore.location", false),
+            (Topic, "retention.ms", false),
+            (Group, "consumer.session.timeout.ms", false),
+            (ClientMetrics, "interval.ms", false),
+            // Kedge sets these itself.
+            (Broker, "cordoned.log.dirs", false),
+            (Broker, "leader.replication.throttled.rate", false),
+            (Broker, "kedge.apache.release", false),
+            (Broker, "kedge.balance.takes", false),
+            (Broker, "zookeeper.connect", false),
+        ] {
+            assert_eq!(is_secret(resource_type, name), expected, "{name}");
+        }
     }
 }

@@ -25,7 +25,10 @@ pub use self::{
     environment::Environment,
     threads::{ControllerThreads, Ending, Threads},
 };
-use crate::security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates};
+use crate::{
+    recovery::secret_changes::SecretChanges,
+    security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
+};
 
 /// What both roles of a node share.
 #[derive(Clone)]
@@ -52,6 +55,7 @@ pub(crate) struct Common {
     pub(crate) metadata_fault: watch::Sender<Option<SourceFault>>,
     /// When the broker has last reached the end of its metadata source.
     pub(crate) caught_up_at: watch::Sender<Instant>,
+    pub(crate) secret_changes: SecretChanges,
     pub(crate) zookeeper: ZooKeeperKeys,
     pub(crate) controller_threads: ControllerThreads,
 }

@@ -1,11 +1,13 @@
 //! A private API that returns a running node's [`Backup`]. The request is empty. The response is a status byte, and then the backup or
 //! the reason why there is none.
+//!
+//! Clients can reach a broker's listeners, so its answer has no [secrets](kedge_recovery::secrets). A controller's has them.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use kedge_api::services::Broker;
+use kedge_api::{handlers::describe_configs::is_secret, services::Broker};
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::Authority;
 use kedge_net::{
@@ -18,13 +20,17 @@ use kedge_net::{
     rights::METADATA_BACKUP_API,
 };
 use kedge_raft::{CodecError, RaftNode};
-use kedge_recovery::backup::{self, Backup, BackupError, BrokerState, Metadata, Replica};
+use kedge_recovery::{
+    backup::{self, Backup, BackupError, BrokerState, Metadata, Replica},
+    secrets,
+};
+use kedge_replica::Published;
 use tokio::{
     sync::watch,
     time::{Instant, timeout, timeout_at},
 };
 
-use super::broker_copy;
+use super::{broker_copy, secret_changes::SecretChanges};
 
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
@@ -94,9 +100,14 @@ async fn has_leader(raft: &RaftNode) -> bool {
 }
 
 /// `caught_up_at` is the time of the broker's last fetch that reached the end of the metadata log.
-pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, caught_up_at: watch::Sender<Instant>) {
+pub(crate) fn serve_on_broker(
+    apis: &mut ApiTable,
+    broker: Arc<Broker>,
+    caught_up_at: watch::Sender<Instant>,
+    secret_changes: SecretChanges,
+) {
     serve(apis, move |context| {
-        let broker = broker.clone();
+        let (broker, secret_changes) = (broker.clone(), secret_changes.clone());
         let listener_name = Some(context.listener_name.to_string());
         let mut fetches = caught_up_at.subscribe();
         let deadline = *fetches.borrow() + LEADER_TIMEOUT;
@@ -109,11 +120,24 @@ pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, caught_u
                 Ok(Backup {
                     broker: Some(BrokerState { is_running: true, is_on_zookeeper, listener_name, replicas }),
                     has_leader: has_fetched && !is_on_zookeeper,
-                    ..broker_copy::take(&broker, &published)?
+                    ..take_without_secrets(&broker, &published, &secret_changes)?
                 })
             })
         }
     });
+}
+
+/// The secrets are removed before anything is computed from the image, because the fingerprint has a checksum of configs.
+fn take_without_secrets(broker: &Broker, published: &Published, changes: &SecretChanges) -> Result<Backup, CodecError> {
+    let Some((image, withheld)) = secrets::withhold(&published.image, is_secret, changes.unchanged_since_offset())
+    else {
+        return broker_copy::take(broker, published);
+    };
+    let mut backup = broker_copy::take(broker, &Published { image: Arc::new(image), stamp: published.stamp })?;
+    if let Some(metadata) = &mut backup.metadata {
+        metadata.withheld = Some(withheld);
+    }
+    Ok(backup)
 }
 
 fn replica((TopicPartition { topic, partition }, log): (TopicPartition, Arc<PartitionLog>)) -> Replica {

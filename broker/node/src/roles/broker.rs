@@ -144,7 +144,12 @@ pub(crate) async fn start(
     for (listener, socket) in sockets {
         let mut apis = handlers::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
-        recovery::api::serve_on_broker(&mut apis, services.clone(), common.caught_up_at.clone());
+        recovery::api::serve_on_broker(
+            &mut apis,
+            services.clone(),
+            common.caught_up_at.clone(),
+            common.secret_changes.clone(),
+        );
         apis.hold_until(is_listed.clone(), [NODE_API]);
         listeners.push(serve(socket.listen(listener)?, listener, apis, config, common)?);
     }
@@ -231,7 +236,7 @@ pub(crate) fn follow(
         fault: common.metadata_fault.clone(),
         caught_up_at: common.caught_up_at.clone(),
     };
-    tokio::spawn(publisher.follow(source))
+    tokio::spawn(publisher.follow(common.secret_changes.watch(source)))
 }
 
 /// Serves the node API of a broker with `process.roles`. It only reports on itself, and refuses the migration commands.

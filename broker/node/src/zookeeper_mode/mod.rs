@@ -570,7 +570,12 @@ pub(crate) async fn start(
             );
         }
         node.serve(&mut table, &listener.name);
-        recovery::api::serve_on_broker(&mut table, services.clone(), common.caught_up_at.clone());
+        recovery::api::serve_on_broker(
+            &mut table,
+            services.clone(),
+            common.caught_up_at.clone(),
+            common.secret_changes.clone(),
+        );
         table.hold_until(is_listed.clone(), SERVED_FIRST);
         listeners.push(serve(socket.listen(listener)?, listener, table, config, common)?);
     }

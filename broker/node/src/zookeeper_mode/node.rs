@@ -83,7 +83,7 @@ impl NodeServices {
 
     async fn answer(self: Arc<Self>, request: NodeRequest, listener_name: &str) -> NodeReply {
         match request {
-            NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
+            NodeRequest::Describe => NodeReply::Described(Box::new(self.describe(listener_name))),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
             NodeRequest::HandoverBroker => {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
@@ -145,7 +145,7 @@ impl NodeServices {
         Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
 
-    fn describe(&self) -> NodeDescription {
+    fn describe(&self, listener_name: &str) -> NodeDescription {
         let authority = self.link.load().broker_epoch.authority;
         let is_version_1 = |dir: &&kedge_log::LogDirInfo| {
             let properties = MetaProperties::read(&OsFileSystem, &dir.path).ok().flatten();
@@ -165,6 +165,10 @@ impl NodeServices {
         });
         let mut advertised = self.config.advertised_listeners.iter();
         let inter_broker = advertised.find(|listener| listener.name == self.config.inter_broker_listener_name);
+        let mut files = self.security.clone();
+        if listener_name != self.config.inter_broker_listener_name {
+            files.hide_password_digests();
+        }
         NodeDescription {
             is_broker: true,
             is_controller: self.controller.is_voter(),
@@ -178,7 +182,7 @@ impl NodeServices {
             meta_properties_v1: self.logs.dirs().iter().filter(|dir| dir.online).filter(is_version_1).count(),
             reserved_broker_max_id: self.config.reserved_broker_max_id(),
             old_listener_lines: self.config.old_listener_lines.clone(),
-            files: self.security.clone(),
+            files,
             incarnation_id: Some(self.incarnation_id.to_string()),
             lacks_zookeeper_registration: self.zookeeper_link.broker_epoch() == BrokerEpoch::UNKNOWN_VALUE,
             zk_controller_epoch: Some(self.inlet.controller_epoch()),

@@ -18,7 +18,7 @@ use super::{
     server::{Program, Server, Setup},
     verdict::check_metadata,
 };
-use crate::SOON;
+use crate::{SOON, recovery::broker_named_for_secrets};
 
 const OLD_BACKUP: &str = "metadata.backup";
 /// A broker writes its copy of the metadata about a second after a change.
@@ -120,13 +120,17 @@ impl Run<'_> {
         let mut words = format!("--bootstrap-server {} recover", self.nodes.commands.bootstrap);
         let needs_file = |broker: &&Server| broker.id != id && (broker.is_down() || !broker.setup.program.is_kedge());
         for broker in self.nodes.brokers().iter().filter(needs_file) {
-            let file = format!("node-{}-{seed}.backup", broker.id);
-            self.nodes.commands.expect(&self.local_call(broker.id, &format!("backup --out {file}")), &[0])?;
-            words.push_str(&format!(" --from {file}"));
+            words += &self.back_up_node(broker.id, &format!("node-{}-{seed}.backup", broker.id))?;
         }
         if loss.passes_old_backup {
             words.push_str(&format!(" --from {OLD_BACKUP}"));
             self.summary.count_injected("old backups passed to recover");
+        }
+        if let Some(broker_id) = self.wait_for_broker_named_for_secrets(id, &words)? {
+            // The copy must have the broker's last change.
+            sleep(COPY_TIME);
+            words += &self.back_up_node(broker_id, &format!("secrets-{seed}.backup"))?;
+            self.summary.count_injected("recoveries that asked for the secrets");
         }
         let execute = self.wait_for_preview(id, &words)?;
         if let Some(delay) = loss.kill_after {
@@ -145,6 +149,24 @@ impl Run<'_> {
             ))]);
         }
         Ok(())
+    }
+
+    /// Runs `backup --config`, and returns the flag that passes the file to `recover`.
+    fn back_up_node(&self, id: i32, file: &str) -> Checked<String> {
+        self.nodes.commands.expect(&self.local_call(id, &format!("backup --out {file}")), &[0])?;
+        Ok(format!(" --from {file}"))
+    }
+
+    /// Repeats the preview until it asks for a broker's secrets, or succeeds without them.
+    fn wait_for_broker_named_for_secrets(&self, id: i32, words: &str) -> Checked<Option<i32>> {
+        let preview = self.local_call(id, words);
+        poll(Instant::now() + SOON, || {
+            let output = self.nodes.commands.expect(&preview, &[0, 1])?;
+            match broker_named_for_secrets(&output.stderr) {
+                None if output.exit_code() != Some(0) => Err(vec![Anomaly::CommandFailed(output.stderr)]),
+                broker_id => Ok(broker_id),
+            }
+        })
     }
 
     /// Empty voters that cannot reach this one could form a quorum of their own. It is not ready before they run.

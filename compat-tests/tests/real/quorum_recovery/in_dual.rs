@@ -5,6 +5,7 @@ use kedge_harness::{
     cluster::Shape,
     migration::MigrationCluster,
     recovery::{assert_recovered, start_load},
+    tools::run_tool,
     topics::topic_id,
 };
 use kedge_real_parts::{Properties, TestSite};
@@ -23,6 +24,7 @@ fn all_controllers_are_lost_without_a_backup_and_the_migration_is_rolled_back() 
     let operator = Operator::new(&site, &subject.cluster_id, &bootstrap);
     let identities = subject.cluster.broker_identities();
     let mut load = start_load(&subject.cluster);
+    run_tool(&site, &bootstrap, "configs --alter --user alice --add-config SCRAM-SHA-512=[password=planted-tiger]");
     subject.forward();
     assert_usable(&bootstrap, &mut load, "in-dual");
     let id_in_dual = topic_id(&bootstrap, "in-dual");
@@ -34,7 +36,7 @@ fn all_controllers_are_lost_without_a_backup_and_the_migration_is_rolled_back() 
 
     subject.cluster.controllers.iter_mut().for_each(Kedge::lose_disks);
     load.wait_for_more(100, SOON);
-    subject.cluster.controllers = operator.rebuild(&subject.cluster.controllers, &[]);
+    subject.cluster.controllers = operator.rebuild_with_secrets(&subject.cluster.controllers, &subject.cluster.brokers);
     subject.wait_for_state(&["dual"], SOON, |_| ());
     assert_usable(&bootstrap, &mut load, "recovered");
     assert_eq!(subject.cluster.broker_identities(), identities, "no broker was restarted");
@@ -46,4 +48,6 @@ fn all_controllers_are_lost_without_a_backup_and_the_migration_is_rolled_back() 
     subject.back();
     assert_recovered(&mut subject.cluster, load);
     assert_eq!(topic_id(&bootstrap, "in-dual"), id_in_dual);
+    let user = run_tool(&site, &bootstrap, "configs --describe --user alice");
+    assert!(user.contains("SCRAM-SHA-512"), "{user}");
 }

@@ -115,7 +115,7 @@ fn a_backup_needs_cluster_action_and_a_recovery_keeps_acls_and_users() {
     cluster.controllers.iter_mut().for_each(Kedge::lose_disks);
     let mut operator = Operator::new(&site, &subject.cluster_id, &secured);
     operator.login = Some(node_login);
-    cluster.controllers = operator.rebuild(&cluster.controllers, &[]);
+    cluster.controllers = operator.rebuild_with_secrets(&cluster.controllers, &cluster.brokers);
     assert_usable(&bootstrap, &mut load, "recovered");
 
     // A restarted broker knows only the users and ACLs of the recovered log.

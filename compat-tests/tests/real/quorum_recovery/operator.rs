@@ -2,7 +2,12 @@
 
 use std::net::TcpStream;
 
-use kedge_harness::{Kedge, SOON, cluster::started, wait_for};
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{node_id, started},
+    recovery::broker_named_for_secrets,
+    wait_for,
+};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ToolOutput};
 
 pub(super) struct Operator {
@@ -19,7 +24,6 @@ impl Operator {
     }
 
     /// Runs `backup --config`, and returns the path of the backup.
-    #[cfg(feature = "long")]
     pub(super) fn back_up_node(&self, node: &KafkaConfig) -> String {
         let config = node.write().unwrap().display().to_string();
         let out = self.site.unique_directory("backup").unwrap().join("node.backup").display().to_string();
@@ -60,11 +64,26 @@ impl Operator {
     }
 
     /// The whole procedure for controllers that have all lost their disks. Returns their new processes.
+    #[cfg(feature = "long")]
     pub(super) fn rebuild(&self, lost: &[Kedge], flags: &[&str]) -> Vec<Kedge> {
-        let configs: Vec<KafkaConfig> = lost.iter().map(|controller| controller.config.clone()).collect();
-        Kedge::format(&self.site, &configs[0], &self.cluster_id, &[]);
+        let configs = self.format_first(lost);
         self.recover(&configs[0], flags);
         self.start_quorum(&configs[0], &configs[1..])
+    }
+
+    /// The same in a cluster with secrets, where `recover` must refuse until it has the file of one of the running brokers.
+    pub(super) fn rebuild_with_secrets(&self, lost: &[Kedge], brokers: &[Kedge]) -> Vec<Kedge> {
+        let configs = self.format_first(lost);
+        let refused = self.try_recover(&configs[0], &[]);
+        let named = broker_named_for_secrets(&refused.stderr).unwrap_or_else(|| panic!("{refused:?}"));
+        let broker = brokers.iter().find(|broker| node_id(&broker.config) == named).unwrap();
+        self.recover(&configs[0], &["--from", &self.back_up_node(&broker.config)]);
+        self.start_quorum(&configs[0], &configs[1..])
+    }
+
+    fn format_first(&self, lost: &[Kedge]) -> Vec<KafkaConfig> {
+        Kedge::format(&self.site, &lost[0].config, &self.cluster_id, &[]);
+        lost.iter().map(|controller| controller.config.clone()).collect()
     }
 }
 

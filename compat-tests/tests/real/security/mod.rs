@@ -3,6 +3,7 @@
 mod authorizer;
 mod kerberos;
 mod kernel_tls;
+mod password_digests;
 mod rights_while_moving;
 mod secured_faults;
 mod secured_mixed;

@@ -28,7 +28,8 @@ pub(super) struct MetadataQuorumArgs {
 enum Command {
     #[command(flatten)]
     OfKafka(QuorumCommand),
-    /// Writes the cluster's metadata to a file, from a running quorum or from the directories of one node.
+    /// Writes the cluster's metadata to a file, from a running quorum or from the directories of one node. With `--bootstrap-server`, the file
+    /// lacks the secrets.
     Backup(backup::BackupArgs),
     /// Rebuilds a quorum that has lost its majority. Run it on the host of one stopped controller.
     Recover(recover::RecoverArgs),

@@ -19,6 +19,7 @@ pub(super) fn summary(backup: &Backup) -> String {
         let topics = counted(metadata.topics_count, "topics");
         format!("{topics} at offset {}, epoch {} of {log}", metadata.end_offset, metadata.leader_epoch)
     });
+    let metadata = if backup.withheld().is_some() { format!("{metadata}, without secrets") } else { metadata };
     match &backup.broker {
         Some(broker) => format!("{metadata}; {}", counted(broker.replicas.len(), "replicas")),
         None => metadata,
@@ -41,6 +42,9 @@ pub(super) fn print_plan(
         "\nThe newest metadata is that of {}, at offset {}.",
         choice.source.name, choice.metadata.end_offset
     )?;
+    if let Some(name) = &rebuilt.source_of_secrets {
+        writeln!(out, "Its secrets are taken from {name}. They have not changed since.")?;
+    }
     for source in &choice.passed_over {
         writeln!(
             out,

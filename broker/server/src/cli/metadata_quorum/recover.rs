@@ -38,7 +38,7 @@ use super::{
 pub(super) struct RecoverArgs {
     #[command(flatten)]
     node: NodeArgs,
-    /// A file that backup has written. It is used only if nothing newer is found. Can be repeated.
+    /// A file that backup has written. It is used only if nothing newer is found, or for the secrets that a broker does not send. Can be repeated.
     #[arg(long, value_name = "FILE")]
     from: Vec<PathBuf>,
     /// Continues without a broker whose disks are lost. Records that only it has are lost. Can be repeated.

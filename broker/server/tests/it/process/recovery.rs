@@ -8,7 +8,7 @@ use super::{
     cluster::{
         BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
     },
-    copy_dir, create_topic, kedge, produce, wait_for_text,
+    copy_dir, create_topic, kedge, produce, wait_for_metadata, wait_for_text,
 };
 
 fn assert_refused(cluster: &Cluster, node_id: usize, command: &str, reason: &str) {
@@ -18,6 +18,92 @@ fn assert_refused(cluster: &Cluster, node_id: usize, command: &str, reason: &str
 
 fn assert_is_private(path: &Path) {
     assert_eq!(fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+fn read_text(path: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
+}
+
+/// Sets a plugin's password, and waits until the broker's copy has it, and so all earlier changes.
+fn set_password(cluster: &Cluster, password: &str) {
+    let config = format!("com.example.token={password}");
+    cluster.run(&["configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", &config]);
+    wait_for_text("the copy", password, || read_text(&cluster.path(BROKER, "data").join("kedge-metadata-copy")));
+}
+
+fn add_user(cluster: &Cluster, name: &str) {
+    cluster.run(&["configs", "--alter", "--user", name, "--add-config", "SCRAM-SHA-512=[password=tiger]"]);
+}
+
+/// Starts the recovered controller 1 and two empty ones, and returns the text of a new backup.
+fn start_recovered_quorum(cluster: &mut Cluster) -> String {
+    (1..BROKER).for_each(|node_id| cluster.start_node(node_id));
+    cluster.assert_has_all_records();
+    let file = cluster.dir.path().join("metadata.backup");
+    fs::remove_file(&file).unwrap();
+    cluster.documented(1, BACKUP);
+    read_text(&file)
+}
+
+#[test]
+fn a_broker_sends_no_secrets_and_an_earlier_backup_supplies_them() {
+    let mut cluster = Cluster::start(false);
+    let back_up_broker = |cluster: &Cluster, name: &str| {
+        let file = cluster.dir.path().join(name);
+        (cluster.run(&["metadata-quorum", "backup", "--out", file.to_str().unwrap()]), read_text(&file))
+    };
+    let (output, content) = back_up_broker(&cluster, "complete.backup");
+    assert!(!output.contains("secrets") && content.starts_with("kedge-metadata-backup 1\n"), "{output}");
+
+    add_user(&cluster, "planted-user");
+    set_password(&cluster, "planted-password");
+    let (output, content) = back_up_broker(&cluster, "partial.backup");
+    assert!(content.contains("orders") && !content.contains("planted-"));
+    assert!(output.contains("lacks the cluster's secrets (SCRAM credentials: 1, sensitive configs: 1)"), "{output}");
+
+    // A backup from after this change ends later than the fetch that has brought the password.
+    create_topic(&cluster.address(BROKER), "earlier", 1);
+    assert!(!cluster.documented(1, BACKUP).contains("secrets"));
+    cluster.assert_has_all_records();
+    cluster.wipe(&[1, 2, 3]);
+    cluster.format(1);
+    let flags = "--from partial.backup --execute --cluster $CLUSTER";
+    let refusal = cluster.try_documented(1, PREVIEW, flags).unwrap_err();
+    assert!(refusal.contains("do not send its secrets"), "{refusal}");
+    let output = cluster.try_documented(1, PREVIEW, &format!("--from metadata.backup {flags}")).unwrap();
+    assert!(output.contains("Its secrets are taken from node") && output.contains("metadata.backup"), "{output}");
+    let recovered = start_recovered_quorum(&mut cluster);
+    assert!(recovered.contains("planted-user") && recovered.contains("planted-password"));
+}
+
+#[test]
+fn a_former_password_and_a_deleted_user_do_not_come_back() {
+    let mut cluster = Cluster::start(false);
+    add_user(&cluster, "former-user");
+    set_password(&cluster, "former-password");
+    wait_for_metadata(&cluster.path(1, "data"), "former-password");
+    cluster.documented(1, BACKUP);
+    cluster.kill(&[1]);
+    cluster.assert_has_all_records();
+    // The number of secrets stays the same.
+    cluster.run(&["configs", "--alter", "--user", "former-user", "--delete-config", "SCRAM-SHA-512"]);
+    add_user(&cluster, "current-user");
+    set_password(&cluster, "current-password");
+    cluster.wipe(&[2, 3]);
+
+    let refusal =
+        cluster.try_documented(1, PREVIEW, "--from metadata.backup --execute --cluster $CLUSTER").unwrap_err();
+    assert!(
+        refusal.contains("on the host of broker 4,") && refusal.contains("backup --config FILE --out"),
+        "{refusal}"
+    );
+    assert!(refusal.contains("Nothing was changed") && !refusal.contains("-password"), "{refusal}");
+    cluster.documented(BROKER, BACKUP_OF_NODE);
+    let output = cluster.documented(1, RECOVER_FROM_FILES);
+    assert!(output.contains("Its secrets are taken from broker 4 in node.backup"), "{output}");
+    let recovered = start_recovered_quorum(&mut cluster);
+    assert!(recovered.contains("current-user") && recovered.contains("current-password"));
+    assert!(!recovered.contains("former-"));
 }
 
 #[test]
@@ -93,7 +179,7 @@ fn a_broker_refuses_restored_directories_and_its_copy_replaces_them() {
     }
     create_topic(&cluster.address(BROKER), "newer", 50);
     let copy = cluster.path(BROKER, "data").join("kedge-metadata-copy");
-    wait_for_text("the copy", "newer", || String::from_utf8_lossy(&fs::read(&copy).unwrap_or_default()).into_owned());
+    wait_for_text("the copy", "newer", || read_text(&copy));
     assert_is_private(&copy);
     cluster.kill(&[BROKER]);
     cluster.wipe(&[1, 2, 3]);

@@ -289,8 +289,8 @@ kafka_config! {
         kedge_log_dir_reserve_bytes: i64 = "kedge.log.dir.reserve.bytes", "-1", at_least(-1), ReadOnly;
         /// How long a file operation may take before its log directory goes offline; -1 for no limit.
         kedge_log_dir_io_timeout_ms: i64 = "kedge.log.dir.io.timeout.ms", "60000", at_least(-1), ReadOnly;
-        /// How long committed records are kept after a follower has truncated them.
-        kedge_truncated_records_retention_ms: i64 = "kedge.truncated.records.retention.ms", "604800000", at_least(-1), ReadOnly;
+        /// How long committed records are kept after a follower has truncated them; -1 for no limit.
+        kedge_truncated_records_retention_ms: i64 = "kedge.truncated.records.retention.ms", "-1", at_least(-1), ReadOnly;
         /// How many bytes of them each log directory keeps.
         kedge_truncated_records_retention_bytes: i64 = "kedge.truncated.records.retention.bytes", "-1", at_least(-1), ReadOnly;
         /// How often each log is scrubbed; -1 turns the background scrub off.
@@ -391,8 +391,10 @@ kafka_config! {
 
         /// Smallest ISR that acks=all is granted with.
         min_insync_replicas: i32 = "min.insync.replicas", "1", at_least(1), ClusterWide;
-        /// How long an elected replica that may have lost records waits for the others.
-        kedge_log_comparison_timeout_ms: i64 = "kedge.log.comparison.timeout.ms", "300000", at_least(0), ReadOnly;
+        /// Whether a partition gives up records rather than wait for a replica.
+        unclean_leader_election_enable: bool = "unclean.leader.election.enable", "false", ANY, ClusterWide;
+        /// How long an elected replica that may have lost records waits for the others; -1 for no limit.
+        kedge_log_comparison_timeout_ms: i64 = "kedge.log.comparison.timeout.ms", "-1", at_least(-1), ReadOnly;
 
         /// A node that refuses connections which it took before counts as dead at once, not at the end of its session.
         kedge_fast_failover_enable: bool = "kedge.fast.failover.enable", "false", ANY, ReadOnly;

@@ -56,7 +56,6 @@ const COMBINED_KEYS: &[KeySpec] = &[
     key("delegation.token.secret.key", Password, None, ReadOnly, Honoured),
     key("delegation.token.master.key", Password, None, ReadOnly, Honoured),
     key("max.connections.per.ip.overrides", String, Some(""), ClusterWide, Honoured),
-    key("unclean.leader.election.enable", Boolean, Some("false"), ClusterWide, Honoured),
     key("message.max.bytes", Int, Some("1048588"), ClusterWide, Honoured),
     key("kedge.ssl.kernel.enable", Boolean, Some("true"), ReadOnly, Honoured),
     key("kedge.admin.listen", String, Some("127.0.0.1:9404"), ReadOnly, Honoured),

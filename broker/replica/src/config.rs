@@ -31,8 +31,10 @@ pub struct ReplicaConfig {
     pub log_defaults: LogConfig,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
-    /// `kedge.log.comparison.timeout.ms`.
-    pub comparison_timeout_ms: i64,
+    /// `unclean.leader.election.enable`.
+    pub allows_unclean_elections: bool,
+    /// `kedge.log.comparison.timeout.ms`. None if there is no limit.
+    pub comparison_timeout_ms: Option<i64>,
     /// `kedge.log.dir.io.timeout.ms`.
     pub disk_timeout: Option<Duration>,
     /// `kedge.truncated.records.retention.…`.
@@ -101,7 +103,8 @@ impl ReplicaConfig {
             inter_broker_listener_name: config.inter_broker_listener_name.clone(),
             log_defaults: config.log.clone(),
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
-            comparison_timeout_ms: config.kedge_log_comparison_timeout_ms,
+            allows_unclean_elections: config.unclean_leader_election_enable,
+            comparison_timeout_ms: Some(config.kedge_log_comparison_timeout_ms).filter(|timeout_ms| *timeout_ms >= 0),
             disk_timeout: Some(ms(config.kedge_log_dir_io_timeout_ms)).filter(|timeout| !timeout.is_zero()),
             truncated_retention: TruncatedRetention {
                 retention_ms: config.kedge_truncated_records_retention_ms,

@@ -37,8 +37,10 @@ pub(crate) struct ReplicaContext {
     pub(crate) connector: SharedConnector,
     /// `replica.lag.time.max.ms`.
     pub(crate) lag_max_ms: i64,
-    /// `kedge.log.comparison.timeout.ms`.
-    pub(crate) comparison_timeout_ms: i64,
+    /// `unclean.leader.election.enable` in the properties file.
+    pub(crate) allows_unclean_elections: bool,
+    /// `kedge.log.comparison.timeout.ms`. None if there is no limit.
+    pub(crate) comparison_timeout_ms: Option<i64>,
     /// How long truncated records are kept.
     pub(crate) truncated_retention: TruncatedRetention,
     /// Candidates with news for the controller.
@@ -86,6 +88,7 @@ impl ReplicaContext {
             link,
             connector,
             lag_max_ms: config.replica_lag_time_max.as_millis() as i64,
+            allows_unclean_elections: config.allows_unclean_elections,
             comparison_timeout_ms: config.comparison_timeout_ms,
             truncated_retention: config.truncated_retention,
             comparison_queue: PartitionQueue::default(),

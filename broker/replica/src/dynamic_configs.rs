@@ -18,9 +18,10 @@ use tracing::error;
 use super::CleanerConfig;
 
 pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable";
+pub(super) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 /// Broker configs that others than logs look up in the image.
-const LOOKED_UP: [&str; 3] = ["min.insync.replicas", "unclean.leader.election.enable", VERIFICATION];
+const LOOKED_UP: [&str; 3] = ["min.insync.replicas", UNCLEAN_LEADER_ELECTION, VERIFICATION];
 
 /// Topic configs that decide which records are removed.
 const CLEANUP_KEYS: [&str; 5] =
@@ -37,6 +38,12 @@ pub(super) const RATES: [&str; 3] = [
 pub fn broker_config<'a>(image: &'a Image, broker_id: BrokerId, name: &str) -> Option<&'a str> {
     let of = |resource_name: &str| image.configs.get(ConfigResourceType::Broker, resource_name)?.get(name);
     of(&broker_id.to_string()).or_else(|| of("")).map(String::as_str)
+}
+
+/// A config of a topic, else the [`broker_config`] of the same name.
+pub(super) fn topic_config<'a>(image: &'a Image, broker_id: BrokerId, topic_name: &str, name: &str) -> Option<&'a str> {
+    let own = image.configs.topic(topic_name).and_then(|configs| configs.get(name));
+    own.map(String::as_str).or_else(|| broker_config(image, broker_id, name))
 }
 
 /// The configs of a topic's logs: its overrides, else this broker's dynamic configs, else the cluster's, else the properties file.

@@ -386,7 +386,7 @@ impl ReplicaManager {
         }
         let topic_id = self.id_on_disk(image, topic_partition, topic_id);
         let log = self.logs.create_partition(topic_partition, topic_id, known, config)?;
-        if self.config.comparison_timeout_ms == 0 || (is_new_here && self.is_just_created(image, state)) {
+        if self.config.comparison_timeout_ms == Some(0) || (is_new_here && self.is_just_created(image, state)) {
             log.set_may_be_incomplete(false);
         }
         Ok(log)
@@ -647,13 +647,7 @@ impl ReplicaManager {
 
     /// The topic's value, else this broker's, else the cluster's default, else the file's. An invalid value requires all replicas.
     fn min_insync_replicas(&self, image: &Image, topic_name: &str) -> usize {
-        let broker_id = self.config.broker_id.to_string();
-        let sources = [
-            image.configs.topic(topic_name),
-            image.configs.get(ConfigResourceType::Broker, &broker_id),
-            image.configs.get(ConfigResourceType::Broker, ""),
-        ];
-        let value = sources.into_iter().flatten().find_map(|config| config.get(MIN_INSYNC_REPLICAS));
+        let value = dynamic_configs::topic_config(image, self.config.broker_id, topic_name, MIN_INSYNC_REPLICAS);
         let Some(value) = value else { return self.config.min_insync_replicas };
         value.trim().parse().unwrap_or_else(|_| {
             error!(topic_name, value, "{MIN_INSYNC_REPLICAS} is invalid; acks=all requires all replicas");

@@ -74,6 +74,8 @@ pub(crate) struct RepairState {
     generation: u64,
     /// Since when the attempts have failed while the partition had a leader. A request does not reset it.
     pub(crate) failing_since: Option<Instant>,
+    /// The epoch in which an intact leader was serving the partition after the last failure of a recovery's repair.
+    pub(crate) served_epoch: Option<i32>,
     pub(crate) due: Instant,
     pub(crate) failures: u32,
     pub(crate) failure: Option<String>,
@@ -197,6 +199,7 @@ impl Scrubber {
             RepairState {
                 generation,
                 failing_since,
+                served_epoch: None,
                 due,
                 failures: 0,
                 failure: None,

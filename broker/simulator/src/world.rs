@@ -7,6 +7,7 @@ mod durability;
 mod how;
 mod old_offsets;
 mod supervisor;
+mod waits;
 
 use std::{
     cell::RefCell,

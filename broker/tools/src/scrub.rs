@@ -45,6 +45,7 @@ pub struct ScrubArgs {
     #[arg(long)]
     describe: bool,
     /// Removes the damaged records of one partition if every replica answers that it has no intact copy. These records are lost.
+    /// A replica whose recovery waits for an absent broker stops waiting, and removes all its records from the damage on.
     #[arg(long, requires = "partition", conflicts_with = "describe")]
     accept_loss: bool,
 }

@@ -3,6 +3,9 @@
 //!
 //! That broker does not serve the partition yet. It reports where its own log ends, and where those of the followers end that have
 //! tried to fetch from it. It repeats the request until it may lead, or until another replica is elected.
+//!
+//! A replica that is absent may have the only copy of committed records. So only an operator gives it up: with an unclean election,
+//! with `unclean.leader.election.enable`, or with a timeout, of which there is none by default.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +22,10 @@ use crate::{
 
 /// How long a replica whose broker is active is waited for, although the other reports suffice. It matters only if several
 /// replicas have lost records.
-const ACTIVE_REPLICA_WAIT_MS: i64 = 3_000;
+pub const ACTIVE_REPLICA_WAIT_MS: i64 = 3_000;
+
+/// The timeout of a wait without a limit. It is not -1 as in the config, which a controller of version 0.2.0 would take for expired.
+pub const NO_TIMEOUT_MS: i64 = i64::MAX;
 
 /// Where a log ends. The greater of two is the more complete one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +52,7 @@ pub struct Comparison {
     pub partition_epoch: i32,
     /// The time since that epoch began on the sender.
     pub waited_ms: i64,
-    /// Its `kedge.log.comparison.timeout.ms`.
+    /// Its `kedge.log.comparison.timeout.ms`, or [`NO_TIMEOUT_MS`].
     pub timeout_ms: i64,
     /// The replicas that have reported in this leader epoch, and the sender.
     pub log_ends: BTreeMap<BrokerId, LogEnd>,
@@ -64,14 +70,22 @@ pub enum Verdict {
 }
 
 /// The last comparison of each partition that waits, so that an unclean election can end the wait. It is not persisted.
+///
+/// Any change of the partition outdates it, because the leader may be serving by then. If not, it asks again within a second.
 #[derive(Debug, Default)]
 pub struct Waits(BTreeMap<TopicIdPartition, Comparison>);
 
 impl Waits {
+    /// Forgets the outdated comparisons, and returns how many partitions wait.
+    pub fn refresh(&mut self, image: &Image) -> usize {
+        self.0.retain(|_, comparison| unchanged(image, comparison).is_some());
+        self.0.len()
+    }
+
     /// An unclean election of the most complete replica that has reported. None if the partition does not wait.
     pub(crate) fn end(&self, image: &Image, at: TopicIdPartition) -> Option<PartitionChangeRecord> {
         let comparison = self.0.get(&at)?;
-        let partition = current(image, comparison)?;
+        let partition = unchanged(image, comparison)?;
         let election = Election { image, partition, comparison };
         election.record(election.most_complete_available(), LeaderRecoveryState::Recovering)
     }
@@ -85,7 +99,6 @@ pub fn compare_logs(
     comparisons: &[Comparison],
 ) -> Decision<Vec<Verdict>> {
     let image = context.image;
-    waits.0.retain(|_, comparison| current(image, comparison).is_some());
     let mut changes = BTreeMap::new();
     let mut judge = |comparison: &Comparison| {
         let at = comparison.at;
@@ -107,7 +120,7 @@ pub fn compare_logs(
                 Verdict::Changed
             }
             Err(awaited) => {
-                waits.0.insert(at, comparison.clone());
+                waits.0.insert(at, Comparison { partition_epoch: partition.partition_epoch, ..comparison.clone() });
                 Verdict::WaitFor(awaited)
             }
         }
@@ -121,6 +134,11 @@ pub fn compare_logs(
 fn current<'a>(image: &'a Image, comparison: &Comparison) -> Option<&'a PartitionImage> {
     let partition = image.topics.partition(&comparison.at.topic_id, comparison.at.partition_id)?;
     (partition.leader_epoch == comparison.leader_epoch).then_some(partition)
+}
+
+/// The same, if it is still in the partition epoch too.
+fn unchanged<'a>(image: &'a Image, comparison: &Comparison) -> Option<&'a PartitionImage> {
+    current(image, comparison).filter(|partition| partition.partition_epoch == comparison.partition_epoch)
 }
 
 struct Election<'a> {

@@ -91,8 +91,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} partitions have no leader."
-          description: "Start the brokers that hold their last in-sync replicas."
+          summary: "{{ $value }} partitions have no leader that serves them."
+          description: "Start the brokers that hold their last in-sync replicas, and those that kedge_server_partitions_waiting_for_broker names."
+      - alert: KedgePartitionsWaitForBroker
+        expr: kedge_server_partitions_waiting_for_broker{broker=""} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions are not served, because their leader may have lost records."
+          description: "By default, the wait has no time limit. Start the brokers that the leader's log names. If they are lost, run an unclean leader election."
   - name: kedge-storage
     rules:
       - alert: KedgeLogDirectoryAlmostFull

@@ -1,6 +1,9 @@
 //! A request or event that waits for the controller, and the handle that brings it there.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
 
 use kedge_controller::{Context, Decision, DecisionUnit, Subject};
 use kedge_metadata_state::{
@@ -199,6 +202,7 @@ pub struct ControllerHandle {
     control: mpsc::Sender<Control>,
     active: watch::Receiver<Option<i32>>,
     refused_registrations: Arc<RefusedRegistrations>,
+    pub(super) waiting_partitions: Arc<AtomicUsize>,
     /// Only a store with a log can commit a NoOpRecord.
     has_log: bool,
 }
@@ -217,7 +221,8 @@ impl ControllerHandle {
         store: &dyn MetadataStore,
     ) -> ControllerHandle {
         let has_log = no_op_unit().records.iter().all(|record| store.can_hold(record) != Held::No);
-        ControllerHandle { queue, control, active, refused_registrations: Arc::default(), has_log }
+        let (refused_registrations, waiting_partitions) = Default::default();
+        ControllerHandle { queue, control, active, refused_registrations, waiting_partitions, has_log }
     }
 
     /// Why brokers that keep trying to register are refused.
@@ -228,6 +233,11 @@ impl ControllerHandle {
     /// How many requests wait for the controller.
     pub fn queue_size(&self) -> usize {
         self.queue.max_capacity() - self.queue.capacity()
+    }
+
+    /// How many partitions are not served because their comparison of logs waits for a replica. Zero unless this node rules.
+    pub fn waiting_partitions(&self) -> usize {
+        self.waiting_partitions.load(Ordering::Relaxed)
     }
 
     /// The controller epoch while this node rules.

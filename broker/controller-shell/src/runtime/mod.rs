@@ -18,7 +18,13 @@ mod state_changes;
 mod tests;
 mod timers;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use kedge_controller::{
     Context, DecisionUnit, Election, Settings, Subject,
@@ -142,7 +148,8 @@ pub fn start(config: ControllerConfig) -> ControllerHandle {
     let (control_sender, control) = mpsc::channel(CONTROL_QUEUE_MAX);
     let (active, active_seen) = watch::channel(None);
     let handle = ControllerHandle::new(sender, control_sender, active_seen, &*config.store);
-    tokio::spawn(Runtime { config, queue, control, active }.run());
+    let waiting_partitions = handle.waiting_partitions.clone();
+    tokio::spawn(Runtime { config, queue, control, active, waiting_partitions }.run());
     handle
 }
 
@@ -152,6 +159,8 @@ struct Runtime {
     control: mpsc::Receiver<Control>,
     /// The controller epoch while this node rules.
     active: watch::Sender<Option<i32>>,
+    /// See [`ControllerHandle::waiting_partitions`].
+    waiting_partitions: Arc<AtomicUsize>,
 }
 
 /// A term in progress.
@@ -253,6 +262,7 @@ impl Runtime {
         self.config.listener.activated(active_term.term.controller_epoch, &active_term.image, active_term.position);
         let end = self.rule_until_the_end(&mut active_term).await;
         self.active.send_replace(None);
+        self.waiting_partitions.store(0, Ordering::Relaxed);
         self.config.listener.resigned();
         active_term.failed_commit.into_iter().for_each(driver::FailedCommit::answer);
         for item in active_term.again {
@@ -279,6 +289,7 @@ impl Runtime {
         let mut timers =
             Timers::new(self.config.rebalance_interval, self.config.max_idle_interval, token_check_interval);
         loop {
+            self.waiting_partitions.store(active_term.soft.waits.refresh(&active_term.image), Ordering::Relaxed);
             if let Err(reason) = self.observe_before_deciding_again(active_term) {
                 return End::Lost(reason);
             }

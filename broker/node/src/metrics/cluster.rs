@@ -50,7 +50,9 @@ impl ClusterView {
 
 /// Prints what the controller would say of the cluster. In ZooKeeper mode only the one that rules knows it, and the others say 0, as
 /// Kafka's; under a quorum each node says what it sees.
-pub fn collect_cluster(image: &Image, is_active: bool, page: &mut Page) {
+///
+/// `waiting_partitions` have a leader in the image, but this node knows that it serves nobody.
+pub fn collect_cluster(image: &Image, is_active: bool, waiting_partitions: usize, page: &mut Page) {
     let in_tree = image.dialect.authority == Authority::ZooKeeper;
     let mut view = if in_tree && !is_active { ClusterView::default() } else { ClusterView::of(image) };
     if in_tree {
@@ -60,7 +62,7 @@ pub fn collect_cluster(image: &Image, is_active: bool, page: &mut Page) {
     let mut gauge = |family, value: usize| page.put(family, &[], value as f64);
     gauge(&GLOBAL_TOPICS, view.topics);
     gauge(&GLOBAL_PARTITIONS, view.partitions);
-    gauge(&OFFLINE_PARTITIONS, view.offline_partitions);
+    gauge(&OFFLINE_PARTITIONS, view.offline_partitions + waiting_partitions);
     gauge(&PREFERRED_IMBALANCE, view.preferred_replica_imbalance);
     gauge(&ACTIVE_BROKERS, view.active_brokers);
     gauge(&FENCED_BROKERS, view.fenced_brokers);
@@ -94,7 +96,7 @@ mod tests {
 
     fn printed(image: &Image, is_active: bool) -> Vec<String> {
         let mut page = Page::default();
-        collect_cluster(image, is_active, &mut page);
+        collect_cluster(image, is_active, 0, &mut page);
         let name = "kafka_controller_kafkacontroller_";
         page.to_text().lines().filter_map(|line| line.strip_prefix(name)).map(str::to_owned).collect()
     }

@@ -397,7 +397,8 @@ families! {
             "1 on the active controller, otherwise 0.",
             "kafka.controller:type=KafkaController,name=ActiveControllerCount";
         OFFLINE_PARTITIONS = Gauge "kafka_controller_kafkacontroller_offlinepartitionscount" []
-            "Partitions without a leader.", "kafka.controller:type=KafkaController,name=OfflinePartitionsCount";
+            "Partitions without a leader. The active controller adds those that wait for a comparison of logs, and an elected broker those that wait for the repair of its log.",
+            "kafka.controller:type=KafkaController,name=OfflinePartitionsCount";
         PREFERRED_IMBALANCE = Gauge "kafka_controller_kafkacontroller_preferredreplicaimbalancecount" []
             "Partitions whose leader is not the preferred replica.",
             "kafka.controller:type=KafkaController,name=PreferredReplicaImbalanceCount";

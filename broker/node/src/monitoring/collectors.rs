@@ -82,6 +82,12 @@ impl Sources {
         self.zookeeper_controller.iter().chain(&in_quorum).any(|handle| handle.active_epoch().is_some())
     }
 
+    /// Only the active controller knows of a wait for a comparison of logs, and only the elected broker of a wait for a repair.
+    fn waiting_partitions(&self) -> usize {
+        let for_comparison: usize = self.controllers().iter().map(ControllerHandle::waiting_partitions).sum();
+        for_comparison + self.broker.as_ref().map_or(0, |(broker, _)| broker.replicas.count_waits_for_repair())
+    }
+
     fn is_broker_on_metadata_log(&self) -> bool {
         self.broker.as_ref().is_some_and(|(broker, _)| broker.image.load().stamp.authority == Authority::KRaft)
     }
@@ -99,8 +105,10 @@ impl Sources {
         let controller = current(&self.quorum_controller);
         let of_broker = self.broker.as_ref().map(|(broker, _)| broker.image.load().image);
         if let Some(image) = of_broker.or_else(|| Some(controller.as_ref()?.raft.metadata_log().image())) {
-            let is_active = self.is_active_controller();
-            page.with_mbeans_if(self.has_controller_mbeans(), |page| metrics::collect_cluster(&image, is_active, page));
+            let (is_active, waiting_partitions) = (self.is_active_controller(), self.waiting_partitions());
+            page.with_mbeans_if(self.has_controller_mbeans(), |page| {
+                metrics::collect_cluster(&image, is_active, waiting_partitions, page);
+            });
         }
         if let Some((broker, state)) = &self.broker {
             page.put_text(&CLUSTER_ID, &self.cluster_id);

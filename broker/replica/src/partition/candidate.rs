@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use kedge_controller::log_comparison::NO_TIMEOUT_MS;
 use kedge_metadata_state::{
     BrokerId, MonotonicTime,
     image::{LeaderRecoveryState, PartitionImage},
@@ -62,7 +63,7 @@ impl Partition {
     /// Zero if acknowledged records need not be on another replica.
     fn comparison_timeout_ms(&self, state: &State, image: &PartitionImage) -> i64 {
         let copies = state.min_insync_replicas.min(image.replicas.len());
-        if copies > 1 { self.context.comparison_timeout_ms } else { 0 }
+        if copies > 1 { self.context.comparison_timeout_ms.unwrap_or(NO_TIMEOUT_MS) } else { 0 }
     }
 
     pub(super) fn become_candidate(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
@@ -134,11 +135,13 @@ impl Partition {
             Verdict::Changed => {}
             Verdict::WaitFor(awaited) => {
                 if awaited != candidate.awaited {
+                    let left_ms = (comparison.timeout_ms - comparison.waited_ms).max(0);
                     warn!(
                         partition = self.name(),
                         brokers = ?awaited,
-                        unclean_election_in_ms = (comparison.timeout_ms - comparison.waited_ms).max(0),
-                        "this replica may have lost records, so the partition waits for brokers that may have more"
+                        unclean_election_in_ms = (comparison.timeout_ms != NO_TIMEOUT_MS).then_some(left_ms),
+                        "this replica may have lost records, so the partition waits for brokers that may have more. \
+                         See \"A partition waits for a broker\" in docs/troubleshooting.md"
                     );
                 }
                 candidate.awaited = awaited;

@@ -5,25 +5,49 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kedge_controller::log_comparison::ACTIVE_REPLICA_WAIT_MS;
 use kedge_log::{Damage, LogError};
+use kedge_metadata_state::{BrokerId, image::is_true};
 use tracing::{error, info};
 
 use super::{FetcherMoves, Partition, Role};
-use crate::metrics::ReplicaMetrics;
+use crate::{
+    dynamic_configs::{UNCLEAN_LEADER_ELECTION, topic_config},
+    metrics::ReplicaMetrics,
+};
 
 impl Partition {
     /// How long the repair waits for replicas that do not answer. It delays a partition only where a comparison of logs would.
-    /// None while the partition has no leader, because a truncation would then gain nothing.
+    /// None if there is no limit, and while the partition has no leader, because a truncation would then gain nothing.
     pub(crate) fn recovery_timeout(&self) -> Option<Duration> {
-        let timeout = Duration::from_millis(self.context.comparison_timeout_ms.unsigned_abs());
+        let configured_ms = self.context.comparison_timeout_ms;
+        let unclean_ms = self.allows_unclean_elections().then_some(ACTIVE_REPLICA_WAIT_MS);
         let state = self.read_state();
-        match &state.role {
-            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => Some(Duration::ZERO),
-            Role::Candidate(_) => Some(timeout),
+        let timeout_ms = match &state.role {
+            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => 0,
+            Role::Candidate(_) => configured_ms.into_iter().chain(unclean_ms).min()?,
             // It should report what it has before an unclean election ends the candidate's wait.
-            Role::Follower { leader, .. } if *leader >= 0 => Some(timeout / 2),
-            _ => None,
-        }
+            Role::Follower { leader, .. } if *leader >= 0 => configured_ms? / 2,
+            _ => return None,
+        };
+        Some(Duration::from_millis(timeout_ms.unsigned_abs()))
+    }
+
+    fn allows_unclean_elections(&self) -> bool {
+        let image = self.context.image();
+        let value = topic_config(&image, self.context.broker_id, self.topic_name(), UNCLEAN_LEADER_ELECTION);
+        value.map_or(self.context.allows_unclean_elections, is_true)
+    }
+
+    /// The leader and its epoch, if this replica is the follower of one.
+    pub(crate) fn followed_leader(&self) -> Option<(BrokerId, i32)> {
+        let Role::Follower { leader, leader_epoch, .. } = self.read_state().role else { return None };
+        (leader >= 0).then_some((leader, leader_epoch))
+    }
+
+    /// Whether this replica is elected, and only its recovery keeps it from serving.
+    pub(crate) fn waits_only_for_repair(&self) -> bool {
+        self.log().is_recovering() && self.awaited_brokers().is_some_and(|awaited| awaited.is_empty())
     }
 
     /// Truncates the log at damage that could not be repaired, as Apache Kafka's recovery does at once.

@@ -73,7 +73,7 @@ impl ReplicaManager {
     }
 
     /// The partitions of which a broker knows no damage. Apache Kafka never knows any.
-    async fn without_damage(&self, broker_id: BrokerId, ids: &[TopicIdPartition]) -> Vec<TopicIdPartition> {
+    pub(super) async fn without_damage(&self, broker_id: BrokerId, ids: &[TopicIdPartition]) -> Vec<TopicIdPartition> {
         let selection = |id: &TopicIdPartition| {
             let topic = self.find(*id).ok()?.topic_name().to_owned();
             Some(Selection { topic, partition: Some(id.partition_id) })

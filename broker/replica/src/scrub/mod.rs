@@ -34,6 +34,12 @@ pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {
 }
 
 impl ReplicaManager {
+    /// How many partitions are not served because this broker is elected, and only the repair of its log is missing.
+    pub fn count_waits_for_repair(&self) -> usize {
+        let damaged = self.context.scrubber.damaged().into_iter().filter_map(|id| self.find(id).ok());
+        damaged.filter(|partition| partition.waits_only_for_repair()).count()
+    }
+
     /// [`crate::Partition::suspect_damage`] for a partition that is known by its name.
     pub(crate) fn suspect_damage(&self, topic_partition: &TopicPartition, error: &LogError) {
         let id = self.identify(&topic_partition.topic, topic_partition.partition);

@@ -16,9 +16,10 @@ use kedge_net::{
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{
-        FetchRequest,
+        FetchRequest, OffsetForLeaderEpochRequest,
         fetch_request::{FetchPartition, FetchTopic, ReplicaState},
         fetch_response::PartitionData,
+        offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     },
     wire::Records,
 };
@@ -227,6 +228,26 @@ impl<'a> Peers<'a> {
 }
 
 impl ReplicaManager {
+    /// The leader epoch, if this replica is a follower, and its leader answers that it serves the partition and knows of no damage.
+    pub(super) async fn epoch_of_intact_leader(&self, partition: &Partition) -> Option<i32> {
+        let (leader, leader_epoch) = partition.followed_leader()?;
+        let id = partition.id();
+        // A candidate rejects this request, and does not take it for a report.
+        let asked =
+            OffsetForLeaderPartition { partition: id.partition_id, current_leader_epoch: leader_epoch, leader_epoch };
+        let topic = OffsetForLeaderTopic { topic: partition.topic_name().to_owned(), partitions: vec![asked] };
+        let request = OffsetForLeaderEpochRequest { replica_id: DEBUGGING_REPLICA_ID, topics: vec![topic] };
+        let (image, timeout) = (self.context.image(), self.config.replica_socket_timeout);
+        let versions = 0..=OffsetForLeaderEpochRequest::MAX_VERSION;
+        let serves = match self.context.scrubber.brokers.call(&image, leader, versions, &request, timeout).await {
+            Ok(response) => response.topics.first()?.partitions.first()?.error_code == ErrorCode::NONE.0,
+            // Apache Kafka before 0.11, which is never a candidate.
+            Err(ClientError::NotServed { .. }) => true,
+            Err(_) => false,
+        };
+        (serves && self.without_damage(leader, &[id]).await.contains(&id)).then_some(leader_epoch)
+    }
+
     /// Sends a Scrub request. None if the broker runs Apache Kafka.
     pub(super) async fn ask_about_scrub(
         &self,

@@ -109,18 +109,21 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
     };
     let damage = log.damage();
     let mut errors = Vec::new();
+    let mut served_epoch = None;
     for parts in damage.chunk_by(|one, other| one.segment_base_offset == other.segment_base_offset) {
         // A copy of the whole log repairs them all.
         if log.damage().contains(&parts[0])
             && let Err(error) = repairer.repair_segment(parts).await
         {
             let part = error.failed_part(parts);
-            let waited = state.failing_since.map_or(Duration::ZERO, |since| since.elapsed());
-            let is_overdue =
-                !error.is_passing() && partition.recovery_timeout().is_some_and(|timeout| waited >= timeout);
-            if log.recovery_may_give_up(part) && (error.ends_recovery() || is_overdue) {
-                let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
-                errors.extend(given_up.err().map(RepairError::Write));
+            if log.recovery_may_give_up(part) && !error.is_passing() {
+                if !error.ends_recovery() {
+                    served_epoch = manager.epoch_of_intact_leader(partition).await;
+                }
+                if error.ends_recovery() || is_wait_over(partition, state, part, served_epoch) {
+                    let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
+                    errors.extend(given_up.err().map(RepairError::Write));
+                }
             }
             errors.push(error);
         }
@@ -136,6 +139,7 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
     }
     let left = log.damage();
     let mut next = state.clone();
+    next.served_epoch = served_epoch;
     let retry_max = if log.is_recovering() { RETRY_MAX_IN_RECOVERY } else { RETRY_MAX };
     next.due = Instant::now() + retry_max.min(RETRY_FIRST * 2_u32.pow(state.failures.min(10)));
     // The repair of one segment can be what another one was waiting for.
@@ -156,6 +160,18 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
         next.accepted.clear();
     }
     (!left.is_empty() || log.is_recovering()).then_some(next)
+}
+
+/// Whether a recovery gives up a damaged part that an absent replica may still have.
+///
+/// The records from there on may be the only copy, so that takes an operator's command or setting. The exception is a follower whose
+/// leader serves the partition. That leader has every committed record, and the follower has to match its log anyway. The leader must
+/// have served both before and after the failed attempt, so that its own absence was not the reason for the failure.
+fn is_wait_over(partition: &Partition, state: &RepairState, part: &Damage, served_epoch: Option<i32>) -> bool {
+    let waited = state.failing_since.map_or(Duration::ZERO, |since| since.elapsed());
+    state.accepted.contains(part)
+        || partition.recovery_timeout().is_some_and(|timeout| waited >= timeout)
+        || (served_epoch.is_some() && served_epoch == state.served_epoch)
 }
 
 /// Pauses before the next look at a high watermark, or fails after the deadline.

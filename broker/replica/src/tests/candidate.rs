@@ -1,5 +1,6 @@
 //! A replica that is elected with a log that may be incomplete, against a real follower.
 
+use kedge_config::{KafkaConfig, Properties};
 use kedge_metadata_state::image::LeaderRecoveryState;
 use kedge_protocol::{
     ApiKey,
@@ -15,9 +16,16 @@ use super::{
 };
 use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::offsets_for_leader_epochs, link::LogEnd};
 
+/// The defaults of a properties file, with `min.insync.replicas=2` and these lines.
+pub(super) fn comparing_config(broker_id: BrokerId, lines: &[&str]) -> ReplicaConfig {
+    let text =
+        format!("broker.id={broker_id}\nzookeeper.connect=localhost\nmin.insync.replicas=2\n{}", lines.join("\n"));
+    let (config, _) = KafkaConfig::from_properties(&Properties::parse(&text).unwrap(), &[]).unwrap();
+    ReplicaConfig::from_kafka(&config)
+}
+
 fn comparing(broker_id: BrokerId) -> TestBroker {
-    let defaults = ReplicaConfig::for_test(broker_id);
-    TestBroker::start_with(ReplicaConfig { comparison_timeout_ms: 300_000, min_insync_replicas: 2, ..defaults })
+    TestBroker::start_with(comparing_config(broker_id, &[]))
 }
 
 fn replica(broker: &TestBroker) -> Arc<crate::Partition> {
@@ -75,7 +83,7 @@ async fn a_follower_of_an_idle_partition_learns_without_delay_that_it_is_complet
     let pair = pair_started_by(|broker_id| {
         let defaults = ReplicaConfig::for_test(broker_id);
         TestBroker::start_with(ReplicaConfig {
-            comparison_timeout_ms: 300_000,
+            comparison_timeout_ms: None,
             replica_fetch_wait_max: 2 * TIMEOUT,
             ..defaults
         })
@@ -103,6 +111,36 @@ async fn only_a_report_in_the_candidates_epoch_counts() {
     replica(&broker).take_verdict(&comparison, Verdict::Lead);
     let again = replica(&broker).comparison().expect("the verdict was for the previous epoch");
     assert_eq!((again.log_ends.len(), again.waited_ms), (1, 0), "the wait begins again");
+}
+
+/// A controller of any version ends the wait when `waited_ms` reaches `timeout_ms`.
+#[tokio::test]
+async fn a_candidate_asks_for_a_timeout_only_if_the_operator_has_set_one() {
+    let cases = [
+        ("", i64::MAX),
+        ("kedge.log.comparison.timeout.ms=-1", i64::MAX),
+        ("kedge.log.comparison.timeout.ms=300000", 300_000),
+    ];
+    for (line, timeout_ms) in cases {
+        let broker = TestBroker::start_with(comparing_config(1, &[line])).with_cluster([0; 3]);
+        broker.learn([partition_record(id(0), 1, 5, &[1], 9)]);
+        assert_eq!(replica(&broker).comparison().unwrap().timeout_ms, timeout_ms, "{line}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn saved_records_expire_only_if_the_operator_has_set_a_retention() {
+    const A_YEAR_MS: i64 = 365 * 24 * 3_600_000;
+    let pair = after_a_loss(None).await;
+    let follower = &pair.brokers[1];
+    until(|| follower.manager.metrics().truncations_below_high_watermark.load(Ordering::Relaxed) == 1).await;
+    let saved = follower.dir.path().join("00000000000000000000.orders-0.1700000000000.truncated.log");
+    follower.clock.advance(A_YEAR_MS);
+    for (line, is_kept) in [("", true), ("kedge.truncated.records.retention.ms=604800000", false)] {
+        let retention = comparing_config(2, &[line]).truncated_retention;
+        assert!(follower.manager.logs.truncated_records_pass(retention).is_empty());
+        assert_eq!(saved.exists(), is_kept, "{line}");
+    }
 }
 
 #[tokio::test]

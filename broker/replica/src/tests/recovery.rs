@@ -1,8 +1,13 @@
 //! Two brokers that start after a crash, with damage that no scrub has found.
 
 use kedge_log::{AppendOptions, AppendOrigin, LogConfig, PartitionLog, TopicPartition};
+use kedge_net::{
+    rights::SCRUB_API,
+    scrub_api::{Action, ScrubRequest},
+};
 
 use super::{
+    candidate::comparing_config,
     replication::{Pair, led_by, pair_started_by, until},
     scrub::{IN_LOWEST_OFFSET_BYTE, IN_VALUE, content, flip, flip_bits, log},
     *,
@@ -11,10 +16,8 @@ use super::{
 const RECORDS: i64 = 20;
 
 /// Its records are all committed, and those at the `damaged` offsets have a flipped bit.
-fn restarted(broker_id: BrokerId, damaged: &[i64], comparison_timeout_ms: i64) -> TestBroker {
-    restarted_after(broker_id, comparison_timeout_ms, |log| {
-        damaged.iter().for_each(|offset| flip(log, *offset, IN_VALUE))
-    })
+fn restarted(broker_id: BrokerId, damaged: &[i64], lines: &[&str]) -> TestBroker {
+    restarted_after(broker_id, lines, |log| damaged.iter().for_each(|offset| flip(log, *offset, IN_VALUE)))
 }
 
 fn fill(log: &PartitionLog, end_offset: i64) {
@@ -25,7 +28,7 @@ fn fill(log: &PartitionLog, end_offset: i64) {
     log.set_high_watermark(end_offset);
 }
 
-fn restarted_after(broker_id: BrokerId, comparison_timeout_ms: i64, damage: impl Fn(&PartitionLog)) -> TestBroker {
+fn restarted_after(broker_id: BrokerId, lines: &[&str], damage: impl Fn(&PartitionLog)) -> TestBroker {
     let TestBroker { manager, dir, .. } = TestBroker::start(broker_id);
     let name = TopicPartition::new(TOPIC_NAME, 0);
     let log = manager.logs.create_partition(&name, Some(TOPIC), None, LogConfig::default()).unwrap();
@@ -33,7 +36,7 @@ fn restarted_after(broker_id: BrokerId, comparison_timeout_ms: i64, damage: impl
     damage(&log);
     assert!(manager.logs.checkpoint_high_watermarks().is_empty());
     drop((log, manager));
-    let config = ReplicaConfig { comparison_timeout_ms, min_insync_replicas: 2, ..ReplicaConfig::for_test(broker_id) };
+    let config = comparing_config(broker_id, lines);
     // In KRaft mode, a first image without the partition would make its log a stray.
     TestBroker::start_in(dir, &[""], config, Dialect::ZOOKEEPER, Arc::new(OsFileSystem))
 }
@@ -51,7 +54,7 @@ async fn assert_replicates_from(pair: &Pair, offset: i64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_elected_replica_waits_for_the_broker_that_can_repair_it() {
-    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[4, 9] }, 300_000)).await;
+    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[4, 9] }, &[])).await;
     pair.learn(0, &led_by(1, 2, &[1], 2));
     until(|| pair.brokers[0].manager.context.scrubber.repair_failure(id(0)).is_some()).await;
     let candidate = replica(&pair, 0);
@@ -63,7 +66,7 @@ async fn an_elected_replica_waits_for_the_broker_that_can_repair_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_ends_at_the_first_damage_that_no_replica_can_repair() {
-    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[9, 15] }, 300_000)).await;
+    let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[9, 15] }, &[])).await;
     *pair.brokers[0].link.verdict.lock() = Some(Verdict::WaitFor(vec![2]));
     pair.learn(0, &led_by(1, 2, &[1], 2));
     let candidate = replica(&pair, 0);
@@ -100,7 +103,7 @@ async fn a_wrong_offset_in_the_last_batch_of_a_segment_does_not_mislead_the_repa
             damaged.iter().for_each(|offset| flip(log, *offset, byte));
             flip_bits(log, 19, IN_LOWEST_OFFSET_BYTE, 19 ^ last_offset);
         };
-        let start = |id| restarted_after(id, 300_000, |log| if id == 1 { add_segment(log) } else { damage(log) });
+        let start = |id| restarted_after(id, &[], |log| if id == 1 { add_segment(log) } else { damage(log) });
         let pair = pair_started_by(start).await;
         pair.learn_both(&led_by(1, 2, &[1], 2));
         assert_replicates_from(&pair, RECORDS + later_records).await;
@@ -118,7 +121,7 @@ async fn a_damaged_batch_that_contains_the_log_start_is_repaired() {
         }
     };
     let start = |broker_id| {
-        let broker = restarted_after(broker_id, 300_000, |log| prepare(log, broker_id == 1));
+        let broker = restarted_after(broker_id, &[], |log| prepare(log, broker_id == 1));
         let log = broker.manager.logs.get(&TopicPartition::new(TOPIC_NAME, 0)).unwrap();
         log.advance_log_start_offset(RECORDS + 1).unwrap();
         broker
@@ -136,13 +139,13 @@ async fn the_wait_ends_where_that_for_a_comparison_does() {
     let elected = || state(id(0), 1, 2, &[1], 2);
     let unclean = PartitionRecord { leader_recovery_state: 1, ..elected() };
     let cases = [
-        (300_000, vec![with_replicas(&[1], elected())]),
-        (300_000, vec![with_replicas(&[1, 2], unclean)]),
-        (300_000, vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
-        (100, vec![with_replicas(&[1, 2], elected())]),
+        ("", vec![with_replicas(&[1], elected())]),
+        ("", vec![with_replicas(&[1, 2], unclean)]),
+        ("", vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
+        ("kedge.log.comparison.timeout.ms=100", vec![with_replicas(&[1, 2], elected())]),
     ];
-    for (timeout_ms, records) in cases {
-        let broker = restarted(1, &[7], timeout_ms).with_cluster([0; 3]);
+    for (line, records) in cases {
+        let broker = restarted(1, &[7], &[line]).with_cluster([0; 3]);
         broker.manager.start_background();
         broker.learn([registered(2, 12, 0, true)].into_iter().chain(records));
         until(|| broker.manager.find(id(0)).unwrap().led_epoch().is_some()).await;
@@ -151,9 +154,70 @@ async fn the_wait_ends_where_that_for_a_comparison_does() {
     }
 }
 
+/// Broker 1 is damaged at offset 7, and broker 2 is down.
+fn alone(lines: &[&str], leader: BrokerId) -> TestBroker {
+    let broker = restarted(1, &[7], lines).with_cluster([0; 3]);
+    broker.manager.start_background();
+    broker.learn([registered(2, 12, 0, true), led_by(leader, 2, &[leader], 2)]);
+    broker
+}
+
+fn accept_loss(broker: &TestBroker) {
+    let request = ScrubRequest { action: Action::AcceptLoss, ..Default::default() };
+    crate::api::scrub::scrub(&broker.manager, &RequestContext::for_test(SCRUB_API, 0), &request);
+}
+
+#[tokio::test(start_paused = true)]
+async fn by_default_only_an_operator_ends_the_wait_for_a_stopped_broker() {
+    for (leader, unserved_count) in [(1, 1), (2, 0)] {
+        let broker = alone(&[], leader);
+        tokio::time::sleep(Duration::from_secs(3_600)).await;
+        assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (RECORDS, unserved_count));
+        accept_loss(&broker);
+        until(|| !broker.manager.find(id(0)).unwrap().log().is_recovering()).await;
+        assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (7, 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_elected_replica_stops_waiting_if_its_topic_allows_unclean_elections() {
+    const KEY: &str = "unclean.leader.election.enable";
+    let cases = [("false", Some("true"), 7), ("true", None, 7), ("true", Some("false"), RECORDS)];
+    for (in_file, of_topic, end_offset) in cases {
+        let broker = alone(&[&format!("{KEY}={in_file}")], 1);
+        broker.learn(of_topic.map(|value| config(2, TOPIC_NAME, KEY, value)));
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(broker.log_end_offset(), end_offset, "{in_file} {of_topic:?}");
+    }
+}
+
+/// Broker 2 has damage among records that broker 1 lacks. Broker 3 is down, and may have them.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_waits_while_its_leader_is_a_candidate_and_gives_up_once_that_serves() {
+    let pair = pair_started_by(|broker_id| {
+        restarted_after(broker_id, &[], |log| {
+            if broker_id == 2 {
+                fill(log, RECORDS + 5);
+                flip(log, RECORDS + 2, IN_VALUE);
+            }
+        })
+    })
+    .await;
+    *pair.brokers[0].link.verdict.lock() = Some(Verdict::WaitFor(vec![2]));
+    pair.learn_both(&registered(3, 13, 0, true));
+    pair.learn_both(&partition_record(id(0), 1, 2, &[1], 2));
+    let follower = &pair.brokers[1];
+    until(|| follower.manager.context.scrubber.next_repair().is_none_or(|(_, state)| state.failures >= 4)).await;
+    assert_eq!(follower.log_end_offset(), RECORDS + 5);
+    assert_eq!(replica(&pair, 0).comparison().unwrap().log_ends.len(), 1, "the follower has not reported");
+
+    *pair.brokers[0].link.verdict.lock() = Some(Verdict::Lead);
+    assert_replicates_from(&pair, RECORDS).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_does_not_give_up_while_the_partition_has_no_leader() {
-    let broker = restarted(1, &[7], 1).with_cluster([0; 3]);
+    let broker = restarted(1, &[7], &["kedge.log.comparison.timeout.ms=1"]).with_cluster([0; 3]);
     broker.manager.start_background();
     broker.learn([registered(2, 12, 0, true), led_by(-1, 2, &[2], 2)]);
     until(|| broker.manager.context.scrubber.next_repair().is_none_or(|(_, state)| state.failures >= 2)).await;
@@ -165,7 +229,7 @@ async fn a_follower_does_not_give_up_while_the_partition_has_no_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovered_replica_uses_the_fetcher_for_added_replicas_only_outside_the_isr() {
     for (isr, added_count) in [(&[2][..], 1), (&[2, 1], 0)] {
-        let broker = restarted(1, &[7], 1).with_cluster([0; 3]);
+        let broker = restarted(1, &[7], &["kedge.log.comparison.timeout.ms=1"]).with_cluster([0; 3]);
         broker.manager.start_background();
         let adding = PartitionRecord { adding_replicas: vec![1], ..state(id(0), 2, 3, isr, 3) };
         broker.learn([registered(2, 12, 0, true), with_replicas(&[1, 2], adding)]);

@@ -17,7 +17,7 @@ use crate::{
     witness::Witness,
 };
 
-const PLACE: Place = Place { topic: "orders", partition: 0 };
+pub(super) const PLACE: Place = Place { topic: "orders", partition: 0 };
 
 /// A row of the table.
 #[derive(Clone, Copy)]
@@ -120,9 +120,9 @@ fn check(settings: Settings, fault: Fault, isolation_ms: &[u64], expected: Expec
 }
 
 /// Offset and value of each acknowledged record, with the time of the acknowledgement.
-type Acknowledged = Arc<Mutex<Vec<((i64, String), Duration)>>>;
+pub(super) type Acknowledged = Arc<Mutex<Vec<((i64, String), Duration)>>>;
 
-async fn produce(mut client: Client, witness: Arc<Witness>, acks: i16, acknowledged: Acknowledged) {
+pub(super) async fn produce(mut client: Client, witness: Arc<Witness>, acks: i16, acknowledged: Acknowledged) {
     for number in (0_u64..).take_while(|_| !witness.is_calm()) {
         let value = number.to_string();
         let mut batch = BatchBuilder::new(0);
@@ -180,7 +180,7 @@ impl World {
         Ok(oldest_lost.map(|(_, acknowledged_at)| failed_at.saturating_sub(*acknowledged_at)))
     }
 
-    fn run_for(&mut self, duration_ms: u64) -> Checked {
+    pub(super) fn run_for(&mut self, duration_ms: u64) -> Checked {
         let end = self.now + Duration::from_millis(duration_ms);
         while self.now < end {
             self.step()?;
@@ -188,12 +188,12 @@ impl World {
         Ok(())
     }
 
-    fn isr_size(&self) -> usize {
+    pub(super) fn isr_size(&self) -> usize {
         self.image().topics.get(PLACE.topic).map_or(0, |topic| topic.partitions[&0].isr.len())
     }
 
     /// The clients have finished, and all replicas are in the ISR with the same log end offset.
-    fn is_replicated(&self) -> bool {
+    pub(super) fn is_replicated(&self) -> bool {
         let ends = BROKERS.map(|broker_id| self.log(broker_id, PLACE).map(|log| log.log_end_offset()));
         self.witness.is_idle()
             && self.isr_size() == BROKERS.len()

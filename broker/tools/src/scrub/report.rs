@@ -131,6 +131,7 @@ pub(super) fn write_removed(before: &[String], after: &[String], out: &mut impl 
     }
     writeln!(out, "These damaged records are gone, except for those that another replica had:")?;
     removed.try_for_each(|range| writeln!(out, "  {range}"))?;
+    writeln!(out, "If the recovery of a log was waiting for their repair, that log now ends before them.")?;
     writeln!(out, "The other records stay committed or aborted. For the limits of that,")?;
     writeln!(out, "see \"Damaged records\" in docs/troubleshooting.md.")
 }

@@ -14,6 +14,7 @@ use kedge_real_parts::{KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const WAITING_FOR_2: &str = "kedge_server_partitions_waiting_for_broker{broker=\"2\"}";
+const OFFLINE: &str = "kafka_controller_kafkacontroller_offlinepartitionscount";
 
 /// Brokers 3 and 2 have stopped cleanly, so broker 1 is the last in-sync replica.
 fn with_one_broker_left(name: &str, mode: Mode) -> (Cluster, Load) {
@@ -44,19 +45,27 @@ fn damage_logs(cluster: &mut Cluster) {
     }
 }
 
-fn restart_and_wait_for_broker_2(broker: &mut Kedge) {
+/// As the active controller counts them, which on ZooKeeper is the only running broker.
+fn offline_partitions(cluster: &Cluster) -> f64 {
+    let controller = if matches!(cluster.mode, Mode::ZooKeeper) { &cluster.brokers } else { &cluster.controllers };
+    controller[0].metric(OFFLINE)
+}
+
+fn restart_and_wait_for_broker_2(cluster: &mut Cluster) {
+    let broker = &mut cluster.brokers[0];
     broker.restart();
     wait_for("partitions that wait for broker 2", || {
         broker.metrics().contains(WAITING_FOR_2) && broker.metric(WAITING_FOR_2) >= f64::from(PARTITIONS)
     });
     assert!(broker.metric("kafka_server_replicamanager_underminisrpartitioncount") >= f64::from(PARTITIONS));
     broker.process.wait_for_log_line(&["waits for brokers", "orders-0", "2"], SOON).unwrap();
+    wait_for("waiting partitions that count as offline", || offline_partitions(cluster) >= f64::from(PARTITIONS));
 }
 
 fn nothing_is_lost(name: &str, mode: Mode, lose_records: fn(&mut Cluster)) {
     let (mut cluster, mut load) = with_one_broker_left(name, mode);
     lose_records(&mut cluster);
-    restart_and_wait_for_broker_2(&mut cluster.brokers[0]);
+    restart_and_wait_for_broker_2(&mut cluster);
     // Broker 3 left the ISR earlier, so it is not needed. On ZooKeeper, only a new controller can know that here.
     cluster.brokers[1].restart();
     load.wait_for_more(100, SOON);
@@ -110,12 +119,13 @@ fn after_an_unclean_election_the_followers_keep_the_lost_records() {
     let (mut cluster, mut load) = with_one_broker_left("lost_disk_unclean", Mode::KRaft);
     load.kill_producers();
     replace_disk(&mut cluster);
-    restart_and_wait_for_broker_2(&mut cluster.brokers[0]);
+    restart_and_wait_for_broker_2(&mut cluster);
     let bootstrap = cluster.brokers[0].bootstrap();
     let elect =
         ["leader-election", "--bootstrap-server", &bootstrap, "--election-type", "unclean", "--all-topic-partitions"];
     KedgeProcess::run(&cluster.site, elect, SOON).unwrap().success().unwrap();
     wait_for("the end of the wait", || !cluster.brokers[0].metrics().contains(WAITING_FOR_2));
+    wait_for("no offline partition", || offline_partitions(&cluster) == 0.0);
 
     let follower = cluster.brokers[1].config.clone();
     let records = fs::read(segment(&follower, TOPIC, 0).unwrap()).unwrap();

@@ -5,7 +5,7 @@ mod model;
 use kedge_controller::{
     Election, brokers, configs,
     election::{ElectLeadersRequest, elect_leaders_and_end_waits},
-    log_comparison::{Comparison, LogEnd, Verdict, Waits, compare_logs},
+    log_comparison::{Comparison, LogEnd, NO_TIMEOUT_MS, Verdict, Waits, compare_logs},
 };
 use kedge_metadata_state::{
     BrokerId, ErrorCode, MetadataLogId, Recovery, TopicIdPartition, Uuid, image::LeaderRecoveryState,
@@ -178,6 +178,30 @@ fn an_unclean_election_ends_the_wait_with_the_best_log_there_is() {
         assert_eq!(partition.leader_recovery_state, LeaderRecoveryState::Recovering);
         assert_eq!(case.elect_uncleanly(), Err(ErrorCode::ELECTION_NOT_NEEDED));
     }
+}
+
+#[test]
+fn without_a_timeout_a_partition_waits_and_is_counted_until_an_unclean_election() {
+    const A_YEAR_MS: i64 = 365 * 24 * 3_600_000;
+    let mut case = Case::after_an_outage(&[]);
+    let comparison = Comparison { timeout_ms: NO_TIMEOUT_MS, ..case.comparison(A_YEAR_MS, &[(1, -1, 0)]) };
+    assert_eq!(case.send(1, comparison), Verdict::WaitFor(vec![2]));
+    assert_eq!(case.waits.refresh(&case.cluster.image), 1);
+    assert_eq!(case.elect_uncleanly(), Ok(()));
+    assert_eq!(case.waits.refresh(&case.cluster.image), 0);
+}
+
+/// A candidate also begins to serve without a verdict, if `min.insync.replicas` is lowered while its log is recovered.
+#[test]
+fn a_partition_whose_isr_has_grown_waits_no_more() {
+    let mut case = Case::after_an_outage(&[3]);
+    assert_eq!(case.compare(A_WHILE_MS, &[(1, 1, 50), (3, 1, 60)]), Err(vec![2]));
+    case.cluster.set_partition("t", 0, |partition| {
+        partition.isr = vec![1, 3];
+        partition.partition_epoch += 1;
+    });
+    assert_eq!(case.elect_uncleanly(), Err(ErrorCode::ELECTION_NOT_NEEDED));
+    assert_eq!(case.waits.refresh(&case.cluster.image), 0);
 }
 
 #[test]

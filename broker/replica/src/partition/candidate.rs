@@ -27,6 +27,8 @@ pub(super) struct Candidate {
     log_ends: BTreeMap<BrokerId, LogEnd>,
     /// As the controller has last said.
     awaited: Vec<BrokerId>,
+    /// The end offset of its own log with which the controller has let it lead, while its recovery has kept it from doing so.
+    pub(super) approved_end_offset: Option<i64>,
 }
 
 impl Candidate {
@@ -43,6 +45,11 @@ impl Candidate {
             min_in_sync: min_insync_replicas.min(replicas.len()),
             is_reassigning: !adding_replicas.is_empty() || !removing_replicas.is_empty(),
         }
+    }
+
+    /// The highest end offset that another replica has reported.
+    pub(super) fn end_offset_of_others(&self) -> Option<i64> {
+        self.log_ends.iter().filter(|(id, _)| **id != self.image.leader).map(|(_, end)| end.end_offset).max()
     }
 
     /// Takes metadata of the same leader epoch.
@@ -72,7 +79,8 @@ impl Partition {
         // The same values as in its fetches, so that all replicas rank the logs alike.
         let own_end = LogEnd { last_epoch: log.latest_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
         let log_ends = BTreeMap::from([(self.context.broker_id, own_end)]);
-        let candidate = Candidate { image: image.clone(), since, log_ends, awaited: Vec::new() };
+        let candidate =
+            Candidate { image: image.clone(), since, log_ends, awaited: Vec::new(), approved_end_offset: None };
         self.end_term(state, Role::Candidate(Box::new(candidate)));
         self.context.comparison_queue.push(self.id);
         RoleChange::Candidate
@@ -131,6 +139,7 @@ impl Partition {
         {
             return;
         }
+        candidate.approved_end_offset = None;
         match verdict {
             Verdict::Changed => {}
             Verdict::WaitFor(awaited) => {
@@ -146,7 +155,10 @@ impl Partition {
                 }
                 candidate.awaited = awaited;
             }
-            Verdict::Lead if self.log().is_recovering() => candidate.awaited.clear(),
+            Verdict::Lead if self.log().is_recovering() => {
+                candidate.awaited.clear();
+                candidate.approved_end_offset = comparison.log_ends.get(own_id).map(|end| end.end_offset);
+            }
             Verdict::Lead => {
                 let image = candidate.image.clone();
                 self.become_leader(&mut state, &image);

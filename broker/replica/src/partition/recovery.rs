@@ -50,6 +50,25 @@ impl Partition {
         self.log().is_recovering() && self.awaited_brokers().is_some_and(|awaited| awaited.is_empty())
     }
 
+    /// The end offset with which the controller lets this candidate lead, once its recovery has ended.
+    pub(crate) fn approved_end_offset(&self) -> Option<i64> {
+        let Role::Candidate(candidate) = &self.read_state().role else { return None };
+        candidate.approved_end_offset
+    }
+
+    /// Has the logs compared again as if this one ended at the damage, and truncates nothing. A replica that has the records, but cannot
+    /// send them, is then elected. Apache Kafka cannot send those above its high watermark, which only a leader raises.
+    ///
+    /// That election drops what only this log has, so it is not asked for if this replica knows any of that to be committed.
+    pub(crate) fn report_end_before(&self, damage: &Damage) {
+        let mut state = self.write_state();
+        let Role::Candidate(candidate) = &state.role else { return };
+        let kept_end_offset = damage.offsets.start.max(candidate.end_offset_of_others().unwrap_or(0));
+        if kept_end_offset >= self.log().high_watermark() {
+            self.report_own_end(&mut state, damage.offsets.start);
+        }
+    }
+
     /// Truncates the log at damage that could not be repaired, as Apache Kafka's recovery does at once.
     pub(crate) fn give_up_repair(&self, damage: &Damage, problem: &str) -> Result<(), LogError> {
         // If the records cannot be saved, another replica can still be elected.

@@ -110,6 +110,7 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
     let damage = log.damage();
     let mut errors = Vec::new();
     let mut served_epoch = None;
+    let approved_end_offset = partition.approved_end_offset();
     for parts in damage.chunk_by(|one, other| one.segment_base_offset == other.segment_base_offset) {
         // A copy of the whole log repairs them all.
         if log.damage().contains(&parts[0])
@@ -120,9 +121,17 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
                 if !error.ends_recovery() {
                     served_epoch = manager.epoch_of_intact_leader(partition).await;
                 }
-                if error.ends_recovery() || is_wait_over(partition, state, part, served_epoch) {
+                // The replicas that the controller needs had reported before this attempt, so they have been asked.
+                let approved_end_offset =
+                    approved_end_offset.filter(|end| partition.approved_end_offset() == Some(*end));
+                if error.ends_recovery()
+                    || is_wait_over(partition, state, part, served_epoch)
+                    || approved_end_offset.is_some_and(|end| is_uncommitted(part, end, log.high_watermark()))
+                {
                     let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
                     errors.extend(given_up.err().map(RepairError::Write));
+                } else if approved_end_offset.is_some_and(|end| end > part.offsets.start) {
+                    may_block(|| partition.report_end_before(part));
                 }
             }
             errors.push(error);
@@ -172,6 +181,12 @@ fn is_wait_over(partition: &Partition, state: &RepairState, part: &Damage, serve
     state.accepted.contains(part)
         || partition.recovery_timeout().is_some_and(|timeout| waited >= timeout)
         || (served_epoch.is_some() && served_epoch == state.served_epoch)
+}
+
+/// Whether the records from a damaged part on were never committed, so that no absent replica is worth waiting for. The controller approves
+/// an end offset only if the replicas among which one has every committed record have nothing beyond it.
+fn is_uncommitted(part: &Damage, approved_end_offset: i64, high_watermark: i64) -> bool {
+    part.offsets.start >= approved_end_offset.max(high_watermark)
 }
 
 /// Pauses before the next look at a high watermark, or fails after the deadline.

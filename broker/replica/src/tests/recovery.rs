@@ -12,6 +12,7 @@ use super::{
     scrub::{IN_LOWEST_OFFSET_BYTE, IN_VALUE, content, flip, flip_bits, log},
     *,
 };
+use crate::link::LogEnd;
 
 const RECORDS: i64 = 20;
 
@@ -21,11 +22,15 @@ fn restarted(broker_id: BrokerId, damaged: &[i64], lines: &[&str]) -> TestBroker
 }
 
 fn fill(log: &PartitionLog, end_offset: i64) {
+    append_uncommitted(log, end_offset);
+    log.set_high_watermark(end_offset);
+}
+
+fn append_uncommitted(log: &PartitionLog, end_offset: i64) {
     let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
     for offset in log.log_end_offset()..end_offset {
         log.append_as_leader(&batch(&[&format!("value {offset:03}")]), options).unwrap();
     }
-    log.set_high_watermark(end_offset);
 }
 
 fn restarted_after(broker_id: BrokerId, lines: &[&str], damage: impl Fn(&PartitionLog)) -> TestBroker {
@@ -35,6 +40,7 @@ fn restarted_after(broker_id: BrokerId, lines: &[&str], damage: impl Fn(&Partiti
     fill(&log, RECORDS);
     damage(&log);
     assert!(manager.logs.checkpoint_high_watermarks().is_empty());
+    assert!(manager.logs.checkpoint_recovery_points().is_empty());
     drop((log, manager));
     let config = comparing_config(broker_id, lines);
     // In KRaft mode, a first image without the partition would make its log a stray.
@@ -176,6 +182,38 @@ async fn by_default_only_an_operator_ends_the_wait_for_a_stopped_broker() {
         accept_loss(&broker);
         until(|| !broker.manager.find(id(0)).unwrap().log().is_recovering()).await;
         assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (7, 0));
+    }
+}
+
+/// The mock of the controller approves every log end.
+#[tokio::test(start_paused = true)]
+async fn no_stopped_broker_is_awaited_for_records_that_were_synced_but_never_committed() {
+    let broker = restarted_after(1, &[], |log| {
+        append_uncommitted(log, RECORDS + 5);
+        log.flush().unwrap();
+        flip(log, RECORDS + 2, IN_VALUE);
+    })
+    .with_cluster([0; 3]);
+    *broker.link.verdict.lock() = Some(Verdict::WaitFor(vec![2]));
+    broker.manager.start_background();
+    broker.learn([registered(2, 12, 0, true), led_by(1, 2, &[1], 2)]);
+    tokio::time::sleep(Duration::from_secs(600)).await;
+    assert_eq!(broker.log_end_offset(), RECORDS + 5);
+
+    *broker.link.verdict.lock() = Some(Verdict::Lead);
+    until(|| broker.manager.find(id(0)).unwrap().led_epoch().is_some()).await;
+    assert_eq!(broker.log_end_offset(), RECORDS + 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_has_the_committed_records_and_cannot_send_them_gets_the_lead() {
+    for (others_end_offset, reported_end_offset) in [(RECORDS, 7), (RECORDS - 1, RECORDS)] {
+        let broker = alone(&[], 1);
+        let candidate = broker.manager.find(id(0)).unwrap();
+        candidate.note_log_end(2, 2, LogEnd { last_epoch: 1, end_offset: others_end_offset });
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!(candidate.comparison().unwrap().log_ends[&1].end_offset, reported_end_offset);
+        assert_eq!(broker.log_end_offset(), RECORDS);
     }
 }
 

@@ -21,6 +21,7 @@ pub mod quorum;
 pub mod recovery;
 pub mod roles;
 pub mod scram_users;
+mod secret_changes;
 pub mod security;
 pub mod startup;
 pub mod startup_error;

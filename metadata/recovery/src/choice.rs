@@ -69,9 +69,10 @@ pub enum Refusal {
     #[error("{0} has been recovered already. Run reset-controller on this controller, and start it")]
     AlreadyRecovered(String),
     #[error(
-        "These brokers may have newer metadata or records, and have not been heard from: {0:?}. Stop those that do not \
-         serve clients. On the host of each, run kedge metadata-quorum backup --config FILE --out FILE, and pass the result with \
-         --from within an hour. A file from before a broker has stopped does not count. \
+        "These brokers may have newer metadata or records, and have not been heard from: {0:?}. If one is running, check that \
+         --bootstrap-server names its inter-broker listener, or put --command-config FILE before the word recover. Stop those that \
+         do not serve clients. On the host of each, run kedge metadata-quorum backup --config FILE --out FILE, and pass the result \
+         with --from within an hour. A file from before a broker has stopped does not count. \
          If a broker's disks are lost, pass --without-broker ID"
     )]
     MissingBrokers(Vec<BrokerId>),

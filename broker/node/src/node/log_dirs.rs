@@ -115,7 +115,7 @@ fn not_formatted(dir: &Path, stored: Option<&str>) -> StartupError {
         }
         Some(stored) => format!(
             "other directories of this node belong to cluster {stored}. Check that the disk is mounted. To format a \
-             new disk, run: kedge storage format --ignore-formatted --cluster-id {stored}"
+             new disk, run: kedge storage format --ignore-formatted --cluster-id {stored} --config FILE"
         ),
         None => return StartupError::NotFormatted(name),
     };

@@ -26,7 +26,7 @@ pub use self::{
     threads::{ControllerThreads, Ending, Threads},
 };
 use crate::{
-    recovery::secret_changes::SecretChanges,
+    secret_changes::SecretChanges,
     security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
 };
 

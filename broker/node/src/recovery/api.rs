@@ -30,7 +30,8 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use super::{broker_copy, secret_changes::SecretChanges};
+use super::broker_copy;
+use crate::secret_changes::SecretChanges;
 
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;

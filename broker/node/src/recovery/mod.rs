@@ -3,9 +3,7 @@
 //! - [`api`]: asks a running node for a backup.
 //! - [`broker_copy`]: the backup that each broker keeps on disk.
 //! - `first_start`: keeps a recovered controller from forming a second quorum.
-//! - `secret_changes`: notes where a broker's secrets have last changed.
 
 pub mod api;
 pub mod broker_copy;
 pub(crate) mod first_start;
-pub(crate) mod secret_changes;

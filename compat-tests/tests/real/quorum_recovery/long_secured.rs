@@ -74,7 +74,10 @@ fn assert_backup_needs_cluster_action(site: &TestSite, target: &str, denied: &st
     let refused = back_up(denied);
     assert!(refused.exit_code() == Some(1) && refused.stderr.contains("ClusterAction"), "{refused:?}");
     assert!(!out.exists());
-    back_up(allowed).success().unwrap();
+    let taken = back_up(allowed);
+    let lacks_secrets = target.starts_with("--bootstrap-server");
+    assert_eq!(taken.exit_code(), Some(i32::from(lacks_secrets)), "{taken:?}");
+    assert_eq!(taken.stderr.contains("lacks the cluster's secrets"), lacks_secrets, "{taken:?}");
     assert!(out.exists());
 }
 

@@ -39,14 +39,14 @@ pub(super) fn run(connection: &QuorumConnection, args: &BackupArgs, out: &mut im
         let role = if backup.broker.is_some() { "broker" } else { "node" };
         writeln!(out, "  {role} {}: {}", backup.node_id, preview::summary(backup))?;
     }
-    if let Some(withheld) = backups.iter().find_map(Backup::withheld) {
-        writeln!(
-            out,
-            "Warning: this backup lacks the cluster's secrets ({withheld}), because brokers do not send them. It is not enough \
-             for a recovery. For a complete backup, use --bootstrap-controller, or --config on the host of a node."
-        )?;
+    // A scheduled job must not take such a file for a backup from which it can recover.
+    match backups.iter().find_map(Backup::withheld) {
+        Some(withheld) => Err(ToolError::new(format!(
+            "This backup lacks the cluster's secrets ({withheld}), because brokers do not send them. It is not enough for a \
+             recovery. For a complete backup, use --bootstrap-controller, or --config on the host of a node."
+        ))),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 fn of_quorum(connection: &QuorumConnection) -> Result<Backup, ToolError> {

@@ -8,7 +8,7 @@ use super::{
     cluster::{
         BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
     },
-    copy_dir, create_topic, kedge, produce, wait_for_metadata, wait_for_text,
+    copy_dir, create_topic, kedge, produce, text, wait_for_metadata, wait_for_text,
 };
 
 fn assert_refused(cluster: &Cluster, node_id: usize, command: &str, reason: &str) {
@@ -50,15 +50,21 @@ fn a_broker_sends_no_secrets_and_an_earlier_backup_supplies_them() {
     let mut cluster = Cluster::start(false);
     let back_up_broker = |cluster: &Cluster, name: &str| {
         let file = cluster.dir.path().join(name);
-        (cluster.run(&["metadata-quorum", "backup", "--out", file.to_str().unwrap()]), read_text(&file))
+        let broker = cluster.address(BROKER);
+        let output =
+            kedge(&["metadata-quorum", "--bootstrap-server", &broker, "backup", "--out", file.to_str().unwrap()]);
+        (output.status.success(), text(&output.stdout) + &text(&output.stderr), read_text(&file))
     };
-    let (output, content) = back_up_broker(&cluster, "complete.backup");
-    assert!(!output.contains("secrets") && content.starts_with("kedge-metadata-backup 1\n"), "{output}");
+    let (has_succeeded, output, content) = back_up_broker(&cluster, "complete.backup");
+    assert!(
+        has_succeeded && !output.contains("secrets") && content.starts_with("kedge-metadata-backup 1\n"),
+        "{output}"
+    );
 
     add_user(&cluster, "planted-user");
     set_password(&cluster, "planted-password");
-    let (output, content) = back_up_broker(&cluster, "partial.backup");
-    assert!(content.contains("orders") && !content.contains("planted-"));
+    let (has_succeeded, output, content) = back_up_broker(&cluster, "partial.backup");
+    assert!(!has_succeeded && content.contains("orders") && !content.contains("planted-"));
     assert!(output.contains("lacks the cluster's secrets (SCRAM credentials: 1, sensitive configs: 1)"), "{output}");
 
     // A backup from after this change ends later than the fetch that has brought the password.

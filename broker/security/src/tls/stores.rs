@@ -65,7 +65,8 @@ fn parse(bytes: &[u8], password: Option<&Secret>, key_password: Option<&Secret>)
         _ if bytes.starts_with(&JCEKS) => Err(StoreProblem::Jceks),
         [SEQUENCE, ..] => pkcs12::read(bytes, password),
         _ => match encoding_rs::UTF_8.decode(bytes).0 {
-            text if text.contains(pem::BEGIN) => pem::read(&text, key_password),
+            // A part in UTF-16 that was appended to the file would be skipped.
+            text if text.contains(pem::BEGIN) && !text.contains('\0') => pem::read(&text, key_password),
             _ => Err(StoreProblem::Unknown),
         },
     }
@@ -251,6 +252,7 @@ mod tests {
             let wide = |text: &str| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
             assert_eq!(read(&wide(&marked)), clean);
             assert_eq!(read(&wide(&text)), Err(StoreProblem::Unknown));
+            assert_eq!(read(&[text.as_bytes(), &wide(&marked)].concat()), Err(StoreProblem::Unknown));
         }
     }
 

@@ -190,9 +190,7 @@ impl NodeConnection {
         }
         let knows_identities = self.versions_of(ApiKey::API_VERSIONS).is_some_and(|versions| versions.contains(&3));
         if is_private(key) && knows_identities && !self.has_said_who_it_is {
-            let listed = self.identify(deadline).await?.api_keys;
-            self.note_served(&listed);
-            self.has_said_who_it_is = true;
+            self.introduce(deadline).await?;
         }
         self.check_not_old(key)?;
         let served = self.versions_of(key);
@@ -212,6 +210,14 @@ impl NodeConnection {
             old_kedge::report(format!("{node} at {}", self.address));
         }
         Ok(response)
+    }
+
+    /// [`NodeConnection::identify`], after which [`NodeConnection::agree`] has nothing left to ask. Apache Kafka needs 2.4 or later for it.
+    pub async fn introduce(&mut self, deadline: Duration) -> Result<(), ClientError> {
+        let listed = self.identify(deadline).await?.api_keys;
+        self.note_served(&listed);
+        self.has_said_who_it_is = true;
+        Ok(())
     }
 
     fn check_not_old(&self, key: ApiKey) -> Result<(), OldKedge> {

@@ -490,11 +490,15 @@ impl Fetcher {
         let timeout = config.replica_socket_timeout;
         let opened = NodeConnection::connect(&self.shared.context.connector, &address, &self.client_id, timeout);
         let mut connection = opened.await?.meant_for(self.leader);
+        let is_on_zookeeper = self.shared.context.image().dialect.authority == Authority::ZooKeeper;
+        if !is_on_zookeeper {
+            // This logs a leader whose version of Kedge is too old. On ZooKeeper, the question for its node API does.
+            connection.introduce(timeout).await?;
+        }
         let mut fetch_version =
             connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, timeout).await?;
-        // Asked in every mode, because it also logs a leader whose version of Kedge is too old.
-        let is_apache = node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
-        let may_lack_ids = is_apache && self.shared.context.image().dialect.authority == Authority::ZooKeeper;
+        let may_lack_ids = is_on_zookeeper
+            && node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
         if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }

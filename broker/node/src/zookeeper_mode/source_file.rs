@@ -59,6 +59,7 @@ impl SourceFiles {
     /// finalized could start on an outdated ZooKeeper, and one that is a voter would not start its controller.
     pub(super) fn read(log_dirs: &[PathBuf], cluster_id: Option<&str>) -> Result<SourceFiles, LogError> {
         let found = FILE.read(log_dirs, |json| serde_json::from_str::<Remembered>(json).ok());
+        let only_damaged = found.damaged.into_iter().next().filter(|_| found.intact.is_empty());
         let mut newest: Option<Remembered> = None;
         for (dir, copy) in found.intact {
             if cluster_id != Some(copy.cluster_id.as_str()) {
@@ -70,7 +71,7 @@ impl SourceFiles {
                 newest = Some(copy);
             }
         }
-        if let (None, Some(path)) = (&newest, found.damaged.into_iter().next()) {
+        if let Some(path) = only_damaged {
             let what = "the file is damaged or cannot be read, and no log directory has an intact copy, so this node cannot \
                         tell whether its metadata is in ZooKeeper or in a KRaft quorum. Replace the file with that of \
                         another broker of this cluster (docs/files.md)";

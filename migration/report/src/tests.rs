@@ -44,7 +44,8 @@ fn status(state: &str) -> MigrationStatus {
         "partitions": 2, "failing_partitions": 1, "problem": text, "totals": totals, "recent": totals,
         "points": [{"at_ms": 1000, "median_ms": 1, "slowest_ms": 7}, {"at_ms": 2000, "median_ms": null, "slowest_ms": null}],
     });
-    let status = json!({
+    let mut status = serde_json::to_value(MigrationStatus::default()).unwrap();
+    let fields = json!({
         "schema_version": 1, "cluster_id": "c", "node_id": 3000, "leader": [3000, "ctl:9093"], "is_active": true,
         "state": state, "exit_code": 0, "since_ms": 2000, "generation": 1, "waiting": text, "blocked": [problem],
         "given_up": problem, "rollback_pending": [text], "rollback_problems": [problem], "zookeeper_silence": text,
@@ -52,6 +53,7 @@ fn status(state: &str) -> MigrationStatus {
         "kraft_epoch": 2, "log_end_offset": 9, "brokers": {"1": broker, "2": refused}, "controllers": {"3000": true},
         "timeline": [{"at_ms": 1, "state": "dual", "text": text}], "history": history, "canary": canary,
     });
+    status.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     serde_json::from_str(&status.to_string()).unwrap()
 }
 

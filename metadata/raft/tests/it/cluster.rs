@@ -177,10 +177,8 @@ async fn a_voter_that_was_away_gets_the_snapshot() {
     commit(&store, &term, vec![unit(vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(5) }.into()])]).await;
     let node = cluster.node(leader);
     let end = node.metadata_log().high_watermark();
-    node.trigger_snapshot().await.unwrap();
-    let snapshot = eventually("the snapshot", async || node.metadata_log().latest_snapshot_id()).await;
+    let snapshot = cluster.take_snapshot(leader).await;
     assert_eq!(snapshot, OffsetAndEpoch { end_offset: end, leader_epoch: term.controller_epoch });
-    cluster.purge(&node).await;
     commit(&store, &term, vec![topic_unit(500)]).await;
 
     // What is left of the absent voter's directory is behind; it must not be asked to diverge, only to start over.

@@ -152,7 +152,7 @@ fn check_passes(path: &str, text: &str) {
 fn a_good_workspace_passes() {
     let (passed, text) = Workspace::good().tidy();
     assert!(passed, "{text}");
-    assert!(text.contains("15 crates, nothing to mend"), "{text}");
+    assert!(text.contains("16 crates, nothing to mend"), "{text}");
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn an_arrow_hidden_in_a_target_table() {
     check_appended(
         "metadata/raft/Cargo.toml",
         "[target.x86_64-unknown-linux-gnu.dev-dependencies.kedge-zookeeper]\nworkspace = true\n",
-        "metadata/raft/Cargo.toml:9: arrow: kedge-raft has a dev-dependency on kedge-zookeeper for target x86_64",
+        "metadata/raft/Cargo.toml:8: arrow: kedge-raft has a dev-dependency on kedge-zookeeper for target x86_64",
     );
 }
 

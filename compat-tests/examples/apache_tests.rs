@@ -65,6 +65,10 @@ fn main() -> ExitCode {
         let page = std::fs::read_to_string(PAGE_FILE).unwrap();
         std::fs::write(PAGE_FILE, page.replace(RECORDED_COUNTS, &verdict.table())).unwrap();
         std::fs::write(COUNTS_FILE, verdict.table()).unwrap();
+        for half in 0..2 {
+            let file = std::path::Path::new(COUNTS_FILE).with_file_name(format!("counts-{half}.md"));
+            std::fs::write(file, verdict.half(half).table()).unwrap();
+        }
     }
     ExitCode::SUCCESS
 }

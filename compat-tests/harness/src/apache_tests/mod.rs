@@ -16,6 +16,9 @@ pub use run::Run;
 
 /// The counts that `docs/compatibility.md` shows. A complete run that passes records them.
 pub const RECORDED_COUNTS: &str = include_str!("../../../apache-tests/counts.md");
+/// The same for each [half](half_of) of the classes.
+pub const RECORDED_COUNTS_OF_HALVES: [&str; 2] =
+    [include_str!("../../../apache-tests/counts-0.md"), include_str!("../../../apache-tests/counts-1.md")];
 const CLASSES: &str = include_str!("../../../apache-tests/classes.txt");
 
 fn classes_with_package() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -25,6 +28,11 @@ fn classes_with_package() -> impl Iterator<Item = (&'static str, &'static str)> 
 /// The names of all classes, without their packages, in the order in which they start.
 pub fn classes() -> impl Iterator<Item = &'static str> {
     classes_with_package().map(|(_, class)| class)
+}
+
+/// 0 or 1: the half of the classes that has this test. The whole suite takes too long for one part of `scripts/test.sh --long`.
+pub fn half_of(test: &str) -> usize {
+    classes().position(|class| includes(class, test)).unwrap_or(0) % 2
 }
 
 /// Puts the package before `Class` or `Class#method`. Returns `None` if [`classes`] does not have the class.
@@ -97,8 +105,8 @@ pub enum Problem {
 pub struct Verdict {
     /// The run passes if there are none.
     pub problems: Vec<Problem>,
-    /// The number of tests by outcome and mode. The outcome is `None` for a test that has passed.
-    counts: BTreeMap<(Option<Kind>, Mode), usize>,
+    /// The number of tests by half, outcome and mode. The outcome is `None` for a test that has passed.
+    counts: BTreeMap<(usize, Option<Kind>, Mode), usize>,
 }
 
 impl Verdict {
@@ -108,7 +116,7 @@ impl Verdict {
         for result in results {
             verdict.problems.extend(result.panics.iter().cloned().map(Problem::Panic));
             match judge(result, expected) {
-                Ok(outcome) => *verdict.counts.entry((outcome, result.mode)).or_default() += 1,
+                Ok(outcome) => *verdict.counts.entry((half_of(&result.test), outcome, result.mode)).or_default() += 1,
                 Err(problem) => verdict.problems.push(problem),
             }
         }
@@ -117,6 +125,12 @@ impl Verdict {
         let missing = must_run.filter(|name| !results.iter().any(|result| includes(name, &result.test)));
         verdict.problems.extend(missing.map(Problem::NotRun));
         verdict
+    }
+
+    /// The counts of one [half](half_of) of the classes.
+    pub fn half(&self, half: usize) -> Verdict {
+        let counts = self.counts.clone().into_iter().filter(|((of_half, ..), _)| *of_half == half).collect();
+        Verdict { problems: Vec::new(), counts }
     }
 
     /// The number of tests that have started a node and passed.
@@ -144,7 +158,7 @@ impl Verdict {
 
     fn row(&self, outcome: Option<Kind>) -> [usize; 3] {
         [Mode::ZooKeeper, Mode::KRaft, Mode::Combined]
-            .map(|mode| self.counts.get(&(outcome, mode)).copied().unwrap_or(0))
+            .map(|mode| (0..2).filter_map(|half| self.counts.get(&(half, outcome, mode))).sum())
     }
 }
 

@@ -101,12 +101,28 @@ fn the_harness_finds_expired_sessions_and_failed_reauthentications_in_the_log() 
 }
 
 #[cfg(feature = "long")]
-#[test]
-fn all_classes_fail_only_as_listed() {
-    use kedge_harness::apache_tests::{RECORDED_COUNTS, classes};
+mod all_classes {
+    use kedge_harness::apache_tests::{RECORDED_COUNTS_OF_HALVES, Run, classes, half_of};
 
-    if let Some(verdict) = run(&classes().collect::<Vec<_>>(), Run::JVMS) {
-        assert_eq!(verdict.table(), RECORDED_COUNTS, "`cargo xtask apache-tests` records the counts");
-        assert!(verdict.passed() >= 1_800);
+    fn assert_fails_only_as_listed(half: usize) {
+        let classes = Vec::from_iter(classes().filter(|class| half_of(class) == half));
+        if let Some(verdict) = super::run(&classes, Run::JVMS) {
+            assert_eq!(
+                verdict.table(),
+                RECORDED_COUNTS_OF_HALVES[half],
+                "`cargo xtask apache-tests` records the counts"
+            );
+            assert!(verdict.passed() >= 900);
+        }
+    }
+
+    #[test]
+    fn the_first_half_fails_only_as_listed() {
+        assert_fails_only_as_listed(0);
+    }
+
+    #[test]
+    fn the_second_half_fails_only_as_listed() {
+        assert_fails_only_as_listed(1);
     }
 }

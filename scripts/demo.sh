@@ -28,7 +28,8 @@ case "$#:${1-}" in
     *) usage ;;
 esac
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source scripts/lib/cargo.sh
+# The demo is usually compiled once, so the incremental cache would only cost time and disk space.
+export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 source scripts/lib/setup.sh
 echo "==> Step 1 of 3: fetching ZooKeeper and the clients"
 case "${1-}" in

@@ -75,7 +75,9 @@ stage_run() {
         else
             echo "FAILED: $name ended with code $status, log: $log"
         fi
-        grep -m 3 -A 4 ' panicked at ' "$log" | cut -c 1-900 || true
+        # Before nextest's summary, the log has the output of passing tests, some of which expect a panic.
+        tail -n "+$(grep -n -m 1 '^ *Summary \[' "$log" | cut -d: -f1 | grep . || echo 1)" "$log" |
+            grep -m 3 -A 4 ' panicked at ' | cut -c 1-900 || true
     } >>"$stage_failures"
     return 1
 }

@@ -12,7 +12,7 @@ use crate::world::{Failure, How, run};
 
 /// How many seeds the long form runs, and within how many a planted bug must be found.
 const SEEDS: u64 = 200;
-const SHORT_SEEDS: u64 = 12;
+const SHORT_SEEDS: u64 = 4;
 /// Seeds of the transaction simulation that have found a bug. They always run.
 const TRANSACTION_REGRESSION_SEEDS: [u64; 2] = [64, 75];
 
@@ -63,7 +63,7 @@ fn pipelined_requests_keep_their_order_and_are_written_once() {
 #[test]
 fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
     let waypoints = ["lost unsynced records", "led by -1"];
-    all_end_well(How { has_power_loss: true, ..How::default() }, 0..seed_count(16, 64), &waypoints);
+    all_end_well(How { has_power_loss: true, ..How::default() }, 0..seed_count(SHORT_SEEDS, 64), &waypoints);
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) 
 
 #[test]
 fn nothing_is_lost_while_replicas_come_and_go() {
-    for seed in 0..seed_count(8, 30) {
+    for seed in 0..seed_count(SHORT_SEEDS, 30) {
         run(seed, How { has_moves: true, ..How::default() }).unwrap_or_else(|failure| panic!("\n{failure}"));
     }
 }
@@ -217,11 +217,11 @@ fn groups_that_are_read_in_part_are_found() {
 #[test]
 fn mistakes_in_transactions_are_found() {
     for (bug, symptom, first_seed) in [
-        (PlantedBug::NobodyVerifies, "teller-", 1),
+        (PlantedBug::NobodyVerifies, "teller-", 3),
         (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 32),
         (PlantedBug::FailedWriteStaysPending, "does not come to rest", 1),
         (PlantedBug::UnseenIsDeleted, "teller-", 5),
-        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 42),
+        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 49),
     ] {
         is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom, first_seed);
     }

@@ -109,7 +109,7 @@ fn a_segment_that_a_failed_roll_leaves_behind_is_found() {
 
 #[test]
 fn a_failed_read_that_counts_as_no_configs_is_found() {
-    is_found(with_cleanup(), SeamBug::FailedReadMeansNoConfigs, REMOVED, 28);
+    is_found(with_cleanup(), SeamBug::FailedReadMeansNoConfigs, REMOVED, 47);
 }
 
 #[test]

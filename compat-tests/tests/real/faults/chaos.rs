@@ -34,7 +34,7 @@ mod kedge {
 
 mod combined {
     #[test]
-    fn run_14() {
-        super::assert_passes(14);
+    fn run_16() {
+        super::assert_passes(16);
     }
 }

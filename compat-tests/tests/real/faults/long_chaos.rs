@@ -8,7 +8,7 @@ use kedge_real_parts::TestSite;
 
 use super::chaos::{assert_schedule_passes, run_or_skip};
 
-/// One test for each run, so that they can run in parallel. Each module is a part of `scripts/test.sh --long`.
+/// One test for each run, so that they can run in parallel. Each module is a group of `scripts/test.sh --long`.
 macro_rules! runs {
     ($($part:ident: $($name:ident)+;)+) => {
         $(mod $part {
@@ -20,15 +20,15 @@ macro_rules! runs {
 
         #[test]
         fn every_run_of_the_set_is_a_test() {
-            const IN_CI: usize = 2;
-            assert_eq!([$($(stringify!($name)),+),+].len() + IN_CI, set::size());
+            const IN_SHORT_RUN: usize = 2;
+            assert_eq!([$($(stringify!($name)),+),+].len() + IN_SHORT_RUN, set::size());
         }
     };
 }
 
 runs! {
     kedge: run_02 run_03 run_04 run_05 run_06 run_07 run_08 run_09 run_37 run_39;
-    combined: run_10 run_11 run_12 run_13 run_15 run_16 run_17 run_18 run_19 run_20 run_21 run_22 run_23 run_38;
+    combined: run_10 run_11 run_12 run_13 run_14 run_15 run_17 run_18 run_19 run_20 run_21 run_22 run_23 run_38;
     apache_brokers: run_24 run_25 run_26 run_27 run_28 run_29 run_30;
     offline: run_31 run_32 run_33 run_34 run_35 run_36;
 }

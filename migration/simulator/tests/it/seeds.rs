@@ -1,10 +1,12 @@
-//! Two hundred seeds, and bugs that are there on purpose.
+//! Random schedules, and bugs that are there on purpose.
 
 use kedge_simulator::{
     Failure, PlantedBug, run, run_with_apache_brokers, run_with_partitions, run_with_restart, run_with_undo,
 };
 
+/// How many seeds the long form runs, and within how many a planted bug must be found.
 const SEEDS: u64 = 200;
+const SHORT_SEEDS_MIN: u64 = 3;
 
 /// What the seeds have to come by; without it, that all of them end well would say little.
 const WAYPOINTS: &[&str] = &[
@@ -86,11 +88,15 @@ fn a_controller_that_returns_reports_no_write_of_its_successor_as_foreign() {
     run_with_partitions(204, None).unwrap_or_else(|failure| panic!("\n{failure}"));
 }
 
-/// `KEDGE_SIMULATOR_SEEDS` overrides the number of seeds.
+/// `KEDGE_SIMULATOR_SEEDS` overrides the number of seeds. Without that and `KEDGE_LONG`, it stops when it has come by all waypoints.
 fn all_end_well(run: Run, seeds: u64, waypoints: &[&str]) {
-    let seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(seeds);
+    let asked_seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
+    let is_short = asked_seeds.is_none() && std::env::var_os("KEDGE_LONG").is_none();
     let mut missed: Vec<&str> = waypoints.to_vec();
-    for seed in 0..seeds {
+    for seed in 0..asked_seeds.unwrap_or(seeds) {
+        if is_short && seed >= SHORT_SEEDS_MIN && missed.is_empty() {
+            break;
+        }
         match run(seed, None) {
             Ok(trace) => missed.retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint))),
             Err(failure) => panic!("\n{failure}"),

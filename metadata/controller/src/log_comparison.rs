@@ -79,6 +79,11 @@ impl Waits {
     /// Forgets the outdated comparisons, and returns how many partitions wait.
     pub fn refresh(&mut self, image: &Image) -> usize {
         self.0.retain(|_, comparison| unchanged(image, comparison).is_some());
+        self.count()
+    }
+
+    /// How many partitions wait, if the image has not changed since [`Waits::refresh`].
+    pub fn count(&self) -> usize {
         self.0.len()
     }
 

@@ -288,8 +288,14 @@ impl Runtime {
         let token_check_interval = token_check_ms.map(|ms| Duration::from_millis(ms.max(1).unsigned_abs()));
         let mut timers =
             Timers::new(self.config.rebalance_interval, self.config.max_idle_interval, token_check_interval);
+        let mut refreshed_image = active_term.image.clone();
         loop {
-            self.waiting_partitions.store(active_term.soft.waits.refresh(&active_term.image), Ordering::Relaxed);
+            // Only a new image can outdate a wait. Most requests, such as heartbeats, leave the image as it is.
+            if !Arc::ptr_eq(&refreshed_image, &active_term.image) {
+                refreshed_image = active_term.image.clone();
+                active_term.soft.waits.refresh(&refreshed_image);
+            }
+            self.waiting_partitions.store(active_term.soft.waits.count(), Ordering::Relaxed);
             if let Err(reason) = self.observe_before_deciding_again(active_term) {
                 return End::Lost(reason);
             }

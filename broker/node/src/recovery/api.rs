@@ -25,13 +25,10 @@ use kedge_recovery::{
     secrets,
 };
 use kedge_replica::Published;
-use tokio::{
-    sync::watch,
-    time::{Instant, timeout, timeout_at},
-};
+use tokio::time::{timeout, timeout_at};
 
 use super::broker_copy;
-use crate::secret_changes::SecretChanges;
+use crate::{node::Common, secret_changes::SecretChanges};
 
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
@@ -100,13 +97,8 @@ async fn has_leader(raft: &RaftNode) -> bool {
     log.high_watermark() > end_offset
 }
 
-/// `caught_up_at` is the time of the broker's last fetch that reached the end of the metadata log.
-pub(crate) fn serve_on_broker(
-    apis: &mut ApiTable,
-    broker: Arc<Broker>,
-    caught_up_at: watch::Sender<Instant>,
-    secret_changes: SecretChanges,
-) {
+pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, common: &Common) {
+    let (caught_up_at, secret_changes) = (common.caught_up_at.clone(), common.secret_changes.clone());
     serve(apis, move |context| {
         let (broker, secret_changes) = (broker.clone(), secret_changes.clone());
         let listener_name = Some(context.listener_name.to_string());

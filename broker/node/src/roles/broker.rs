@@ -144,12 +144,7 @@ pub(crate) async fn start(
     for (listener, socket) in sockets {
         let mut apis = handlers::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
-        recovery::api::serve_on_broker(
-            &mut apis,
-            services.clone(),
-            common.caught_up_at.clone(),
-            common.secret_changes.clone(),
-        );
+        recovery::api::serve_on_broker(&mut apis, services.clone(), common);
         apis.hold_until(is_listed.clone(), [NODE_API]);
         listeners.push(serve(socket.listen(listener)?, listener, apis, config, common)?);
     }

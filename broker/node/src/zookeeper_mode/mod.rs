@@ -570,12 +570,7 @@ pub(crate) async fn start(
             );
         }
         node.serve(&mut table, &listener.name);
-        recovery::api::serve_on_broker(
-            &mut table,
-            services.clone(),
-            common.caught_up_at.clone(),
-            common.secret_changes.clone(),
-        );
+        recovery::api::serve_on_broker(&mut table, services.clone(), common);
         table.hold_until(is_listed.clone(), SERVED_FIRST);
         listeners.push(serve(socket.listen(listener)?, listener, table, config, common)?);
     }

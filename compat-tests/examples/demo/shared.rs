@@ -8,10 +8,9 @@ use std::{
 
 use kedge_harness::{
     load::{Library, Load},
-    recorder::{Output, Recorded, now_ms},
+    recorder::{Output, Recorded},
     report::{Report, figure_label, to_html},
     topics::create_on_the_wire,
-    wait_for,
 };
 use kedge_real_parts::TestSite;
 
@@ -35,11 +34,7 @@ pub(crate) fn load(site: &TestSite, bootstrap: &str, topics: &[String], console:
     load.add_group(Library::Java, "java-readers", 2);
     load.add_group(Library::Librdkafka, "librdkafka-readers", 2);
     load.wait_until_all_work(START_DEADLINE);
-    let stretch = load.begin_stretch(RECORDS_PER_PHASE / 2);
-    wait_for("steady load", || {
-        load.update();
-        stretch.check(load.latencies(), now_ms())
-    });
+    load.wait_for_stretch(RECORDS_PER_PHASE / 2);
     load
 }
 

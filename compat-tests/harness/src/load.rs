@@ -250,6 +250,15 @@ impl Load {
         .unwrap();
     }
 
+    /// Waits until a [stretch](Self::begin_stretch) of `records` records is complete.
+    pub fn wait_for_stretch(&mut self, records: usize) {
+        let stretch = self.begin_stretch(records);
+        crate::wait_for("steady load", || {
+            self.update();
+            stretch.check(&self.latencies, now_ms())
+        });
+    }
+
     /// Begins a stretch in which each producer is to write `records` more records.
     pub fn begin_stretch(&mut self, records: usize) -> Stretch {
         self.update();

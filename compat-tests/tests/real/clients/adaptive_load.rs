@@ -7,7 +7,6 @@ use kedge_harness::{
     load::{Library, Load, WINDOW},
     recorder::now_ms,
     topics::create_in_sync,
-    wait_for,
 };
 use kedge_real_parts::{KafkaConfig, TestSite};
 
@@ -31,11 +30,7 @@ fn a_stalled_broker_gets_no_backlog() {
     std::thread::sleep(STALL);
     let resumed_ms = now_ms();
     node.process.resume();
-    let stretch = load.begin_stretch(3 * WINDOW);
-    wait_for("records after the stall", || {
-        load.update();
-        stretch.check(load.latencies(), now_ms())
-    });
+    load.wait_for_stretch(3 * WINDOW);
     load.stop_producers(SOON);
 
     for (producer, samples) in load.latencies() {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use crate::FileError;
+use crate::uncached::UncachedFile;
 use crate::volume::{self, Volume};
 
 /// The size of a file system.
@@ -70,6 +71,11 @@ pub trait FileSystem: Send + Sync {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(error) => Err(FileError::of("stat", path)(error)),
         }
+    }
+
+    /// Opens for reading from the disk itself, past the page cache. Where a file system cannot do that, this is an ordinary file.
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn RawFile>> {
+        self.open(path, false)
     }
 
     /// The size of the file system that holds the path.
@@ -142,6 +148,13 @@ impl FileSystem for OsFileSystem {
     fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
         let file = OpenOptions::new().read(true).write(true).create(create).truncate(false).open(path)?;
         Ok(Arc::new(OsFile(file)))
+    }
+
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn RawFile>> {
+        match UncachedFile::open(path)? {
+            Some(file) => Ok(Arc::new(file)),
+            None => self.open(path, false),
+        }
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {

@@ -23,6 +23,7 @@ mod copies;
 mod durable;
 mod file_system;
 pub mod names;
+mod uncached;
 mod volume;
 
 use std::io;

@@ -400,8 +400,10 @@ codes! {
         "No action is needed. The active controller retries with this broker or another one.";
     pub NOT_AUTHORIZED 705 Block, "the principal is not authorized for this request",
         "A node with an authorizer requires a permission on the cluster resource: Alter for migration commands, \
-         Describe for queries, and ClusterAction for requests from other nodes.",
-        "Grant the permission to the principal shown with kedge acls, or authenticate as one of super.users.";
+         Describe for queries, and ClusterAction for requests from other nodes. Without an authorizer, a broker that \
+         uses SASL accepts the voters' addresses only from its own user and from super.users.",
+        "Grant the permission to the principal shown with kedge acls, or authenticate as one of super.users. Without an \
+         authorizer, you can also authenticate as the brokers' own user.";
     pub ROLE_NOT_ADDED 706 Block, "brokers that cannot take the controller role",
         "kedge migrate prepare needs running Kedge brokers in ZooKeeper mode, a free port on each, and settings from \
          which a controller listener can be derived.",

@@ -34,9 +34,9 @@ pub struct FileSecurity {
 }
 
 impl FileSecurity {
-    /// Keeps only the names of the users. A client could use a digest to rule out most guesses before it tries to log in.
-    pub fn hide_password_digests(&mut self) {
-        self.users.values_mut().for_each(|digest| *digest = HIDDEN.to_owned());
+    /// Keeps only the names of the users and of the secrets. A client could use a digest to rule out most guesses.
+    pub fn hide_digests(&mut self) {
+        self.users.values_mut().chain(self.secrets.values_mut()).for_each(|digest| *digest = HIDDEN.to_owned());
     }
 }
 
@@ -127,12 +127,15 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
 
     let keys: BTreeSet<&String> = files.all().flat_map(|(_, files)| files.secrets.keys()).collect();
     let secrets = keys.into_iter().flat_map(|key| {
-        let said = files.all().map(|(node, files)| (node, told(files.secrets.get(key))));
+        // If one node hides the digest, only the presence of the secret can be compared.
+        let hidden = files.all().filter_map(|(_, files)| files.secrets.get(key)).find(|digest| *digest == HIDDEN);
+        let said = files
+            .all()
+            .map(|(node, files)| (node, told(files.secrets.get(key).map(|digest| hidden.unwrap_or(digest)))));
         differing(said).into_iter().map(move |place| format!("{key}, {place}"))
     });
     let users: BTreeSet<&String> = files.brokers.values().flat_map(|files| files.users.keys()).collect();
     let passwords = users.into_iter().flat_map(|user| {
-        // If one broker hides the digest, only the presence of the user can be compared.
         let hidden = files.brokers.values().filter_map(|files| files.users.get(user)).find(|digest| *digest == HIDDEN);
         let digest = |files: &FileSecurity| told(files.users.get(user).map(|digest| hidden.unwrap_or(digest)));
         let said = files.brokers.iter().map(|(id, files)| (format!("broker {id}"), digest(files)));
@@ -212,7 +215,7 @@ pub(crate) mod tests {
     fn a_hidden_password_digest_differs_only_from_a_missing_user() {
         let with_ann = FileSecurity { users: [("ann".to_owned(), "0a".to_owned())].into(), ..Default::default() };
         let mut hidden = with_ann.clone();
-        hidden.hide_password_digests();
+        hidden.hide_digests();
         assert_eq!(hidden.users["ann"], HIDDEN);
         let mut files = Files { brokers: [(1, with_ann), (2, hidden)].into(), ..Default::default() };
         assert!(found(&files).is_empty(), "{:?}", found(&files));

@@ -1,12 +1,14 @@
 //! The security of a node. This file has what each listener requires of its clients, and how the node authenticates to other nodes.
 //!
 //! - [`authorizer`] gives each role an authorizer that follows the ACLs.
+//! - [`own_logins`] says who may make a broker log in somewhere.
 //! - [`renewal`] loads new certificates without a restart.
 //! - [`node_keys`] has the settings for ZooKeeper and for encrypted passwords.
 //! - [`settings_check`] reads all of these for `--check-config`.
 
 pub(crate) mod authorizer;
 pub(crate) mod node_keys;
+pub(crate) mod own_logins;
 mod reader;
 pub mod renewal;
 pub mod settings_check;
@@ -24,7 +26,10 @@ use kedge_security::{
     tls::{ClientTls, ServerTls},
 };
 
-use self::reader::{OutgoingSettings, Reader, Refusal};
+use self::{
+    own_logins::OwnLogins,
+    reader::{OutgoingSettings, Reader, Refusal},
+};
 use crate::{scram_users::ImageUsers, startup_error::StartupError};
 
 /// The TLS and SASL that one listener requires of its clients.
@@ -41,6 +46,7 @@ pub struct Security {
     pub(crate) listeners: BTreeMap<String, ListenerSecurity>,
     pub to_brokers: SharedConnector,
     pub to_controllers: SharedConnector,
+    pub(crate) own_logins: OwnLogins,
     /// The TLS keystores and truststores of the two connectors, by listener name.
     pub(crate) clients: Vec<(String, ClientTls)>,
     /// The SCRAM users of the broker's listeners and of the controller's.
@@ -59,8 +65,13 @@ pub async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security,
     }
     let outgoing = [&settings.to_brokers, &settings.to_controllers].into_iter().flatten();
     let clients = outgoing.filter_map(|it| Some((it.listener.clone(), it.tls.clone()?))).collect();
+    let own_logins = OwnLogins {
+        at_brokers: settings.to_brokers.as_ref().and_then(OutgoingSettings::user_name),
+        at_controllers: settings.to_controllers.as_ref().and_then(OutgoingSettings::user_name),
+    };
     Ok(Security {
         listeners,
+        own_logins,
         to_brokers: log_in(settings.to_brokers, clock).await?,
         to_controllers: log_in(settings.to_controllers, clock).await?,
         clients,
@@ -110,6 +121,7 @@ impl Security {
             listeners: BTreeMap::from([(listener.name.clone(), secured)]),
             to_brokers: self.to_brokers.clone(),
             to_controllers: self.to_voters_on_brokers(config).clone(),
+            own_logins: self.own_logins.clone(),
             clients: Vec::new(),
             broker_users: self.broker_users.clone(),
             controller_users,

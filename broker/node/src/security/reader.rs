@@ -138,6 +138,13 @@ pub(crate) struct OutgoingSettings {
 }
 
 impl OutgoingSettings {
+    /// None without SASL. A mechanism without a user name has an empty one.
+    pub(crate) fn user_name(&self) -> Option<String> {
+        let (_, modules) = self.login.as_ref()?;
+        let name = modules.iter().find_map(|module| module.options.get("username"));
+        Some(name.map_or_else(String::new, |name| name.reveal().to_owned()))
+    }
+
     pub(crate) async fn log_in(self, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
         let below = self.tls.map_or_else(connector::plain, |client| connector::tls(connector::plain(), client));
         let Some((mechanism, modules)) = self.login else { return Ok(below) };

@@ -25,7 +25,7 @@ use kedge_migration::{
     },
     readiness::Problem,
 };
-use kedge_net::{dispatch::ApiTable, listener::Census};
+use kedge_net::{context::Principal, dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use kedge_zookeeper::{ZooKeeperMember, follow::Follow};
 use tokio::sync::watch;
@@ -39,7 +39,7 @@ use crate::{
     migration::handover,
     node::{description, list_old_clients},
     roles::balance,
-    security::authorizer::serve_node_api,
+    security::{authorizer::serve_node_api, own_logins::Caller},
 };
 
 pub(super) struct NodeServices {
@@ -75,15 +75,27 @@ impl NodeServices {
     /// Adds the node API to a listener's table.
     pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable, listener_name: &str) {
         let (node, listener_name) = (self.clone(), listener_name.to_owned());
-        serve_node_api(table, move |request, _| {
-            let (node, listener_name) = (node.clone(), listener_name.clone());
-            async move { node.answer(request, &listener_name).await }
+        serve_node_api(table, move |request, context| {
+            let (node, listener_name, principal) = (node.clone(), listener_name.clone(), context.principal.clone());
+            async move { node.answer(request, &listener_name, &principal).await }
         });
     }
 
-    async fn answer(self: Arc<Self>, request: NodeRequest, listener_name: &str) -> NodeReply {
+    async fn answer(self: Arc<Self>, request: NodeRequest, listener_name: &str, principal: &Principal) -> NodeReply {
+        let is_on_inter_broker_listener = listener_name == self.config.inter_broker_listener_name;
+        let caller = Caller { principal, is_on_inter_broker_listener };
         match request {
-            NodeRequest::Describe => NodeReply::Described(Box::new(self.describe(listener_name))),
+            NodeRequest::Try(_) | NodeRequest::Arm(_) | NodeRequest::ControllerRole(_)
+                if !self.arming.security.own_logins.may_direct(&self.security, caller) =>
+            {
+                let place = format!(
+                    "broker {} has no authorizer, so only its own SASL user or a principal in super.users may tell it where to log in, \
+                     and {principal} is neither",
+                    self.config.node_id
+                );
+                refused(codes::NOT_AUTHORIZED, place)
+            }
+            NodeRequest::Describe => NodeReply::Described(Box::new(self.describe(caller))),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
             NodeRequest::HandoverBroker => {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
@@ -145,7 +157,7 @@ impl NodeServices {
         Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
 
-    fn describe(&self, listener_name: &str) -> NodeDescription {
+    fn describe(&self, caller: Caller<'_>) -> NodeDescription {
         let authority = self.link.load().broker_epoch.authority;
         let is_version_1 = |dir: &&kedge_log::LogDirInfo| {
             let properties = MetaProperties::read(&OsFileSystem, &dir.path).ok().flatten();
@@ -166,8 +178,8 @@ impl NodeServices {
         let mut advertised = self.config.advertised_listeners.iter();
         let inter_broker = advertised.find(|listener| listener.name == self.config.inter_broker_listener_name);
         let mut files = self.security.clone();
-        if listener_name != self.config.inter_broker_listener_name {
-            files.hide_password_digests();
+        if !self.arming.security.own_logins.may_see_digests(&self.security, caller) {
+            files.hide_digests();
         }
         NodeDescription {
             is_broker: true,

@@ -14,7 +14,7 @@ use kedge_coordinator::{
     internal_topics::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC},
     transactions::TransactionCoordinator,
 };
-use kedge_metadata_state::{BrokerId, Delta, Image, Touched};
+use kedge_metadata_state::{Authority, BrokerId, Delta, Image, Touched};
 use kedge_net::{
     blocking::{may_block, may_take_long},
     quotas::Quotas,
@@ -122,6 +122,10 @@ impl Publisher {
         let image = self.image.load().image;
         if !self.membership.update(|membership| membership.on_image(&image)) {
             return;
+        }
+        if image.dialect.authority == Authority::KRaft {
+            let previous = image.cluster.previous_epochs.0.get(&self.broker_id).copied();
+            self.replicas.check_for_older_disks(Authority::KRaft, previous);
         }
         let nothing = Image::empty(image.dialect);
         let mut everything = Delta::new(&nothing);

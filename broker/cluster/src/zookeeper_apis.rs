@@ -64,7 +64,12 @@ pub fn serve_zookeeper_apis(
     controller_api::serve(table, controller, 0..=3, controlled_shutdown::handle);
     controller_api::serve(table, controller, 0..=3, partitions::alter_partition);
     controller_api::serve(table, controller, 0..=0, partitions::allocate_producer_ids);
-    controller_api::serve(table, controller, 0..=0, controller_api::compare_logs::compare_logs);
+    controller_api::serve(
+        table,
+        controller,
+        controller_api::compare_logs::VERSIONS,
+        controller_api::compare_logs::compare_logs,
+    );
     controller_api::serve(table, controller, 0..=0, controller_api::transfer_leadership::transfer_leadership);
 }
 

@@ -55,6 +55,9 @@ names! { IN_LOG_DIR:
     TRUNCATED_RECORDS = ".truncated.log" in "OFFSET.TOPIC-PARTITION.TIME{}",
         "Committed records that a truncation, a recovery or a repair has removed, in the format of a segment.",
         NO_CONTENT;
+    DISK_PROBE = "kedge-probe.tmp" in "{}",
+        "Written and removed again, to find out whether a directory that has hung works again.",
+        NO_CONTENT;
     STRAYS_DIR = "__kedge_strays-0" in "{}/",
         "Stray replicas, in a place where an old Apache Kafka does not fail on their names.",
         NO_CONTENT;
@@ -74,6 +77,15 @@ names! { IN_PARTITION:
         NO_CONTENT;
     RECOVERY_MARKER = ".recovering.deleted" in "OFFSET{}",
         "An empty file that says that the log's recovery waits for the repair of this segment.",
+        NO_CONTENT;
+    START_MARKER = "kedge-start-" in "{}OFFSET.deleted",
+        "An empty file that has the log start offset in its name. It takes precedence over `log-start-offset-checkpoint`.",
+        NO_CONTENT;
+    SEGMENT_MARKER = "kedge-segment-" in "{}OFFSET-BYTES-CRC.deleted",
+        "An empty file that has a synced segment's size, and the CRC of its transaction index, in its name.",
+        NO_CONTENT;
+    LOSS_MARKER = "kedge-lost-records.deleted" in "{}",
+        "An empty file that says that the log has lost committed records, and has not fetched them again yet.",
         NO_CONTENT;
     DAMAGE_MARKER = ".damaged" in "OFFSET{}",
         "An empty file that says that this segment is damaged, and not repaired yet.",

@@ -174,33 +174,61 @@ pub fn partition_metadata_text(topic_id: Uuid) -> String {
     format!("version: 0\ntopic_id: {topic_id}\n")
 }
 
+/// A broker's last registration, with the store that has given it its broker epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LastRegistration {
+    /// With the quorum.
+    KRaft(i64),
+    /// In ZooKeeper.
+    ZooKeeper(i64),
+}
+
+const BROKER_EPOCH_KEY: &str = "brokerEpoch";
+/// Kedge's own keys. It writes them only beside a `brokerEpoch` of -1, which is what a reader assumes that cannot parse them.
+const KRAFT_EPOCH_KEY: &str = "kedgeKRaftEpoch";
+const ZOOKEEPER_EPOCH_KEY: &str = "kedgeZooKeeperEpoch";
+
 /// What `.kafka_cleanshutdown` says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CleanShutdown {
-    /// The broker epoch of the process that stopped (3.7+); None in files of older releases, which are empty.
+    /// The broker epoch for the next registration (3.7+). None in files of older releases, which are empty.
     pub broker_epoch: Option<i64>,
+    /// That of the process that stopped, if the file says.
+    pub registration: Option<LastRegistration>,
 }
 
 /// Reads the marker; None if it is not there. Only existence decides; content that does not parse has no broker epoch.
 pub(crate) fn read_clean_shutdown(file_system: &dyn FileSystem, path: &Path) -> Result<Option<CleanShutdown>> {
-    match file_system.read(path) {
-        Ok(bytes) => {
-            let text = String::from_utf8_lossy(&bytes);
-            let number = text.split_once("\"brokerEpoch\"").and_then(|(_, rest)| rest.split_once(':'));
-            let broker_epoch = number.and_then(|(_, rest)| {
-                rest.trim_start().split(|c: char| c != '-' && !c.is_ascii_digit()).next()?.parse().ok()
-            });
-            Ok(Some(CleanShutdown { broker_epoch }))
-        }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(LogError::storage("read", path)(error)),
-    }
+    let text = match file_system.read(path) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(LogError::storage("read", path)(error)),
+    };
+    let number = |key: &str| -> Option<i64> {
+        let (_, value) = text.split_once(&format!("\"{key}\""))?.1.split_once(':')?;
+        value.trim_start().split(|c: char| c != '-' && !c.is_ascii_digit()).next()?.parse().ok()
+    };
+    let broker_epoch = number(BROKER_EPOCH_KEY);
+    let of_kraft = broker_epoch.filter(|epoch| *epoch >= 0).or_else(|| number(KRAFT_EPOCH_KEY));
+    let registration =
+        of_kraft.map(LastRegistration::KRaft).or_else(|| number(ZOOKEEPER_EPOCH_KEY).map(LastRegistration::ZooKeeper));
+    Ok(Some(CleanShutdown { broker_epoch, registration }))
 }
 
-/// Writes the marker; the last act of a clean stop. −1 is "no broker epoch".
-pub(crate) fn write_clean_shutdown(file_system: &dyn FileSystem, path: &Path, broker_epoch: i64) -> Result<()> {
-    let content = format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}");
-    write_atomically(file_system, path, content.as_bytes())
+/// Writes the marker; the last act of a clean stop. Unless all logs `are_complete`, any program's next registration counts as unclean.
+pub(crate) fn write_clean_shutdown(
+    file_system: &dyn FileSystem,
+    path: &Path,
+    registration: Option<LastRegistration>,
+    are_complete: bool,
+) -> Result<()> {
+    let epochs = match registration {
+        Some(LastRegistration::KRaft(epoch)) if are_complete => epoch.to_string(),
+        Some(LastRegistration::KRaft(epoch)) => format!("-1,\"{KRAFT_EPOCH_KEY}\":{epoch}"),
+        Some(LastRegistration::ZooKeeper(epoch)) => format!("-1,\"{ZOOKEEPER_EPOCH_KEY}\":{epoch}"),
+        None => "-1".to_owned(),
+    };
+    write_atomically(file_system, path, format!("{{\"version\":0,\"{BROKER_EPOCH_KEY}\":{epochs}}}").as_bytes())
 }
 
 #[cfg(test)]
@@ -276,11 +304,19 @@ mod tests {
         let fs = OsFileSystem;
         assert_eq!(read_clean_shutdown(&fs, &path).unwrap(), None);
         std::fs::write(&path, "").unwrap();
-        assert_eq!(read_clean_shutdown(&fs, &path).unwrap(), Some(CleanShutdown { broker_epoch: None }));
-        write_clean_shutdown(&fs, &path, 77).unwrap();
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "{\"version\":0,\"brokerEpoch\":77}");
-        assert_eq!(read_clean_shutdown(&fs, &path).unwrap(), Some(CleanShutdown { broker_epoch: Some(77) }));
+        let read = || {
+            read_clean_shutdown(&fs, &path).unwrap().map(|it| (it.broker_epoch.unwrap_or(i64::MIN), it.registration))
+        };
+        assert_eq!(read(), Some((i64::MIN, None)));
         std::fs::write(&path, "{\"brokerEpoch\" : -1 , \"version\":0}").unwrap();
-        assert_eq!(read_clean_shutdown(&fs, &path).unwrap(), Some(CleanShutdown { broker_epoch: Some(-1) }));
+        assert_eq!(read(), Some((-1, None)));
+        let (kraft, zookeeper) = (Some(LastRegistration::KRaft(77)), Some(LastRegistration::ZooKeeper(77)));
+        for (registration, are_complete, epoch) in
+            [(None, true, -1), (zookeeper, true, -1), (kraft, false, -1), (kraft, true, 77)]
+        {
+            write_clean_shutdown(&fs, &path, registration, are_complete).unwrap();
+            assert_eq!(read(), Some((epoch, registration)));
+        }
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "{\"version\":0,\"brokerEpoch\":77}");
     }
 }

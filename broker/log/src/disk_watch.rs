@@ -36,7 +36,7 @@ pub enum DiskState {
     Slow,
     /// No new work should begin on it.
     Stalled,
-    /// It has failed for good. Every operation returns an error, also those that are still under way.
+    /// It has failed for the life of this process. Every operation returns an error, also those that are still under way.
     Hung,
 }
 
@@ -82,9 +82,14 @@ impl DiskWatch {
         self.is_stalled.load(Ordering::Acquire)
     }
 
-    /// Whether it has failed for good.
+    /// Whether it has failed for the life of this process.
     pub fn is_hung(&self) -> bool {
         self.is_hung.load(Ordering::Acquire)
+    }
+
+    /// Whether no operation is under way. In a hung directory, none begins any more.
+    pub fn is_idle(&self) -> bool {
+        self.quick.counts.iter().chain(&self.slow.counts).all(|count| count.load(Ordering::Relaxed) == 0)
     }
 
     /// Waits until the directory works again, or is hung.
@@ -135,6 +140,14 @@ impl DiskWatch {
     }
 }
 
+/// Writes, syncs and removes a file in a log directory. No watch sees that, so it works in a hung one too.
+pub fn probe_log_dir(log_dir: &Path) -> crate::Result<()> {
+    let path = log_dir.join(kedge_files::names::DISK_PROBE);
+    let file = kedge_files::write_whole(&crate::OsFileSystem, &path, b"probe")?;
+    file.sync().map_err(crate::LogError::storage("sync", &path))?;
+    Ok(kedge_files::remove(&path)?)
+}
+
 /// How long an operation may take on a working disk.
 #[derive(Clone, Copy)]
 enum Kind {
@@ -161,15 +174,27 @@ impl WatchedFileSystem {
             None => operation(),
         }
     }
-}
 
-impl FileSystem for WatchedFileSystem {
-    fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
-        let file = self.run(Kind::Quick, path, || self.below.open(path, create))?;
+    fn open_watched(
+        &self,
+        path: &Path,
+        open: impl FnOnce() -> io::Result<Arc<dyn RawFile>>,
+    ) -> io::Result<Arc<dyn RawFile>> {
+        let file = self.run(Kind::Quick, path, open)?;
         Ok(match self.watch_of(path) {
             Some(watch) => Arc::new(WatchedFile { file, watch: watch.clone() }),
             None => file,
         })
+    }
+}
+
+impl FileSystem for WatchedFileSystem {
+    fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
+        self.open_watched(path, || self.below.open(path, create))
+    }
+
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn RawFile>> {
+        self.open_watched(path, || self.below.open_uncached(path))
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {

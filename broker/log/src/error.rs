@@ -227,7 +227,12 @@ impl LogError {
     /// Whether a part of a segment cannot be read. A repair can replace that segment, so the disk need not go offline.
     pub fn is_bad_sector(&self) -> bool {
         matches!(self, LogError::Storage { operation: "read", path, source }
-            if is_bad_sector(source) && path.extension().is_some_and(|extension| extension == "log"))
+            if is_bad_sector(source) && is_segment(path))
+    }
+
+    /// Whether somebody has removed a file. That says nothing about the disk.
+    pub fn is_missing_file(&self) -> bool {
+        matches!(self, LogError::Storage { source, .. } if source.kind() == io::ErrorKind::NotFound)
     }
 
     /// The base offset of the segment in which this error has met damage that no scrub has marked yet. That includes a bad sector.
@@ -236,6 +241,12 @@ impl LogError {
             LogError::Corrupt { path, .. } => path,
             LogError::NotSaved(cause) => return cause.corrupt_segment(),
             LogError::Storage { path, .. } if self.is_bad_sector() => path,
+            // A scrub creates the file again, and marks its records as damaged.
+            LogError::Storage { operation: "open" | "stat", path, .. }
+                if self.is_missing_file() && is_segment(path) =>
+            {
+                path
+            }
             _ => return None,
         };
         FileKind::parse(path.file_name()?.to_str()?).map(|(_, base_offset)| base_offset)
@@ -255,6 +266,10 @@ impl LogError {
     pub(crate) fn invalid_file(path: &Path, what: impl Into<String>) -> LogError {
         LogError::InvalidFile { path: path.to_path_buf(), what: what.into() }
     }
+}
+
+fn is_segment(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "log")
 }
 
 impl From<FileError> for LogError {

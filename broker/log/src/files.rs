@@ -159,6 +159,10 @@ impl FileSystem for FileCache {
         self.with_room(|below| below.open(path, create))
     }
 
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn RawFile>> {
+        self.with_room(|below| below.open_uncached(path))
+    }
+
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.with_room(|below| below.read(path))
     }
@@ -308,6 +312,27 @@ impl LogFile {
         self.open(true).map(drop)
     }
 
+    /// Creates the file again if somebody has removed it, although a descriptor of it may still be open.
+    pub(crate) fn create_if_removed(&self) -> Result<()> {
+        if !self.cache.file_system.exists(&self.path())? {
+            self.close();
+        }
+        self.create()
+    }
+
+    /// A descriptor of its own, which reads past the page cache.
+    pub(crate) fn open_uncached(&self) -> Result<Arc<dyn RawFile>> {
+        self.at_path("open", |path| self.cache.file_system().open_uncached(path))
+    }
+
+    /// Has the next reads go to the disk, as far as the kernel follows that advice.
+    pub(crate) fn drop_cached_pages(&self) -> Result<()> {
+        if let Some(descriptor) = self.get()?.descriptor() {
+            let _ = rustix::fs::fadvise(descriptor, 0, None, rustix::fs::Advice::DontNeed);
+        }
+        Ok(())
+    }
+
     /// The open file; stays valid even if the cache closes its own handle meanwhile.
     pub fn get(&self) -> Result<Arc<dyn RawFile>> {
         self.open(false)
@@ -320,7 +345,7 @@ impl LogFile {
             return Ok(file.clone());
         }
         // Outside the slot's lock: making room locks slots. Who opens the same file at the same time takes the first one's.
-        let file = self.at_path("open", |path| {
+        let file = self.at_path(if create { "create" } else { "open" }, |path| {
             let file = self.cache.file_system().open(path, create)?;
             Ok(slot().get_or_insert(file).clone())
         })?;

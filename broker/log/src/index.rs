@@ -20,6 +20,8 @@ const BLOCK_ENTRIES: u32 = 256;
 pub(crate) trait IndexEntry: Copy + PartialEq {
     /// Bytes on disk.
     const SIZE_BYTES: usize;
+    /// Whether the index stays in memory once it is loaded. The log cannot confirm such entries, so they are not read a second time.
+    const IS_RESIDENT: bool = false;
     /// Appends the bytes.
     fn encode(&self, out: &mut Vec<u8>);
     /// Reads `SIZE_BYTES` bytes.
@@ -91,6 +93,8 @@ pub(crate) struct Index<E: IndexEntry> {
 struct Inner<E> {
     /// Entries in the file; None until it was looked at.
     written: Option<u32>,
+    /// Those entries, if the index [is resident](IndexEntry::IS_RESIDENT).
+    resident: Vec<E>,
     pending: Vec<E>,
     last: Option<E>,
     block: Option<(u32, Vec<E>)>,
@@ -99,11 +103,24 @@ struct Inner<E> {
     has_tail: bool,
 }
 
+impl<E: IndexEntry> Inner<E> {
+    /// `is_in_file`: the file has entries that are to be cut.
+    fn empty(is_in_file: bool) -> Inner<E> {
+        Inner {
+            written: Some(0),
+            resident: Vec::new(),
+            pending: Vec::new(),
+            last: None,
+            block: None,
+            dirty: is_in_file,
+            has_tail: is_in_file,
+        }
+    }
+}
+
 impl<E: IndexEntry> Index<E> {
     pub(crate) fn new(file: LogFile) -> Index<E> {
-        let inner =
-            Inner { written: None, pending: Vec::new(), last: None, block: None, dirty: false, has_tail: false };
-        Index { file, inner: Mutex::new(inner) }
+        Index { file, inner: Mutex::new(Inner { written: None, ..Inner::empty(false) }) }
     }
 
     pub(crate) fn file(&self) -> &LogFile {
@@ -131,7 +148,10 @@ impl<E: IndexEntry> Index<E> {
             }
             count = low;
         }
-        inner.last = if count == 0 { None } else { self.read_block(count - 1, 1)?.first().copied() };
+        if E::IS_RESIDENT && count > 0 {
+            inner.resident = self.read_from_file(0, count)?;
+        }
+        inner.last = if count == 0 { None } else { self.read_block(inner, count - 1, 1)?.first().copied() };
         inner.written = Some(count);
         inner.has_tail = size_bytes != u64::from(count) * E::SIZE_BYTES as u64;
         Ok(())
@@ -143,10 +163,36 @@ impl<E: IndexEntry> Index<E> {
         Ok(bytes.iter().all(|byte| *byte == 0))
     }
 
-    fn read_block(&self, first: u32, count: u32) -> Result<Vec<E>> {
+    /// Loads a resident index from the content of its file, which the caller has read and checked.
+    pub(crate) fn load_from(&self, bytes: &[u8]) {
+        let resident: Vec<E> = bytes.chunks_exact(E::SIZE_BYTES).map(E::decode).collect();
+        let (written, last) = (Some(resident.len() as u32), resident.last().copied());
+        let has_tail = !bytes.len().is_multiple_of(E::SIZE_BYTES);
+        *self.inner.lock() = Inner { written, resident, last, has_tail, ..Inner::empty(false) };
+    }
+
+    fn read_block(&self, inner: &Inner<E>, first: u32, count: u32) -> Result<Vec<E>> {
+        match E::IS_RESIDENT {
+            true => Ok(inner.resident.iter().skip(first as usize).take(count as usize).copied().collect()),
+            false => self.read_from_file(first, count),
+        }
+    }
+
+    /// A file that somebody has removed has no entries. Look-ups then begin at the start of the segment, until a scrub rebuilds it.
+    fn read_from_file(&self, first: u32, count: u32) -> Result<Vec<E>> {
         let mut bytes = vec![0; count as usize * E::SIZE_BYTES];
-        let read = self.file.read_at(&mut bytes, u64::from(first) * E::SIZE_BYTES as u64)?;
+        let read = match self.file.read_at(&mut bytes, u64::from(first) * E::SIZE_BYTES as u64) {
+            Err(error) if error.is_missing_file() => 0,
+            read => read?,
+        };
         Ok(bytes[..read].chunks_exact(E::SIZE_BYTES).map(E::decode).collect())
+    }
+
+    /// The CRC32C of all entries, as they are stored.
+    pub(crate) fn crc(&self) -> Result<u32> {
+        let mut bytes = Vec::new();
+        self.entries()?.iter().for_each(|entry| entry.encode(&mut bytes));
+        Ok(crc32c::crc32c(&bytes))
     }
 
     /// Number of entries.
@@ -176,10 +222,8 @@ impl<E: IndexEntry> Index<E> {
             return Ok(());
         }
         let written = inner.written.expect("loaded before use");
-        if written == 0 {
-            // A transaction index has no file before its first entry.
-            self.file.create()?;
-        }
+        // A transaction index has no file before its first entry.
+        self.file.create()?;
         let mut bytes = Vec::with_capacity(inner.pending.len() * E::SIZE_BYTES);
         inner.pending.iter().for_each(|entry| entry.encode(&mut bytes));
         let position = u64::from(written) * E::SIZE_BYTES as u64;
@@ -191,6 +235,9 @@ impl<E: IndexEntry> Index<E> {
             return Err(error);
         }
         inner.written = Some(written + inner.pending.len() as u32);
+        if E::IS_RESIDENT {
+            inner.resident.append(&mut inner.pending);
+        }
         inner.pending.clear();
         inner.block = None;
         inner.dirty = true;
@@ -208,6 +255,7 @@ impl<E: IndexEntry> Index<E> {
         }
         inner.has_tail = false;
         if sync && inner.dirty {
+            self.file.create()?;
             self.file.sync()?;
             inner.dirty = false;
         }
@@ -232,12 +280,12 @@ impl<E: IndexEntry> Index<E> {
         let (mut low, mut high) = (0, written.div_ceil(BLOCK_ENTRIES));
         while low < high {
             let middle = low + (high - low) / 2;
-            let first = self.read_block(middle * BLOCK_ENTRIES, 1)?;
+            let first = self.read_block(&inner, middle * BLOCK_ENTRIES, 1)?;
             if first.first().is_some_and(&is_below) { low = middle + 1 } else { high = middle }
         }
         let Some(block_index) = low.checked_sub(1) else { return Ok(None) };
         let first = block_index * BLOCK_ENTRIES;
-        let block = self.read_block(first, BLOCK_ENTRIES.min(written - first))?;
+        let block = self.read_block(&inner, first, BLOCK_ENTRIES.min(written - first))?;
         let found = block.partition_point(&is_below).checked_sub(1).map(|index| block[index]);
         inner.block = Some((first, block));
         Ok(found)
@@ -251,9 +299,11 @@ impl<E: IndexEntry> Index<E> {
             return Ok(());
         }
         let kept = self.written_below(&inner, keep)?;
+        self.file.create()?;
         self.file.set_len(u64::from(kept) * E::SIZE_BYTES as u64)?;
+        inner.resident.truncate(kept as usize);
         inner.written = Some(kept);
-        inner.last = if kept == 0 { None } else { self.read_block(kept - 1, 1)?.first().copied() };
+        inner.last = if kept == 0 { None } else { self.read_block(&inner, kept - 1, 1)?.first().copied() };
         inner.block = None;
         inner.dirty = true;
         Ok(())
@@ -264,7 +314,7 @@ impl<E: IndexEntry> Index<E> {
         let (mut low, mut high) = (0, inner.written.expect("loaded before use"));
         while low < high {
             let middle = low + (high - low) / 2;
-            let entry = self.read_block(middle, 1)?;
+            let entry = self.read_block(inner, middle, 1)?;
             if entry.first().is_some_and(&is_below) { low = middle + 1 } else { high = middle }
         }
         Ok(low)
@@ -278,7 +328,7 @@ impl<E: IndexEntry> Index<E> {
         }
         let written = inner.written.expect("loaded before use");
         for first in (self.written_below(&inner, &is_below)?..written).step_by(BLOCK_ENTRIES as usize) {
-            let block = self.read_block(first, BLOCK_ENTRIES.min(written - first))?;
+            let block = self.read_block(&inner, first, BLOCK_ENTRIES.min(written - first))?;
             if !block.iter().all(&mut visit) {
                 return Ok(());
             }
@@ -289,10 +339,19 @@ impl<E: IndexEntry> Index<E> {
 
     /// All entries.
     pub(crate) fn entries(&self) -> Result<Vec<E>> {
+        self.entries_by(|inner, written| self.read_block(inner, 0, written))
+    }
+
+    /// The same as the file has them, and those that are not written yet.
+    pub(crate) fn entries_in_file(&self) -> Result<Vec<E>> {
+        self.entries_by(|_, written| self.read_from_file(0, written))
+    }
+
+    fn entries_by(&self, read: impl FnOnce(&Inner<E>, u32) -> Result<Vec<E>>) -> Result<Vec<E>> {
         let inner = self.lock()?;
         let mut entries = match inner.written.expect("loaded before use") {
             0 => Vec::new(),
-            written => self.read_block(0, written)?,
+            written => read(&inner, written)?,
         };
         entries.extend(&inner.pending);
         Ok(entries)
@@ -309,10 +368,10 @@ impl<E: IndexEntry> Index<E> {
     /// Replaces all entries at once. Those that do not increase are skipped.
     pub(crate) fn replace(&self, mut entries: Vec<E>) -> Result<()> {
         entries.dedup_by(|next, last| !last.precedes(next));
-        self.file.create()?;
+        self.file.create_if_removed()?;
         let mut inner = self.inner.lock();
         let last = entries.last().copied();
-        *inner = Inner { written: Some(0), pending: entries, last, block: None, dirty: true, has_tail: true };
+        *inner = Inner { pending: entries, last, ..Inner::empty(true) };
         if inner.pending.len() >= PENDING_ENTRIES_MAX { self.write_pending(&mut inner) } else { Ok(()) }
     }
 
@@ -326,15 +385,7 @@ impl<E: IndexEntry> Index<E> {
     }
 
     fn forget(&self, is_in_file: bool) {
-        let mut inner = self.inner.lock();
-        *inner = Inner {
-            written: Some(0),
-            pending: Vec::new(),
-            last: None,
-            block: None,
-            dirty: is_in_file,
-            has_tail: is_in_file,
-        };
+        *self.inner.lock() = Inner::empty(is_in_file);
     }
 
     /// Frees the cached block; called when the segment has not been used for a while.

@@ -64,9 +64,10 @@ mod transaction_index;
 mod truncated;
 mod verifications;
 
+pub use checkpoint::LastRegistration;
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use damage::Damage;
-pub use disk_watch::{DiskLimits, DiskState, DiskWatch};
+pub use disk_watch::{DiskLimits, DiskState, DiskWatch, probe_log_dir};
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use kedge_clock::{Clock, ManualClock, SystemClock};
@@ -80,8 +81,8 @@ pub use manager::{
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
 pub use names::{DirectoryKind, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicPartition, directory_kind};
 pub use partition_log::{
-    AppendOptions, CheckedBatch, FetchSlice, Findings, LoadReport, LogAppendInfo, LogScrub, OpenLog, PartitionLog,
-    RecoveryPointLowered, RepairScope, SliceCheck, TimestampedOffset, VerifiedBatches,
+    AppendOptions, CheckedBatch, Completeness, FetchSlice, Findings, LoadReport, LogAppendInfo, LogScrub, OpenLog,
+    PartitionLog, RecoveryPointLowered, RepairScope, SliceCheck, TimestampedOffset, VerifiedBatches,
 };
 pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,

@@ -17,6 +17,8 @@ const DEFAULT_BYTES: u64 = 2 << 30;
 /// Others write to the file system too, so it is measured again after this time, and after this share of the reserve was written.
 const MEASURE_INTERVAL_MS: i64 = 100;
 const MEASUREMENTS_PER_RESERVE: u64 = 32;
+/// The default of `message.max.bytes`, rounded up.
+const LARGE_BATCH_BYTES: u64 = 1_100 << 10;
 
 /// Who wants to write, in the order in which they stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +97,17 @@ impl Reserve {
 
     pub(crate) fn bytes(&self) -> u64 {
         self.reserve_bytes
+    }
+
+    /// Whether this much is free beside the reserve. If the file system does not answer, its last answer stands.
+    pub(crate) fn has_room(&self, file_system: &dyn FileSystem, size_bytes: u64) -> bool {
+        let measured = file_system.space(&self.log_dir).map(|space| space.usable_bytes);
+        measured.unwrap_or_else(|_| self.usable_bytes.load(Ordering::Relaxed)) >= self.reserve_bytes + size_bytes
+    }
+
+    /// Whether producers are rejected, or a large batch would be.
+    pub(crate) fn is_near(&self, file_system: &dyn FileSystem) -> bool {
+        !self.has_room(file_system, (self.reserve_bytes / MEASUREMENTS_PER_RESERVE).max(LARGE_BATCH_BYTES))
     }
 
     /// [`LogError::DiskFull`] if this write would use a part of the reserve that is not the writer's.

@@ -237,16 +237,26 @@ impl Segment {
     }
 
     fn add_index_entries(&self, last_offset: i64, position: u64) -> Result<()> {
-        self.offset_index.append(self.offset_entry(last_offset, position)?)?;
+        if self.relative(last_offset).is_some() {
+            self.offset_index.append(self.offset_entry(last_offset, position)?)?;
+        }
         self.add_time_entry()
     }
 
-    /// The index entry of a batch. Only a damaged one can lie outside of what an index can hold.
+    /// The index entry of a batch that must fit into an index.
     fn offset_entry(&self, last_offset: i64, position: u64) -> Result<OffsetEntry> {
         match (self.relative(last_offset), u32::try_from(position)) {
             (Some(relative_offset), Ok(position)) => Ok(OffsetEntry { relative_offset, position }),
             _ => Err(self.misplaced(last_offset, position)),
         }
+    }
+
+    /// The time index entry of a batch. One whose offset overflows the index points at the highest offset that fits, from where a
+    /// look-up reads on.
+    fn time_entry(&self, timestamp_ms: i64, last_offset: i64) -> Result<TimeEntry> {
+        let fitting_offset = last_offset.min(self.base_offset.saturating_add(i32::MAX.into()));
+        let relative_offset = self.relative(fitting_offset).ok_or_else(|| self.misplaced(last_offset, 0))?;
+        Ok(TimeEntry { timestamp_ms, relative_offset })
     }
 
     /// The error for a batch whose offset does not belong where it is.
@@ -260,8 +270,7 @@ impl Segment {
         if timestamp_ms < 0 {
             return Ok(());
         }
-        let relative_offset = self.relative(record_offset).ok_or_else(|| self.misplaced(record_offset, 0))?;
-        self.time_index.append(TimeEntry { timestamp_ms, relative_offset })
+        self.time_index.append(self.time_entry(timestamp_ms, record_offset)?)
     }
 
     fn relative(&self, record_offset: i64) -> Option<i32> {

@@ -9,6 +9,7 @@ const VERSION: [u8; 2] = [0, 0];
 
 impl IndexEntry for EndedTransaction {
     const SIZE_BYTES: usize = 2 + 4 * 8;
+    const IS_RESIDENT: bool = true;
 
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&VERSION);

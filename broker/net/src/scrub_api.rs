@@ -24,6 +24,8 @@ pub enum Action {
     Repair = 2,
     /// The same, but it removes the damaged records that no replica has.
     AcceptLoss = 3,
+    /// Nothing, but a replica on a full or stalled disk is reported as offline. A broker that lacks this action takes it for `Describe`.
+    CanLead = 4,
 }
 
 /// A topic, or one of its partitions.
@@ -111,7 +113,9 @@ impl Body for ScrubRequest {
             partition: Some(input.i32()).filter(|partition| *partition >= 0),
         };
         let code = input.i8();
-        let action = [Action::Start, Action::Repair, Action::AcceptLoss].into_iter().find(|it| *it as i8 == code);
+        let action = [Action::Start, Action::Repair, Action::AcceptLoss, Action::CanLead]
+            .into_iter()
+            .find(|it| *it as i8 == code);
         ScrubRequest {
             action: action.unwrap_or(Action::Describe),
             selections: input.array(false, "Selections", selection),

@@ -8,6 +8,7 @@ use kedge_cluster::{lifecycle::BrokerState, metadata_source::SourceFault};
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
 use kedge_net::connection::FrameBudget;
+pub use kedge_replica::restart_process;
 use tokio::{
     sync::watch,
     task::JoinSet,
@@ -94,11 +95,18 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
         }
         () = node.storage_lost() => {
             error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
+            let ending = if node.broker().is_some_and(|it| it.replicas.has_hung_disk()) { Ending::Restart } else { Ending::Failed };
             // A controlled shutdown still moves the partition leaderships at once, if it completes in time.
             if timeout(FAILURE_GRACE, node.shut_down()).await.is_err() {
-                warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
+                warn!("[KafkaServer id={node_id}] the shutdown timed out; ending without completing it");
             }
-            Ending::Failed
+            ending
+        }
+        () = node.disk_returned() => {
+            warn!("[KafkaServer id={node_id}] a log directory that has hung works again; restarting to recover its logs");
+            let is_controlled = node.prepare_shutdown().await;
+            node.stop_roles(is_controlled).await;
+            Ending::Restart
         }
     }
 }
@@ -260,6 +268,14 @@ impl Node {
     async fn storage_lost(&self) {
         match &self.broker {
             Some(broker) => broker.services.replicas.storage_lost().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Completes when a log directory that has hung works again.
+    async fn disk_returned(&self) {
+        match &self.broker {
+            Some(broker) => broker.services.replicas.disk_returned().await,
             None => std::future::pending().await,
         }
     }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::{LogError, TopicPartition};
+use kedge_log::{LastRegistration, LogError, TopicPartition};
 use kedge_metadata_state::Authority;
 use kedge_net::blocking::{elsewhere, may_block};
 use tokio::{
@@ -17,7 +17,8 @@ use tokio::{
 use tracing::{error, info};
 
 use super::{
-    Hosted, ReplicaManager, cleaner, directories, isr, last_replica, log_comparison, log_dirs, scrub, watchdog,
+    Hosted, ReplicaManager, cleaner, directories, giving_way, isr, last_replica, log_comparison, log_dirs,
+    partition::Failure, scrub, watchdog,
 };
 
 /// Pause between two tries to open logs for which there was no file descriptor.
@@ -25,7 +26,25 @@ const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
 /// How often it is asked whether `file.delete.delay.ms` is over for something: whose disk is full waits for that.
 const DELETION_INTERVAL: Duration = Duration::from_secs(1);
 
+fn registration(authority: Authority, broker_epoch: Option<i64>) -> Option<LastRegistration> {
+    broker_epoch.filter(|epoch| *epoch >= 0).map(match authority {
+        Authority::KRaft => LastRegistration::KRaft,
+        Authority::ZooKeeper => LastRegistration::ZooKeeper,
+    })
+}
+
 impl ReplicaManager {
+    /// Checks that each log directory is the one that this broker's previous process has left. `previous_epoch` is that of its
+    /// registration, if the store knows it. This has to precede the first roles, and only the first call counts.
+    pub fn check_for_older_disks(&self, authority: Authority, previous_epoch: Option<i64>) {
+        if !self.has_checked_disks.swap(true, Ordering::AcqRel) {
+            may_block(|| {
+                let failures = self.logs.check_for_older_copies(registration(authority, previous_epoch));
+                self.checkpointed("that logs have lost records", failures);
+            });
+        }
+    }
+
     /// Ends replication from the leaders, for good.
     pub fn stop_fetching(&self) {
         self.fetchers.stop();
@@ -41,6 +60,7 @@ impl ReplicaManager {
         });
         let mut tasks = vec![tokio::spawn(isr::run(self.context.clone(), find.clone()))];
         tasks.push(tokio::spawn(log_comparison::run(self.context.clone(), find.clone())));
+        tasks.push(tokio::spawn(giving_way::run(Arc::downgrade(self), self.context.clone())));
         tasks.push(tokio::spawn(last_replica::run(self.context.clone(), find)));
         let has_silent = |manager: &ReplicaManager| {
             // One timer serves both, so that an idle broker wakes less often.
@@ -55,13 +75,17 @@ impl ReplicaManager {
         let (weak, context) = (Arc::downgrade(self), self.context.clone());
         tasks.push(tokio::spawn(async move {
             loop {
-                let failed = context.failed_logs.next().await;
+                let (failed, failure) = tokio::select! {
+                    biased;
+                    failed = context.failed_logs.next() => (failed, Failure::Directory),
+                    failed = context.logs_without_files.next() => (failed, Failure::Replica),
+                };
                 let Some(manager) = weak.upgrade() else { return };
                 may_block(|| {
                     let _roles = manager.lock_roles();
                     // Whatever is offline by now went with its directory.
                     for partition in failed.into_iter().filter_map(|id| manager.find(id).ok()) {
-                        manager.storage_failed(&partition);
+                        manager.storage_failed(&partition, failure);
                     }
                 });
             }
@@ -207,8 +231,10 @@ impl ReplicaManager {
         self.suspect_damage(topic_partition, problem);
         let _roles = self.lock_roles();
         let hit = self.online().into_iter().find(|partition| partition.log().topic_partition() == topic_partition);
-        if let Some(partition) = hit.filter(|partition| partition.is_disk_failure(problem)) {
-            self.storage_failed(&partition);
+        if let Some(partition) = hit
+            && let Some(failure) = partition.failure_of(problem)
+        {
+            self.storage_failed(&partition, failure);
         }
     }
 
@@ -231,10 +257,11 @@ impl ReplicaManager {
             partition.stop(&*self.fetchers);
         }
         let broker_epoch = self.context.link.load().broker_epoch;
-        // Only KRaft asks for the epoch of the last clean stop (KIP-966).
-        let marker_epoch = if broker_epoch.authority == Authority::KRaft { broker_epoch.value } else { -1 };
+        // A process that has not checked its disks cannot vouch for them to the next one.
+        let has_checked = self.has_checked_disks.load(Ordering::Acquire);
+        let registration = registration(broker_epoch.authority, Some(broker_epoch.value).filter(|_| has_checked));
         let logs = self.logs.clone();
-        match elsewhere(move || logs.shutdown_clean(marker_epoch)).await {
+        match elsewhere(move || logs.shutdown_clean(registration)).await {
             Ok(problems) => {
                 for problem in problems {
                     error!(%problem, "a log was not closed cleanly");

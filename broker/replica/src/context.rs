@@ -14,6 +14,7 @@ use kedge_metadata_state::{
 };
 use kedge_net::{clock::SharedClock, connector::SharedConnector};
 use parking_lot::{Mutex, MutexGuard, RwLock};
+use tokio::sync::Notify;
 
 use super::{
     config::ReplicaConfig, isr::PartitionQueue, last_replica::Contacts, metrics::ReplicaMetrics, pauses::Pauses,
@@ -57,7 +58,11 @@ pub(crate) struct ReplicaContext {
     pub(crate) pauses: Pauses,
     /// Partitions whose log met a disk that fails.
     pub(crate) failed_logs: PartitionQueue,
-    /// Partitions whose log could not be opened, or not be cut to its end, for want of file descriptors.
+    /// Partitions whose log lacks a file that no repair can bring back.
+    pub(crate) logs_without_files: PartitionQueue,
+    /// A replica is damaged or offline, or its disk is full or stalled.
+    pub(crate) cannot_serve: Arc<Notify>,
+    /// Partitions whose log could not be opened, or not be cut to its end, for want of file descriptors or of disk space.
     without_descriptors: Mutex<BTreeSet<TopicIdPartition>>,
     /// What is known of damage, and which scrubs are asked for.
     pub(crate) scrubber: Scrubber,
@@ -67,7 +72,7 @@ pub(crate) struct ReplicaContext {
     pub(crate) metrics: ReplicaMetrics,
     image: RwLock<Arc<Image>>,
     /// Wakes the one task that waits for another image.
-    pub(crate) image_set: tokio::sync::Notify,
+    pub(crate) image_set: Notify,
     /// Major and minor; every append looks at it.
     oldest_peer_version: AtomicU16,
 }
@@ -81,8 +86,9 @@ impl ReplicaContext {
         image: Arc<Image>,
     ) -> ReplicaContext {
         let contacts = Contacts::new(config);
+        let cannot_serve = Arc::new(Notify::new());
         ReplicaContext {
-            scrubber: Scrubber::new(config, connector.clone()),
+            scrubber: Scrubber::new(config, connector.clone(), cannot_serve.clone()),
             broker_id: config.broker_id,
             clock,
             link,
@@ -98,11 +104,13 @@ impl ReplicaContext {
             contacts,
             kedge_followers: KedgeFollowers::default(),
             failed_logs: PartitionQueue::default(),
+            logs_without_files: PartitionQueue::default(),
+            cannot_serve,
             without_descriptors: Mutex::default(),
             throttles: Throttles::new(config.replication_quota, config.log_dirs_quota),
             metrics: ReplicaMetrics::default(),
             image: RwLock::new(image),
-            image_set: tokio::sync::Notify::new(),
+            image_set: Notify::new(),
             oldest_peer_version: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
         }
     }

@@ -117,8 +117,8 @@ impl ReplicaManager {
             }
         }
         if let Reader::Consumer { .. } = params.reader {
-            let check = if self.config().checks_fetched_crcs { SliceCheck::Everything } else { SliceCheck::Headers };
-            may_hang(|| run_checks(gathered.size_bytes, || gathered.check(check)));
+            let checks_recent = self.config().checks_fetched_crcs;
+            may_hang(|| run_checks(gathered.size_bytes, || gathered.check(checks_recent)));
         }
         let metrics = &self.context.metrics;
         let is_follower = matches!(params.reader, Reader::Follower { .. });
@@ -179,9 +179,13 @@ impl Gathered<'_> {
     }
 
     /// Removes damaged batches, and those after them. It runs once, because a wait for `min_bytes` reads again after each append.
-    fn check(&mut self, check: SliceCheck) {
+    ///
+    /// Not every client checks the CRCs, so the broker does for all that may come from the disk, and with `checks_recent` for the rest.
+    fn check(&mut self, checks_recent: bool) {
         for Looked { read, partition, .. } in &mut self.looked {
             if let (Ok(PartitionRead { slice: Some(slice), .. }), Ok(partition)) = (&mut *read, partition)
+                && let check =
+                    if slice.is_recent && !checks_recent { SliceCheck::Headers } else { SliceCheck::Everything }
                 && let Err(code) =
                     partition.check_slice(slice, self.params.reader, check, ErrorCode::KAFKA_STORAGE_ERROR)
             {

@@ -12,6 +12,7 @@
 //! - `throttle`, `pace`: limit the replication rate, by configured throttles and automatically.
 //! - `cleaner`: the log compaction threads.
 //! - `scrub`: finds damage in the logs, and repairs it from other replicas. `scrubber` is the state that its tasks share.
+//! - `giving_way`: has another leader elected for a partition that this broker cannot serve.
 //! - `watchdog`: keeps a log directory that hangs from stopping the others.
 //! - `last_replica`: syncs a partition to disk when only one in-sync replica is left.
 //! - `produce`, `fetch`: handle a request that covers many partitions, including its waiting.
@@ -49,6 +50,7 @@ mod fetcher;
 mod fetchers;
 mod followed;
 mod follower_session;
+mod giving_way;
 mod idle_mark;
 mod isr;
 mod last_replica;
@@ -104,6 +106,7 @@ pub use pipelining::Pipelining;
 pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
 pub use throttle::QuotaWindows;
+pub use watchdog::restart_process;
 
 pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
 pub use partition::{AppendFailure, Partition};
@@ -163,6 +166,10 @@ pub struct ReplicaManager {
     has_image: AtomicBool,
     /// Metadata has given partitions to this broker: what comes with epochs of 0 from now on was just created.
     has_hosted: AtomicBool,
+    /// See [`ReplicaManager::check_for_older_disks`].
+    has_checked_disks: AtomicBool,
+    /// A log directory that has hung works again.
+    disk_returned: watch::Sender<bool>,
     /// Held while metadata becomes roles.
     roles: Mutex<()>,
     /// No log directory is left.
@@ -227,6 +234,8 @@ impl ReplicaManager {
             directory_moves: Arc::default(),
             has_image: AtomicBool::new(false),
             has_hosted: AtomicBool::new(false),
+            has_checked_disks: AtomicBool::new(false),
+            disk_returned: watch::Sender::new(false),
             roles: Mutex::default(),
             storage_lost: watch::Sender::new(false),
             is_closing: AtomicBool::new(false),
@@ -320,6 +329,17 @@ impl ReplicaManager {
         let mut storage_lost = self.storage_lost.subscribe();
         // The sender lives as long as this.
         let _ = storage_lost.wait_for(|lost| *lost).await;
+    }
+
+    /// Done when a log directory that has hung works again. Only a restart brings it back.
+    pub async fn disk_returned(&self) {
+        // The sender lives as long as this.
+        let _ = self.disk_returned.subscribe().wait_for(|has_returned| *has_returned).await;
+    }
+
+    /// Whether a log directory is offline because it has hung. Unlike one that has failed, it may work after a restart.
+    pub fn has_hung_disk(&self) -> bool {
+        self.logs.disk_watches().iter().any(|(_, watch)| watch.is_hung())
     }
 
     /// The partition, or what a client that asks for it is told.

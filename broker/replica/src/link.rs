@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 pub use kedge_controller::{
     leadership_transfer::Transfer,
-    log_comparison::{Comparison, LogEnd, Verdict},
+    log_comparison::{Comparison, LogEnd, SenderLog, Verdict},
     producer_ids::ProducerIdBlock,
 };
 use kedge_metadata_state::{BrokerId, PartitionId, TopicId};
@@ -111,7 +111,7 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }
 
-    /// Asks for other leaders of partitions whose logs are damaged here. Apache Kafka refuses with UNSUPPORTED_VERSION.
+    /// Asks for other leaders of partitions that this broker cannot serve. Apache Kafka refuses with UNSUPPORTED_VERSION.
     async fn transfer_leadership(&self, _transfers: Vec<Transfer>) -> Result<(), LinkError> {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }

@@ -1,4 +1,5 @@
-//! Sends the comparisons of this broker's candidates to the controller, until each of them leads or another replica is elected.
+//! Sends the comparisons of this broker's candidates to the controller, until each of them leads or another replica is elected. The
+//! replicas that stand for election send theirs until their partition has a leader.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -12,7 +13,7 @@ use crate::{
     Partition,
     context::ReplicaContext,
     isr::FindPartition,
-    link::{Comparison, LinkError, Verdict},
+    link::{Comparison, LinkError, SenderLog, Verdict},
 };
 
 /// The shortest and the longest pause before a comparison without news is sent again.
@@ -52,18 +53,24 @@ pub(crate) async fn run(context: Arc<ReplicaContext>, find: FindPartition) {
 async fn compare(context: &ReplicaContext, candidates: &[(Arc<Partition>, Comparison)]) -> Vec<TopicIdPartition> {
     let linked = context.link.load();
     let comparisons = candidates.iter().map(|(_, comparison)| comparison.clone()).collect();
-    let partitions = candidates.len();
+    let elected = || candidates.iter().filter(|(partition, _)| partition.is_candidate());
     let verdicts = match context.link.unless_replaced(&linked, linked.link.compare_logs(comparisons)).await {
         Ok(verdicts) => verdicts,
         Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION)) => {
-            warn!(
-                partitions,
-                "the active controller cannot compare logs, so this broker leads partitions of which it may have lost records"
-            );
-            vec![Verdict::Lead; partitions]
+            let partitions = elected().filter(|(_, it)| it.sender_log == SenderLog::InDoubt).count();
+            if partitions > 0 {
+                warn!(
+                    partitions,
+                    "the active controller cannot compare logs, so this broker leads partitions of which it may have lost records"
+                );
+            }
+            vec![Verdict::Lead; candidates.len()]
         }
         Err(error) => {
-            warn!(partitions, %error, "these partitions are not served until the controller has compared their logs");
+            let partitions = elected().count();
+            if partitions > 0 {
+                warn!(partitions, %error, "these partitions are not served until the controller has compared their logs");
+            }
             Vec::new()
         }
     };
@@ -72,6 +79,9 @@ async fn compare(context: &ReplicaContext, candidates: &[(Arc<Partition>, Compar
             partition.take_verdict(comparison, verdict);
         }
     });
-    let still_candidates = candidates.iter().filter(|(partition, _)| partition.is_candidate());
-    still_candidates.map(|(partition, _)| partition.id()).collect()
+    candidates
+        .iter()
+        .filter(|(partition, _)| partition.awaits_election())
+        .map(|(partition, _)| partition.id())
+        .collect()
 }

@@ -73,6 +73,15 @@ pub(crate) enum RoleChange {
     Follower,
 }
 
+/// What a storage error takes offline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    /// Somebody has removed the replica's files.
+    Replica,
+    /// The disk has failed.
+    Directory,
+}
+
 #[derive(Debug)]
 enum Role {
     /// No metadata yet.
@@ -278,6 +287,7 @@ impl Partition {
             self.advance_high_watermark(leader, min_insync_replicas);
         }
         self.queue_sync_if_last(&state);
+        self.stand_if_eligible(&state);
         drop(state);
         self.high_watermark_moved.wake();
     }
@@ -329,6 +339,9 @@ impl Partition {
         }
         let appended = checked.and_then(|batch| self.log().append_checked(&batch, leader.leader_epoch(), guard));
         self.idleness.changed();
+        if appended.as_ref().is_err_and(LogError::is_disk_full) {
+            self.context.cannot_serve.notify_one();
+        }
         let info = appended.map_err(AppendFailure::Log)?;
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
         let term = state.term;
@@ -353,7 +366,8 @@ impl Partition {
             if start_offset < 0 {
                 return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
             }
-            log.advance_log_start_offset(start_offset).map(|()| start_offset).map_err(|error| self.failed(&error))
+            let stored = log.advance_log_start_offset(start_offset).and_then(|()| may_block(|| log.sync_log_start()));
+            stored.map(|()| start_offset).map_err(|error| self.failed(&error))
         })?;
         self.idleness.changed();
         self.wake_all();
@@ -534,16 +548,21 @@ impl Partition {
             warn!(partition = self.name(), %error, "log operation failed");
         }
         self.suspect_damage(error);
-        if self.is_disk_failure(error) {
-            // Not here: callers hold the partition's lock.
-            self.context.failed_logs.push(self.id);
+        // Not here: callers hold the partition's lock.
+        match self.failure_of(error) {
+            Some(Failure::Directory) => self.context.failed_logs.push(self.id),
+            Some(Failure::Replica) => self.context.logs_without_files.push(self.id),
+            None => {}
         }
         code
     }
 
-    /// Whether the log directory has to go offline. A bad sector is repaired instead, unless it has left a change half done.
-    pub(crate) fn is_disk_failure(&self, error: &LogError) -> bool {
-        error.is_storage() && (!error.is_bad_sector() || self.log().is_offline())
+    /// What has to go offline after this error. A bad sector or a missing segment is repaired instead, unless it has left a change half
+    /// done.
+    pub(crate) fn failure_of(&self, error: &LogError) -> Option<Failure> {
+        let is_repaired = error.corrupt_segment().is_some() && !self.log().is_offline();
+        let failure = if error.is_missing_file() { Failure::Replica } else { Failure::Directory };
+        (error.is_storage() && !is_repaired).then_some(failure)
     }
 
     /// Has a segment scrubbed soon if the error has met damage in it.

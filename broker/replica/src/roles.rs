@@ -9,7 +9,7 @@ use std::{
 use kedge_log::{DiskWatch, LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
 use kedge_metadata_state::{
     Authority, Image, TopicId, TopicIdPartition, Touched,
-    image::{ConfigResourceType, PartitionImage, TopicImage, topics::is_reserved_directory},
+    image::{ConfigResourceType, MIN_INSYNC_REPLICAS, PartitionImage, TopicImage, topics::is_reserved_directory},
 };
 use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
@@ -17,14 +17,14 @@ use parking_lot::MutexGuard;
 use tracing::{error, info, warn};
 
 use super::{
-    Hosted, Partition, ReplicaManager, dynamic_configs, oldest_peer_version::is_id_provisional, partition::EpochOrder,
-    throttle::ThrottledReplicas, tiered,
+    Hosted, Partition, ReplicaManager, dynamic_configs,
+    oldest_peer_version::is_id_provisional,
+    partition::{EpochOrder, Failure},
+    throttle::ThrottledReplicas,
+    tiered,
 };
 
-/// Topic and broker config `min.insync.replicas`.
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
-
-/// What clients are told of a replica whose log could not be opened for want of file descriptors: they ask again, and
+/// What clients are told of a replica whose log could not be opened for want of file descriptors or of disk space: they ask again, and
 /// [`ReplicaManager::host_again`] has opened it by then.
 const NO_DESCRIPTORS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
@@ -256,6 +256,7 @@ impl ReplicaManager {
         settings: &mut SettingsByTopic,
     ) -> Option<Arc<Partition>> {
         let before = self.hosted.read().get(&id).cloned();
+        let has_waited = matches!(before, Some(Hosted::Offline(NO_DESCRIPTORS)));
         match before {
             Some(Hosted::Online(partition)) => return Some(partition),
             // A failed directory stays failed; a log of another topic may have been moved out of the way.
@@ -283,8 +284,10 @@ impl ReplicaManager {
                 Hosted::Online(Arc::new(Partition::new(id, log, settings.min_insync_replicas, self.context.clone())))
             }
             Err(problem) => {
-                error!(partition = %topic_partition, %problem, "cannot create or open the log of a replica");
-                if problem.is_out_of_descriptors() {
+                if !(has_waited && problem.is_disk_full()) {
+                    error!(partition = %topic_partition, %problem, "cannot create or open the log of a replica");
+                }
+                if problem.is_out_of_descriptors() || problem.is_disk_full() {
                     self.context.without_descriptors().insert(id);
                     Hosted::Offline(NO_DESCRIPTORS)
                 } else {
@@ -299,7 +302,10 @@ impl ReplicaManager {
                 self.context.scrubber.note_damage(id, &partition.log());
                 Some(partition)
             }
-            Hosted::Offline(_) => None,
+            Hosted::Offline(_) => {
+                self.context.cannot_serve.notify_one();
+                None
+            }
         }
     }
 
@@ -385,11 +391,10 @@ impl ReplicaManager {
             return Err(LogError::NoLogDir { directory: format!("of {topic_partition}") });
         }
         let topic_id = self.id_on_disk(image, topic_partition, topic_id);
-        let log = self.logs.create_partition(topic_partition, topic_id, known, config)?;
-        if self.config.comparison_timeout_ms == Some(0) || (is_new_here && self.is_just_created(image, state)) {
-            log.set_may_be_incomplete(false);
+        match is_new_here && self.is_just_created(image, state) {
+            true => self.logs.create_new_partition(topic_partition, topic_id, known, config),
+            false => self.logs.create_partition(topic_partition, topic_id, known, config),
         }
-        Ok(log)
     }
 
     /// Whether a replica has no log anywhere: it was just created, or its place is still to be chosen. Any other that is not found may lie
@@ -478,10 +483,16 @@ impl ReplicaManager {
         })
     }
 
-    /// The disk failed under a log: its whole directory goes offline, as in Kafka, and after the last one the node ends. The caller
-    /// holds `roles`.
-    pub(super) fn storage_failed(&self, partition: &Arc<Partition>) {
-        if let Some(directory) = self.logs.dir_of(partition.log().topic_partition()) {
+    /// A log has met a storage error. After a failure of the disk, its whole directory goes offline, as in Kafka, and after the last one
+    /// the node ends. The caller holds `roles`.
+    pub(super) fn storage_failed(&self, partition: &Arc<Partition>, failure: Failure) {
+        if failure == Failure::Replica {
+            error!(
+                partition = partition.name(),
+                "this replica is offline until the next start, because some of its files have been removed"
+            );
+            self.take_offline(partition, ErrorCode::KAFKA_STORAGE_ERROR);
+        } else if let Some(directory) = self.logs.dir_of(partition.log().topic_partition()) {
             self.directory_failed(&directory);
         }
     }
@@ -514,6 +525,7 @@ impl ReplicaManager {
         partition.stop(&*self.fetchers);
         let mut hosted = self.hosted.write();
         hosted.insert(partition.id(), Hosted::Offline(code));
+        self.context.cannot_serve.notify_one();
     }
 
     /// Renames the logs that the first image does not give to this broker to `…-stray`.

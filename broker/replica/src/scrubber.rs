@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -28,7 +29,7 @@ pub(crate) struct Scrubber {
     pub(crate) requested: PartitionQueue,
     pub(crate) suspected: PartitionQueue,
     pub(crate) repair_due: Notify,
-    pub(crate) damage_found: Notify,
+    cannot_serve: Arc<Notify>,
     pub(crate) log_removed: Notify,
     rate: ByteRate,
     bytes_per_second_max: f64,
@@ -88,14 +89,14 @@ pub(crate) struct RepairState {
 }
 
 impl Scrubber {
-    pub(crate) fn new(config: &ReplicaConfig, connector: SharedConnector) -> Scrubber {
+    pub(crate) fn new(config: &ReplicaConfig, connector: SharedConnector, cannot_serve: Arc<Notify>) -> Scrubber {
         Scrubber {
             process_id: random_seed() as i64,
             brokers: ConnectionPool::new(connector, &config.inter_broker_listener_name, CLIENT_ID),
             requested: PartitionQueue::default(),
             suspected: PartitionQueue::default(),
             repair_due: Notify::new(),
-            damage_found: Notify::new(),
+            cannot_serve,
             log_removed: Notify::new(),
             rate: ByteRate::default(),
             bytes_per_second_max: config.scrub.bytes_per_second_max,
@@ -209,7 +210,7 @@ impl Scrubber {
             },
         );
         self.repair_due.notify_one();
-        self.damage_found.notify_one();
+        self.cannot_serve.notify_one();
     }
 
     pub(crate) fn damaged(&self) -> Vec<TopicIdPartition> {

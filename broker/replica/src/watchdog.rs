@@ -5,7 +5,9 @@
 //! It does not log either, because the log file may be on that disk.
 
 use std::{
-    path::PathBuf,
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::Command,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
@@ -13,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::{DiskLimits, DiskState, DiskWatch};
+use kedge_log::{DiskLimits, DiskState, DiskWatch, probe_log_dir};
 use kedge_net::blocking::{elsewhere, has_more_threads, limit_threads_at_risk, threads_that_may_hang};
 use tokio::runtime::Handle;
 use tracing::{error, info, warn};
@@ -30,6 +32,8 @@ const WAITING_THREADS_MAX: usize = 512;
 const OFFLINE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a broker with a hung directory may take to stop. It may wait for a thread that hangs, and its timers may be stuck too.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause between two tries to write to a hung directory whose stuck operations have ended.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 struct Directory {
     path: PathBuf,
@@ -102,8 +106,11 @@ impl Watchdog {
                 stopping_for += self.interval;
             }
             if stopping_for >= STOP_TIMEOUT {
-                log(|| error!("the shutdown is stuck in a log directory; exiting without completing it"));
+                log(|| error!("the shutdown is stuck in a log directory; ending without completing it"));
                 std::thread::sleep(LOOK_INTERVAL_SEVERAL);
+                if self.is_broker_restarting() {
+                    drop(restart_process());
+                }
                 std::process::exit(1);
             }
         }
@@ -112,6 +119,10 @@ impl Watchdog {
     fn is_broker_stopping(&self) -> bool {
         let manager = self.manager.upgrade();
         manager.is_some_and(|manager| *manager.storage_lost.borrow() || manager.is_closing.load(Ordering::Acquire))
+    }
+
+    fn is_broker_restarting(&self) -> bool {
+        self.manager.upgrade().is_some_and(|manager| *manager.storage_lost.borrow() || *manager.disk_returned.borrow())
     }
 
     fn react(&self, directory: &mut Directory, state: DiskState) {
@@ -131,6 +142,7 @@ impl Watchdog {
             (DiskState::Stalled, DiskState::Stalled) => {}
             (_, DiskState::Stalled) => {
                 log(move || warn!("log directory {path} does not respond, so its partitions are not served"));
+                manager.context.cannot_serve.notify_one();
             }
             (DiskState::Hung, _) => {
                 directory.hung_for += self.interval;
@@ -156,6 +168,13 @@ impl Watchdog {
         }
         manager.fetchers.replace_possibly_stuck();
         let is_offline = directory.is_offline.clone();
+        let (weak, watch, probed) = (self.manager.clone(), directory.watch.clone(), path.clone());
+        // Without this thread, the directory stays offline until an operator restarts the broker.
+        drop(
+            std::thread::Builder::new()
+                .name("disk-probe".to_owned())
+                .spawn(move || await_return(&weak, &watch, &probed)),
+        );
         self.spawn(move || {
             drop(manager.directory_moves.switching.lock());
             let _roles = manager.lock_roles();
@@ -167,6 +186,29 @@ impl Watchdog {
 
     fn spawn(&self, work: impl FnOnce() + Send + 'static) {
         self.runtime.spawn(elsewhere(work));
+    }
+}
+
+/// Waits until the stuck operations of a hung directory have ended, and it takes a write again. This thread may hang in it too.
+fn await_return(manager: &Weak<ReplicaManager>, watch: &DiskWatch, path: &Path) {
+    while manager.strong_count() > 0 {
+        std::thread::sleep(PROBE_INTERVAL);
+        if watch.is_idle() && probe_log_dir(path).is_ok() {
+            manager.upgrade().inspect(|manager| _ = manager.disk_returned.send_replace(true));
+            return;
+        }
+    }
+}
+
+/// Runs this program again in this process, with the same arguments. It returns only if that fails.
+///
+/// The kernel first ends all other threads, and waits for those that are stuck in a disk. So no operation of this process can overlap
+/// with the next start, which recovers the logs of a directory that was not closed.
+pub fn restart_process() -> std::io::Error {
+    let mut args = std::env::args_os();
+    match std::env::current_exe() {
+        Ok(program) => Command::new(program).arg0(args.next().unwrap_or_default()).args(args).exec(),
+        Err(error) => error,
     }
 }
 

@@ -1,6 +1,6 @@
-//! TransferLeadership: a leader whose log is damaged has another in-sync replica elected (`docs/decisions/0031-scrub-and-repair.md`).
+//! TransferLeadership: a leader that cannot serve its partition has another in-sync replica elected (`docs/decisions/0042-giving-way.md`).
 //!
-//! The ISR stays as it is, because the damaged replica still stores new records.
+//! The ISR stays as it is, because the former leader may still store new records.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub struct Transfer {
     pub at: TopicIdPartition,
     /// The epoch in which the sender leads.
     pub leader_epoch: i32,
-    /// The replicas that have no known damage.
+    /// The replicas that have said that they can serve it.
     pub successors: Vec<BrokerId>,
 }
 

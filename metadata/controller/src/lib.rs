@@ -33,6 +33,7 @@ pub mod delegation_tokens;
 pub mod deletion;
 pub mod directories;
 pub mod election;
+pub mod eligibility;
 pub mod features;
 pub mod group_configs;
 pub mod isr;

@@ -4,6 +4,9 @@
 //! That broker does not serve the partition yet. It reports where its own log ends, and where those of the followers end that have
 //! tried to fetch from it. It repeats the request until it may lead, or until another replica is elected.
 //!
+//! If a partition has no leader, a former member of its ISR sends the same request to stand for election. That it does so shows that it
+//! runs Kedge, and will compare its log if it has to.
+//!
 //! A replica that is absent may have the only copy of committed records. So only an operator gives it up: with an unclean election,
 //! with `unclean.leader.election.enable`, or with a timeout, of which there is none by default.
 
@@ -16,8 +19,8 @@ use kedge_metadata_state::{
 };
 
 use crate::{
-    Context, Decision, configs::is_unclean_leader_election_enabled, election::partition_unit,
-    partition_change::PartitionChange,
+    Context, Decision, cluster_view::is_deletion_queued, configs::is_unclean_leader_election_enabled,
+    election::partition_unit, partition_change::PartitionChange,
 };
 
 /// How long a replica whose broker is active is waited for, although the other reports suffice. It matters only if several
@@ -41,6 +44,18 @@ impl LogEnd {
     pub const EMPTY: LogEnd = LogEnd { last_epoch: -1, end_offset: 0 };
 }
 
+/// What the sender knows of its own log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SenderLog {
+    /// It may lack committed records, so the replicas that may have them are awaited.
+    InDoubt = 0,
+    /// No loss is known, and its topic promises none of its records a second copy, or it was closed cleanly. Only the replicas that are
+    /// running are awaited.
+    ProbablyComplete = 1,
+    /// It has every record that it was given. Only a replica that stands for election says so.
+    Complete = 2,
+}
+
 /// One partition of a CompareLogs request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comparison {
@@ -54,6 +69,8 @@ pub struct Comparison {
     pub waited_ms: i64,
     /// Its `kedge.log.comparison.timeout.ms`, or [`NO_TIMEOUT_MS`].
     pub timeout_ms: i64,
+    /// What it knows of its own log.
+    pub sender_log: SenderLog,
     /// The replicas that have reported in this leader epoch, and the sender.
     pub log_ends: BTreeMap<BrokerId, LogEnd>,
 }
@@ -107,16 +124,20 @@ pub fn compare_logs(
     let mut changes = BTreeMap::new();
     let mut judge = |comparison: &Comparison| {
         let at = comparison.at;
-        let Some(partition) = current(image, comparison).filter(|it| it.leader == broker_id) else {
+        let Some(partition) = current(image, comparison) else { return Verdict::Changed };
+        let election = Election { image, partition, comparison };
+        if partition.leader != broker_id {
+            if election.may_stand(broker_id) {
+                changes.extend(election.record(broker_id, LeaderRecoveryState::Recovered).map(|record| (at, record)));
+            }
             return Verdict::Changed;
-        };
+        }
         waits.0.remove(&at);
         let topic_name = &image.topics.by_id[&at.topic_id].name;
         let may_wait = comparison.waited_ms < comparison.timeout_ms
             && !is_unclean_leader_election_enabled(image, context.settings, topic_name);
-        let election = Election { image, partition, comparison };
         match election.choose(may_wait) {
-            Ok((leader, LeaderRecoveryState::Recovered)) if leader == broker_id => Verdict::Lead,
+            Ok((leader, state)) if leader == broker_id && state == partition.leader_recovery_state => Verdict::Lead,
             Ok((leader, recovery_state)) => {
                 // A delayed request must not replace a leader that has committed records since, for which it needs a larger ISR.
                 if comparison.partition_epoch == partition.partition_epoch {
@@ -153,15 +174,34 @@ struct Election<'a> {
 }
 
 impl Election<'_> {
+    /// Whether a replica outside the ISR is to be elected for a partition without a leader.
+    ///
+    /// It was given every committed record. If it may have lost some, it has to compare its log with that of another such replica, so
+    /// one has to be running. Otherwise the election would gain nothing, and the last member of the ISR could no longer lead by itself.
+    fn may_stand(&self, replica: BrokerId) -> bool {
+        let eligible = self.partition.eligible_replicas();
+        let topic_id = self.comparison.at.topic_id;
+        let topic_name = &self.image.topics.by_id[&topic_id].name;
+        self.partition.leader == PartitionImage::NO_LEADER
+            && eligible.contains(&replica)
+            && self.can_lead(replica)
+            && self.image.commits_nothing_alone(topic_name, replica)
+            && !is_deletion_queued(self.image, &topic_id)
+            && (self.comparison.sender_log == SenderLog::Complete
+                || eligible.iter().any(|other| *other != replica && self.can_lead(*other)))
+    }
+
     /// The leader and whether its election is unclean, or the replicas to wait for.
     fn choose(&self, may_wait: bool) -> Result<(BrokerId, LeaderRecoveryState), Vec<BrokerId>> {
-        if self.has_committed_nothing() {
-            return Ok((self.partition.leader, LeaderRecoveryState::Recovered));
+        if self.is_alone_from_the_start() {
+            return Ok((self.partition.leader, self.partition.leader_recovery_state));
         }
         let leader = self.most_complete_available();
-        let awaited = self.may_have_more_than(leader);
+        // An unclean election has given up the absent replicas already.
+        let is_unclean = self.partition.leader_recovery_state == LeaderRecoveryState::Recovering;
+        let awaited = if is_unclean { Vec::new() } else { self.may_have_more_than(leader) };
         let mut expected = Vec::from_iter(awaited.iter().copied().filter(|replica| !self.is_declared_lost(*replica)));
-        if expected.is_empty() {
+        if expected.is_empty() && !is_unclean {
             expected = self.have_reported_more_than(leader);
         }
         if may_wait && !expected.is_empty() {
@@ -174,7 +214,8 @@ impl Election<'_> {
                 return Err(active);
             }
         }
-        Ok((leader, if awaited.is_empty() { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering }))
+        let is_clean = awaited.is_empty() && !is_unclean;
+        Ok((leader, if is_clean { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering }))
     }
 
     /// The operator has recovered the quorum without this broker, and it has not registered since.
@@ -187,15 +228,14 @@ impl Election<'_> {
         })
     }
 
-    /// The ISR has had one member since the partition was created, or since an unclean election.
-    fn has_committed_nothing(&self) -> bool {
-        let PartitionImage { isr, leader_epoch, partition_epoch, leader_recovery_state, .. } = self.partition;
-        let is_new = *leader_epoch == 0 && *partition_epoch == 0;
-        isr.len() == 1 && (is_new || *leader_recovery_state == LeaderRecoveryState::Recovering)
+    /// The ISR has had one member since the partition was created, so no other replica has a record.
+    fn is_alone_from_the_start(&self) -> bool {
+        let PartitionImage { isr, leader_epoch, partition_epoch, .. } = self.partition;
+        isr.len() == 1 && *leader_epoch == 0 && *partition_epoch == 0
     }
 
     fn may_have_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
-        if !self.has_enough_reports() {
+        if self.comparison.sender_log == SenderLog::InDoubt && !self.has_enough_reports() {
             return self.silent(&self.holders());
         }
         self.have_reported_more_than(leader)

@@ -193,8 +193,10 @@ impl<'a> PartitionChange<'a> {
             return (leader, false);
         }
         let is_allowed = |(settings, name)| is_unclean_leader_election_enabled(self.image, settings, name);
+        // A Kedge broker then compares its log with the others. Apache Kafka does not, so those that left the ISR last come first.
+        let left_last = || replicas().filter(|replica| self.partition.previous_isr.replicas.contains(replica));
         if (self.election == Election::Unclean || self.topic.is_some_and(is_allowed))
-            && let Some(leader) = replicas().find(|replica| self.is_acceptable(*replica))
+            && let Some(leader) = left_last().chain(replicas()).find(|replica| self.is_acceptable(*replica))
         {
             return (leader, true);
         }

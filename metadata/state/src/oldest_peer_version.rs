@@ -14,8 +14,7 @@ use crate::{
     image::{ConfigResource, ConfigResourceType, ZkMigrationState},
 };
 
-/// The broker config.
-pub const APACHE_RELEASE: &str = "kedge.apache.release";
+pub use crate::image::APACHE_RELEASE;
 
 /// A release of Apache Kafka: major and minor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

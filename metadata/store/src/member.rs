@@ -199,6 +199,12 @@ pub trait Member: Send + Sync {
     /// Keeps it there, as OffsetCommit version 0 asks. No fence: a group's offsets are its own.
     async fn set_consumer_offset(&self, partition: &ConsumerPartition, offset: i64) -> Result<(), MemberError>;
 
+    /// The epoch that [`Member::set_last_broker_epoch`] has stored for this broker, if any.
+    async fn last_broker_epoch(&self, broker_id: BrokerId) -> Result<Option<i64>, MemberError>;
+
+    /// Keeps the epoch of a registration beyond its session, so that the broker's next process can recognize an older copy of its disk.
+    async fn set_last_broker_epoch(&self, broker_id: BrokerId, broker_epoch: i64) -> Result<(), MemberError>;
+
     /// Tells the controller that a log directory of this broker has failed (`/log_dir_event_notification`). Told twice does no harm.
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError>;
 

@@ -30,6 +30,7 @@ pub mod member;
 pub mod mirror;
 pub mod model_client;
 mod notices;
+mod numbers;
 pub mod offline;
 pub mod ops;
 pub mod plan;

@@ -35,6 +35,7 @@ use tokio::{
 use crate::{
     consumer_offsets,
     notices::Handled,
+    numbers,
     reader::{Armed, Reader},
     security, takeover,
     tasks::answer,
@@ -218,11 +219,21 @@ impl Member for ZooKeeperMember {
     }
 
     async fn consumer_offset(&self, partition: &ConsumerPartition) -> Result<Option<i64>, MemberError> {
-        self.in_session(|zk| async move { consumer_offsets::read(&*zk, partition).await }).await
+        self.in_session(|zk| async move { numbers::read(&*zk, &consumer_offsets::path(partition)?).await }).await
     }
 
     async fn set_consumer_offset(&self, partition: &ConsumerPartition, offset: i64) -> Result<(), MemberError> {
-        self.in_session(|zk| async move { consumer_offsets::write(&*zk, partition, offset).await }).await
+        self.in_session(|zk| async move { numbers::write(&*zk, &consumer_offsets::path(partition)?, offset).await })
+            .await
+    }
+
+    async fn last_broker_epoch(&self, broker_id: BrokerId) -> Result<Option<i64>, MemberError> {
+        self.in_session(|zk| async move { numbers::read(&*zk, &znodes::last_broker_epoch(broker_id)).await }).await
+    }
+
+    async fn set_last_broker_epoch(&self, broker_id: BrokerId, broker_epoch: i64) -> Result<(), MemberError> {
+        let path = &znodes::last_broker_epoch(broker_id);
+        self.in_session(|zk| async move { numbers::write(&*zk, path, broker_epoch).await }).await
     }
 
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {

@@ -92,6 +92,11 @@ pub fn decode_controller_epoch(data: &[u8]) -> Result<i32, Malformed> {
 
 // ---- /brokers/ids/<id> -----------------------------------------------------------------------------------------------
 
+/// Kedge's own znode, which has the epoch of a broker's last registration after its ephemeral has gone. Apache Kafka ignores it.
+pub fn last_broker_epoch(broker_id: BrokerId) -> String {
+    format!("/kedge_broker_epochs/{broker_id}")
+}
+
 /// `/brokers/ids/<id>`, version 5 (2.7 and later). `features` is always empty: Apache brokers exit on anything else.
 pub fn encode_broker(registration: &Registration, timestamp_ms: i64) -> Vec<u8> {
     let broker = &registration.broker;
@@ -272,6 +277,7 @@ fn decode_assignment(document: &Map<String, Value>, key: &str) -> Result<Assignm
 // ---- /brokers/topics/<T>/partitions/<P>/state --------------------------------------------------------------------------
 
 const PREVIOUS_ISR_KEY: &str = "kedge_previous_isr";
+const IS_ELIGIBLE_KEY: &str = "kedge_is_eligible";
 
 /// `state` of a partition. The partition epoch is the znode's dataVersion.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -300,9 +306,11 @@ impl StateZnode {
         };
         let StateZnode { leader, leader_epoch, controller_epoch, isr, .. } = self;
         let (leader_epoch, isr) = (format!(r#""leader_epoch":{leader_epoch}"#), format!(r#""isr":[{}]"#, joined(isr)));
-        let previous = match self.previous_isr.0.as_slice() {
+        let eligible =
+            if self.previous_isr.is_eligible { format!(r#","{IS_ELIGIBLE_KEY}":true"#) } else { String::new() };
+        let previous = match self.previous_isr.replicas.as_slice() {
             [] => String::new(),
-            replicas => format!(r#","{PREVIOUS_ISR_KEY}":[{}]"#, joined(replicas)),
+            replicas => format!(r#","{PREVIOUS_ISR_KEY}":[{}]{eligible}"#, joined(replicas)),
         };
         format!(
             r#"{{"controller_epoch":{controller_epoch},"leader":{leader},"version":1,{recovery}{leader_epoch},{isr}{previous}}}"#
@@ -324,7 +332,10 @@ impl StateZnode {
             leader_recovery_state: leader_recovery_state
                 .ok_or_else(|| format!("leader_recovery_state {recovery} is not 0 or 1"))?,
             // If it is unknown, a comparison of logs waits for more replicas.
-            previous_isr: PreviousIsr(document.get(PREVIOUS_ISR_KEY).and_then(ints).unwrap_or_default()),
+            previous_isr: PreviousIsr {
+                replicas: document.get(PREVIOUS_ISR_KEY).and_then(ints).unwrap_or_default(),
+                is_eligible: document.get(IS_ELIGIBLE_KEY) == Some(&Value::Bool(true)),
+            },
         })
     }
 }

@@ -8,7 +8,10 @@ pub mod zookeeper;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kedge_controller_shell::api::{compare_logs::CompareLogsRequest, transfer_leadership::TransferLeadershipRequest};
+use kedge_controller_shell::api::{
+    compare_logs::{self, CompareLogsRequest},
+    transfer_leadership::TransferLeadershipRequest,
+};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
@@ -50,7 +53,7 @@ async fn compare_logs(
     comparisons: Vec<Comparison>,
 ) -> Result<Vec<Verdict>, LinkError> {
     let request = CompareLogsRequest { broker_id, comparisons };
-    Ok(way.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await?.verdicts)
+    Ok(way.call(compare_logs::VERSIONS, timeout, |_| request.clone(), |response| response.error_code).await?.verdicts)
 }
 
 /// See [`kedge_replica::link::ControllerLink::transfer_leadership`].

@@ -434,6 +434,9 @@ impl ControllerLink for ZooKeeperLink {
         *self.lock_registration() = Some(registration.clone());
         let broker_epoch = self.config.member.register(registration).await.map_err(registration_error)?;
         self.broker_epoch.store(broker_epoch, Ordering::Release);
+        if let Err(error) = self.config.member.set_last_broker_epoch(self.config.broker_id, broker_epoch).await {
+            warn!(%error, "cannot store the broker epoch in ZooKeeper, so the next start cannot confirm that its disks are current");
+        }
         Ok(broker_epoch)
     }
 

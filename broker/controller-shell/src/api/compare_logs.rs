@@ -1,6 +1,6 @@
 //! CompareLogs, a private API between a Kedge broker and the active controller: its encoding and its handler.
 
-use kedge_controller::log_comparison::{self, Comparison, LogEnd, Verdict};
+use kedge_controller::log_comparison::{self, Comparison, LogEnd, SenderLog, Verdict};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -18,10 +18,13 @@ const LEAD: i8 = 1;
 const WAIT_FOR: i8 = 2;
 const CHANGED: i8 = 3;
 
+/// Version 1 says what the sender knows of its log. Version 0 is that of Kedge 0.2.0, which a rolling upgrade meets.
+pub const VERSIONS: std::ops::RangeInclusive<i16> = 0..=1;
+
 /// Asks whether a broker may lead partitions of which it may have lost records.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CompareLogsRequest {
-    /// The elected leader.
+    /// The elected leader, or a replica that stands for election.
     pub broker_id: BrokerId,
     /// Its partitions.
     pub comparisons: Vec<Comparison>,
@@ -56,15 +59,24 @@ pub async fn compare_logs(
 }
 
 impl Body for CompareLogsRequest {
-    fn write(&self, _: i16, out: &mut Encoder) {
+    fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.broker_id);
-        out.array(false, "Comparisons", &Vec::from_iter(&self.comparisons), |out, comparison| {
+        let comparisons = Vec::from_iter(self.comparisons.iter().map(|comparison| (version, comparison)));
+        out.array(false, "Comparisons", &comparisons, |out, (version, comparison)| {
             out.uuid(comparison.at.topic_id);
             out.i32(comparison.at.partition_id);
             out.i32(comparison.leader_epoch);
             out.i32(comparison.partition_epoch);
             out.i64(comparison.waited_ms);
-            out.i64(comparison.timeout_ms);
+            match (version, comparison.sender_log) {
+                (0, SenderLog::InDoubt) => out.i64(comparison.timeout_ms),
+                // In this version, only a timeout keeps the controller from waiting for stopped brokers.
+                (0, _) => out.i64(comparison.timeout_ms.min(log_comparison::ACTIVE_REPLICA_WAIT_MS)),
+                (_, sender_log) => {
+                    out.i64(comparison.timeout_ms);
+                    out.i8(sender_log as i8);
+                }
+            }
             out.array(false, "LogEnds", &Vec::from_iter(&comparison.log_ends), |out, (broker_id, end)| {
                 out.i32(*broker_id);
                 out.i32(end.last_epoch);
@@ -73,7 +85,13 @@ impl Body for CompareLogsRequest {
         });
     }
 
-    fn read(_: i16, input: &mut Decoder) -> CompareLogsRequest {
+    fn read(version: i16, input: &mut Decoder) -> CompareLogsRequest {
+        let sender_log = |input: &mut Decoder| {
+            let code = (version >= 1).then(|| input.i8());
+            let known =
+                [SenderLog::ProbablyComplete, SenderLog::Complete].into_iter().find(|it| Some(*it as i8) == code);
+            known.unwrap_or(SenderLog::InDoubt)
+        };
         let log_end = |input: &mut Decoder| (input.i32(), LogEnd { last_epoch: input.i32(), end_offset: input.i64() });
         let comparison = |input: &mut Decoder| Comparison {
             at: TopicIdPartition { topic_id: input.uuid(), partition_id: input.i32() },
@@ -81,6 +99,7 @@ impl Body for CompareLogsRequest {
             partition_epoch: input.i32(),
             waited_ms: input.i64(),
             timeout_ms: input.i64(),
+            sender_log: sender_log(input),
             log_ends: input.array(false, "LogEnds", log_end).into_iter().collect(),
         };
         CompareLogsRequest { broker_id: input.i32(), comparisons: input.array(false, "Comparisons", comparison) }
@@ -121,8 +140,8 @@ mod tests {
 
     fn round_trip<M: Message>(message: &M) -> M {
         let mut out = Encoder::new();
-        message.encode(0, &mut out).unwrap();
-        M::decode(0, &mut Decoder::new(out.into_bytes())).unwrap()
+        message.encode(1, &mut out).unwrap();
+        M::decode(1, &mut Decoder::new(out.into_bytes())).unwrap()
     }
 
     #[test]
@@ -133,6 +152,7 @@ mod tests {
             partition_epoch: 2,
             waited_ms: 3,
             timeout_ms: 4,
+            sender_log: SenderLog::Complete,
             log_ends: [(5, LogEnd { last_epoch: 6, end_offset: 7 })].into(),
         };
         let request = CompareLogsRequest { broker_id: 5, comparisons: (0..10_000).map(comparison).collect() };

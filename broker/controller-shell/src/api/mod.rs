@@ -167,7 +167,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     serve(&mut table, controller, 0..=1, brokers::broker_heartbeat);
     serve(&mut table, controller, 0..=0, brokers::controller_registration);
     serve(&mut table, controller, 2..=3, partitions::alter_partition);
-    serve(&mut table, controller, 0..=0, compare_logs::compare_logs);
+    serve(&mut table, controller, compare_logs::VERSIONS, compare_logs::compare_logs);
     serve(&mut table, controller, 0..=0, transfer_leadership::transfer_leadership);
     serve(&mut table, controller, 0..=0, partitions::assign_replicas_to_dirs);
     serve(&mut table, controller, 0..=3, acls::describe_on_controller);

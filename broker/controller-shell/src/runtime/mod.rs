@@ -31,7 +31,7 @@ use kedge_controller::{
     activation::{self, LogState},
     brokers::PresumedDead,
     deletion::{self, TopicDeletions},
-    election,
+    election, eligibility,
     liveness::Liveness,
     log_comparison::Waits,
     reassignment,
@@ -594,6 +594,9 @@ impl Runtime {
         if election::calls_for_unclean_elections(&before, &active_term.image, &touched) {
             active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
         }
+        if eligibility::calls_for_a_look(&before, &active_term.image, &touched) {
+            active_term.scans.push(end_outdated_eligibility());
+        }
         if reassignment::calls_for_a_look(&active_term.image, &touched) {
             active_term.scans.push(look_after_moves());
         }
@@ -645,7 +648,12 @@ fn catch_up_scans() -> Vec<Box<dyn Item>> {
     vec![
         item::scan(Kind::Content, |context, _| activation::remove_fenced_broker_from_copy(context)),
         look_after_moves(),
+        end_outdated_eligibility(),
     ]
+}
+
+fn end_outdated_eligibility() -> Box<dyn Item> {
+    item::scan(Kind::Content, |context, _| eligibility::end_outdated(context))
 }
 
 fn look_after_moves() -> Box<dyn Item> {

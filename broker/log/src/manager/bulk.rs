@@ -63,6 +63,9 @@ impl LogManager {
         for (dir, logs) in self.dirs.iter().zip(by_dir).filter(|(dir, logs)| is_worth_bulk(dir, logs.len())) {
             // The checkpoints may still tell of partitions of these names that were deleted.
             let new: Vec<_> = logs.iter().map(|(name, _)| *name).filter(|name| self.placed(name).is_none()).collect();
+            if !dir.has_room_for_logs(self.file_system(), new.len()) {
+                continue;
+            }
             let directory = |name: &TopicPartition| dir.path.join(name.to_string());
             let write =
                 |(name, topic_id): &(&TopicPartition, Uuid)| self.write_topic_id(&directory(name), *topic_id).map(Some);

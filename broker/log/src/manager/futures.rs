@@ -13,7 +13,7 @@ use kedge_protocol::Uuid;
 use super::{LogManager, Placed};
 use crate::error::{LogError, Result};
 use crate::names::{TopicPartition, suffixed_directory};
-use crate::partition_log::PartitionLog;
+use crate::partition_log::{Completeness, PartitionLog};
 
 impl LogManager {
     pub(super) fn futures(&self) -> BTreeMap<TopicPartition, Placed> {
@@ -69,7 +69,7 @@ impl LogManager {
             return self.delete_future(topic_partition);
         }
         if self.placed(topic_partition).is_none() && directory_id == Some(self.dirs[future.dir].directory_id) {
-            future.log.set_may_be_incomplete(true);
+            future.log.lower_completeness(Completeness::Doubtful)?;
             self.make_present(topic_partition, &future)?;
         }
         Ok(())
@@ -134,7 +134,8 @@ impl LogManager {
         if let Some(topic_id) = present.log.topic_id() {
             future.log.set_topic_id(topic_id)?;
         }
-        future.log.set_may_be_incomplete(present.log.may_be_incomplete());
+        future.log.confirm_complete();
+        future.log.lower_completeness(present.log.completeness())?;
         self.make_present(topic_partition, &future)?;
         if let Some(cleaned_to) = self.dirs[present.dir].cleaned_offset(topic_partition) {
             let dir = &self.dirs[future.dir];

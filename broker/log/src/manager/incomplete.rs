@@ -1,6 +1,7 @@
-//! Remembers, over a clean shutdown, which logs may be incomplete. After any other shutdown, all may be.
+//! Which logs may be incomplete after a clean shutdown. After any other shutdown, all may be.
 //!
-//! The file has the format of an offset checkpoint, with each log's end offset. Apache Kafka ignores it.
+//! Those of a directory that is an older copy are, and those that were in doubt before the shutdown. A file lists the latter. It has the
+//! format of an offset checkpoint, with each log's end offset. Apache Kafka ignores it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,10 +9,11 @@ use std::path::PathBuf;
 use kedge_files::names::INCOMPLETE_LOGS;
 
 use super::{LogManager, log_dir::LogDir};
-use crate::checkpoint::{read_private_checkpoint, write_private_checkpoint};
+use crate::checkpoint::{LastRegistration, read_private_checkpoint, write_private_checkpoint};
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::names::TopicPartition;
+use crate::partition_log::{Completeness, PartitionLog};
 
 /// What the file of a log directory lists. None if it is damaged.
 pub(super) struct IncompleteLogs(Option<BTreeMap<TopicPartition, i64>>);
@@ -32,7 +34,59 @@ impl IncompleteLogs {
     }
 }
 
+fn is_in_doubt(log: &PartitionLog) -> bool {
+    log.completeness() <= Completeness::Doubtful
+}
+
+/// What the broker's previous registration says of a directory that a process with the registration `closed_by` has closed cleanly.
+fn judge(closed_by: Option<LastRegistration>, previous: Option<LastRegistration>) -> Completeness {
+    use LastRegistration::{KRaft, ZooKeeper};
+    match closed_by.zip(previous) {
+        Some((closed_by, previous)) if closed_by == previous => Completeness::Complete,
+        Some((KRaft(closed_by), KRaft(previous)) | (ZooKeeper(closed_by), ZooKeeper(previous)))
+            if closed_by < previous =>
+        {
+            Completeness::Lost
+        }
+        _ => Completeness::Unconfirmed,
+    }
+}
+
 impl LogManager {
+    /// Compares each cleanly closed directory with the registration that this broker had before the present one, as far as its store
+    /// knows. If a later process has registered than the one that closed the directory, it is an older copy. Returns the directories in
+    /// which that could not be stored.
+    pub fn check_for_older_copies(&self, previous: Option<LastRegistration>) -> Vec<(PathBuf, LogError)> {
+        self.in_every_dir(|index, dir| {
+            let Some(shutdown) = dir.clean_shutdown else { return Ok(()) };
+            let completeness = judge(shutdown.registration, previous);
+            if completeness == Completeness::Lost {
+                tracing::warn!(
+                    closed_by = ?shutdown.registration,
+                    last_registration = ?previous,
+                    "log directory {} is an older copy: this broker has run since it was closed. Its replicas do not lead before \
+                     their logs are compared with the others",
+                    dir.path.display()
+                );
+            }
+            let logs = self.logs_where(|_| true).into_iter().filter(|placed| placed.dir == index);
+            logs.map(|placed| placed.log.lower_completeness(completeness)).fold(Ok(()), Result::and)
+        })
+    }
+
+    /// BrokerRegistration's `PreviousBrokerEpoch`. None unless every directory is online and was closed by the same clean stop, and no
+    /// log is in doubt. An Apache Kafka controller knows nothing else about the logs.
+    pub fn previous_broker_epoch(&self) -> Option<i64> {
+        let mut epochs = self.dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch);
+        let first = epochs.next()??;
+        let is_clean = first >= 0 && !self.has_offline_dir() && epochs.all(|epoch| epoch == Some(first));
+        (is_clean && self.are_all_complete()).then_some(first)
+    }
+
+    pub(super) fn are_all_complete(&self) -> bool {
+        self.logs_where(is_in_doubt).is_empty() && self.damaged.read().is_empty()
+    }
+
     /// Writes the file of every online directory, or removes it if it would be empty. Returns the directories in which that failed.
     pub(super) fn checkpoint_incomplete_logs(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
@@ -40,7 +94,7 @@ impl LogManager {
             // An operator may repair a damaged log by removing records.
             let ends = self.offsets_in(
                 index,
-                |log| log.may_be_incomplete().then(|| log.log_end_offset()),
+                |log| is_in_doubt(log).then(|| log.log_end_offset()),
                 |damaged| damaged.recovery_point,
             );
             if !ends.is_empty() {

@@ -23,6 +23,9 @@ use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
 use crate::reserve::{Reserve, Writer};
 
+/// What the files of a log without records can take once it has been closed.
+const EMPTY_LOG_BYTES: usize = 20 << 10;
+
 /// A log directory.
 pub(super) struct LogDir {
     pub(super) path: PathBuf,
@@ -114,6 +117,25 @@ impl LogDir {
     /// Whether it rejects produced records.
     pub(super) fn is_full(&self, file_system: &dyn FileSystem, now: MonotonicTime) -> bool {
         self.reserve.as_ref().is_some_and(|reserve| reserve.admit(file_system, now, Writer::Producer, 0).is_err())
+    }
+
+    pub(super) fn is_nearly_full(&self, file_system: &dyn FileSystem) -> bool {
+        self.reserve.as_ref().is_some_and(|reserve| reserve.is_near(file_system))
+    }
+
+    /// [`LogError::DiskFull`] if a new log would use the reserve. Consumers cannot do without the coordinators' logs.
+    pub(super) fn admit_new_log(
+        &self,
+        file_system: &dyn FileSystem,
+        now: MonotonicTime,
+        name: &TopicPartition,
+    ) -> Result<()> {
+        let writer = if name.is_internal() { Writer::Coordinator } else { Writer::Producer };
+        self.reserve.as_ref().map_or(Ok(()), |reserve| reserve.admit(file_system, now, writer, EMPTY_LOG_BYTES))
+    }
+
+    pub(super) fn has_room_for_logs(&self, file_system: &dyn FileSystem, count: usize) -> bool {
+        self.reserve.as_ref().is_none_or(|reserve| reserve.has_room(file_system, (count * EMPTY_LOG_BYTES) as u64))
     }
 
     pub(super) fn is_online(&self) -> bool {

@@ -30,14 +30,14 @@ use self::{
 };
 use crate::Clock;
 use crate::LogConfig;
-use crate::checkpoint::{CLEAN_SHUTDOWN, write_clean_shutdown};
+use crate::checkpoint::{CLEAN_SHUTDOWN, LastRegistration, write_clean_shutdown};
 use crate::deletions::Deleted;
 use crate::disk_watch::{DiskWatch, WatchedFileSystem};
 use crate::error::{LogError, Result};
 use crate::files::{FileCache, FileSystem};
 use crate::meta_properties::MetaProperties;
 use crate::names::{DirectoryKind, TopicPartition, directory_kind, suffixed_directory};
-use crate::partition_log::{OpenLog, PartitionLog};
+use crate::partition_log::{Completeness, OpenLog, PartitionLog};
 
 /// How a broker keeps its logs.
 #[derive(Debug, Clone)]
@@ -289,7 +289,7 @@ impl LogManager {
             };
             recovery_points.push((topic_partition.clone(), log.recovery_point_to_checkpoint()));
             if checkpoints.incomplete_logs.contains(&topic_partition) {
-                log.set_may_be_incomplete(true);
+                log.lower_completeness(Completeness::Doubtful)?;
             }
             log.set_scrubbed_at_ms(of(&checkpoints.scrub_times));
             log.release();
@@ -370,6 +370,12 @@ impl LogManager {
         usable.filter_map(|dir| dir.space(self.file_system())).collect()
     }
 
+    /// The watches of the online log directories in which no replica should lead, because they are stalled or about to reject records.
+    pub fn disks_unfit_to_lead(&self) -> Vec<Arc<DiskWatch>> {
+        let is_unfit = |dir: &&Arc<LogDir>| dir.watch.is_stalled() || dir.is_nearly_full(self.file_system());
+        self.dirs.iter().filter(|dir| dir.is_online()).filter(is_unfit).map(|dir| dir.watch.clone()).collect()
+    }
+
     /// The log directories that were opened, each with its watch.
     pub fn disk_watches(&self) -> Vec<(PathBuf, Arc<DiskWatch>)> {
         self.dirs.iter().map(|dir| (dir.path.clone(), dir.watch.clone())).collect()
@@ -404,12 +410,36 @@ impl LogManager {
     /// The log of a partition; opened anew if a truncation was cut short, created if it is not there, in the directory `directory_id`
     /// or in the online one with the fewest partitions. `topic_id` is written to `partition.metadata`, or checked against it
     /// ([`LogError::InconsistentTopicId`]). `config` takes effect only if that check passes.
+    ///
+    /// A log that it creates counts as [lost](Completeness::Lost). It creates none in a full directory ([`LogError::DiskFull`]).
     pub fn create_partition(
         &self,
         topic_partition: &TopicPartition,
         topic_id: Option<Uuid>,
         directory_id: Option<Uuid>,
         config: LogConfig,
+    ) -> Result<Arc<PartitionLog>> {
+        self.open_or_create(topic_partition, topic_id, directory_id, config, false)
+    }
+
+    /// The same for a partition that has just been created, so that an empty log is complete.
+    pub fn create_new_partition(
+        &self,
+        topic_partition: &TopicPartition,
+        topic_id: Option<Uuid>,
+        directory_id: Option<Uuid>,
+        config: LogConfig,
+    ) -> Result<Arc<PartitionLog>> {
+        self.open_or_create(topic_partition, topic_id, directory_id, config, true)
+    }
+
+    fn open_or_create(
+        &self,
+        topic_partition: &TopicPartition,
+        topic_id: Option<Uuid>,
+        directory_id: Option<Uuid>,
+        config: LogConfig,
+        is_new: bool,
     ) -> Result<Arc<PartitionLog>> {
         if !topic_partition.is_legal() {
             return Err(LogError::IllegalName { partition: topic_partition.to_string() });
@@ -431,9 +461,13 @@ impl LogManager {
                 let dir =
                     self.begun_in(topic_partition)?.map_or_else(|| self.place(directory_id, &self.counts()), Ok)?;
                 let directory = self.dirs[dir].path.join(topic_partition.to_string());
+                self.dirs[dir].admit_new_log(self.file_system(), self.clock.monotonic_now(), topic_partition)?;
                 // The checkpoints may still tell of a partition of that name that was deleted.
                 self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], 0)?;
-                let (log, _) = PartitionLog::open_unconfigured(self.open_log(dir, directory, topic_partition))?;
+                let (log, _) = PartitionLog::open_unconfigured(OpenLog {
+                    is_new,
+                    ..self.open_log(dir, directory, topic_partition)
+                })?;
                 // Topics come by hundreds of partitions, and most of them are written to later.
                 log.release();
                 let log = Arc::new(log);
@@ -445,6 +479,7 @@ impl LogManager {
         if let Some(topic_id) = topic_id {
             log.set_topic_id(topic_id)?;
         }
+        log.adopt_files()?;
         log.set_config(config);
         Ok(log)
     }
@@ -597,19 +632,11 @@ impl LogManager {
         Ok(())
     }
 
-    /// Broker epoch of the last clean stop (BrokerRegistration's `PreviousBrokerEpoch`); None unless every directory is online and
-    /// was closed by that stop.
-    pub fn previous_broker_epoch(&self) -> Option<i64> {
-        let mut epochs = self.dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch);
-        let first = epochs.next()??;
-        (first >= 0 && !self.has_offline_dir() && epochs.all(|epoch| epoch == Some(first))).then_some(first)
-    }
-
     /// Stops as a clean Kafka broker does: high watermarks, every log flushed and closed, checkpoints, and the marker last, only
-    /// for directories where all of that worked. `broker_epoch` is −1 if there is none. Returns the failures.
+    /// for directories where all of that worked. Returns the failures.
     ///
     /// No append may follow; a cleaning that runs is ended first. The locks are released when the manager is dropped.
-    pub fn shutdown_clean(&self, broker_epoch: i64) -> Vec<LogError> {
+    pub fn shutdown_clean(&self, registration: Option<LastRegistration>) -> Vec<LogError> {
         self.cleaning.stop();
         let mut failures = Vec::new();
         for (dir, error) in self.close_all() {
@@ -637,9 +664,10 @@ impl LogManager {
                 && (dir.clean_shutdown.is_some() || self.damaged_in(*index).is_empty())
                 && recovering.iter().all(|placed| placed.dir != *index)
         };
+        let are_complete = self.are_all_complete();
         for (_, dir) in self.dirs.iter().enumerate().filter(is_closed) {
             let marker = dir.path.join(CLEAN_SHUTDOWN);
-            failures.extend(write_clean_shutdown(self.file_system(), &marker, broker_epoch).err());
+            failures.extend(write_clean_shutdown(self.file_system(), &marker, registration, are_complete).err());
         }
         failures
     }

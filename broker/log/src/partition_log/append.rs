@@ -213,6 +213,7 @@ impl PartitionLog {
         now_ms: i64,
     ) -> Result<()> {
         self.check_recovered()?;
+        self.record_present_start(appender)?;
         self.create_epoch_markers(appender, headers)?;
         let size_bytes = slices.iter().map(|slice| slice.len()).sum();
         // An old message may hold others below its own offset.
@@ -236,12 +237,14 @@ impl PartitionLog {
         };
         if let Err(error) = active.append(&set, config) {
             // The write may have left bytes; if they cannot be cut either, the disk is gone and a restart will cut them.
-            if active.log.set_len(active.size_bytes()).is_err_and(|error| !error.is_out_of_descriptors()) {
+            let is_failure = |error: LogError| !error.is_out_of_descriptors() && !error.is_missing_file();
+            if active.log.set_len(active.size_bytes()).is_err_and(is_failure) {
                 self.offline.get_or_init(|| OfflineCause::Disk);
             }
             return Err(error);
         }
         active.remember_end(last_offset + 1, active.size_bytes());
+        self.recent.lock().note(first_offset, self.cache.clock().monotonic_now());
         // An idle pass may have cleared it just before the write.
         self.was_used.store(true, Ordering::Release);
         Ok(())
@@ -281,12 +284,13 @@ impl PartitionLog {
         if is_empty && active.base_offset == base_offset {
             return Ok(active);
         }
+        self.forget_segment(&active)?;
+        // Recovery would not look at it again, so its indexes and the snapshot after it have to be durable too.
+        let is_flushed = !is_empty && self.recovery_point() >= self.log_end_offset();
         if !is_empty {
             // A failed append may have left bytes; here recovery would cut, and remove every later segment.
             active.log.set_len(active.size_bytes())?;
             active.seal()?;
-            // Recovery would not look at it again, so its indexes and the snapshot after it have to be durable too.
-            let is_flushed = self.recovery_point() >= self.log_end_offset();
             if is_flushed {
                 active.sync(true)?;
             }
@@ -297,12 +301,18 @@ impl PartitionLog {
         if is_empty {
             // A follower's log starts at its first batch. The unused segment goes only once its successor exists.
             segments.pop();
+            if segments.is_empty() {
+                self.or_offline(self.record_start(appender, base_offset))?;
+            }
             self.or_offline(self.remove_segment_files(&active, &mut appender.snapshots, 0))?;
         }
         self.directory_dirty.store(true, Ordering::Release);
         segments.push(segment.clone());
         self.replace_segments(segments);
         self.await_flush();
+        if is_flushed && let Err(problem) = self.record_segment(&active) {
+            tracing::warn!("{problem}; the next flush records this segment");
+        }
         Ok(segment)
     }
 

@@ -1,6 +1,7 @@
 //! Opening a partition's directory: leftovers, recovery after a crash, leader epochs and producers (Kafka's `LogLoader`).
 
 mod epochs;
+mod lost_files;
 mod producers;
 mod recovery;
 
@@ -12,7 +13,9 @@ use std::sync::{Arc, OnceLock};
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
 use parking_lot::{Mutex, RwLock};
 
+use super::completeness::Completeness;
 use super::epoch_markers::EpochMarker;
+use super::file_markers::{FileMarkers, SegmentRecord};
 use super::roll_markers::RollMarker;
 use super::suspended_recovery::{self, NOT_RECOVERING};
 use super::{Appender, LeaderEpochs, PartitionLog};
@@ -63,8 +66,10 @@ pub struct OpenLog {
     /// That of its log directory.
     pub disk: Arc<DiskWatch>,
     /// Whether this is a replica of a topic's partition. Its recovery leaves damaged records to a repair, saves what it has to cut
-    /// beside `directory`, and has epoch markers.
+    /// beside `directory`, and has markers.
     pub is_replica: bool,
+    /// The partition has just been created, so a replica without a segment has lost nothing.
+    pub is_new: bool,
 }
 
 impl OpenLog {
@@ -84,6 +89,7 @@ impl OpenLog {
             reserve: None,
             disk: Arc::default(),
             is_replica: false,
+            is_new: false,
         }
     }
 
@@ -129,6 +135,11 @@ struct Loader {
     outdated_snapshots: BTreeSet<i64>,
     roll_markers: BTreeSet<RollMarker>,
     epoch_markers: BTreeSet<EpochMarker>,
+    recorded_start: Option<i64>,
+    segment_records: BTreeMap<i64, SegmentRecord>,
+    has_loss_marker: bool,
+    /// The last segments are gone, or all of them.
+    has_lost_end: bool,
     /// The base offset of the segment at which recovery is suspended.
     recovering_from: Option<i64>,
     /// The base offsets of the segments that are marked as damaged.
@@ -151,6 +162,10 @@ impl Loader {
             outdated_snapshots: BTreeSet::new(),
             roll_markers: BTreeSet::new(),
             epoch_markers: BTreeSet::new(),
+            recorded_start: None,
+            segment_records: BTreeMap::new(),
+            has_loss_marker: false,
+            has_lost_end: false,
             recovering_from: None,
             damaged: BTreeSet::new(),
             producers: None,
@@ -170,14 +185,30 @@ impl Loader {
             self.epoch_markers = names.iter().filter_map(|name| EpochMarker::parse(name)).collect();
             self.recovering_from = names.iter().find_map(|name| suspended_recovery::MARKER.parse(name));
             names.retain(|name| EpochMarker::parse(name).is_none() && suspended_recovery::MARKER.parse(name).is_none());
+            self.take_file_markers(&mut names);
         }
         if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
             self.finish_interrupted_swaps(names)?;
             names = self.names()?;
         }
+        if self.restore_lost_segments(&names)? {
+            names = self.names()?;
+        }
         let (topic_id, epochs_known) = self.read_metadata()?;
         let scan_from = self.open_segments(&names)?;
         let log_end_offset = self.recover_or_trust(scan_from)?;
+        self.has_lost_end |= (self.segments.is_empty() && !self.open.is_new)
+            || log_end_offset < self.open.synced_or_committed_end().max(self.open.log_start_offset);
+        if self.has_lost_end && !self.has_loss_marker && self.open.is_replica {
+            self.create_loss_marker()?;
+        }
+        if log_end_offset < self.open.synced_or_committed_end() {
+            tracing::warn!(
+                "the log of {} ends at offset {log_end_offset}, but it had the records up to {}",
+                self.open.topic_partition,
+                self.open.synced_or_committed_end()
+            );
+        }
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;
 
         // As in Kafka, the epochs are cut at the checkpoint, and not at the first segment. Those in between may be in remote storage.
@@ -315,8 +346,9 @@ impl Loader {
             }
             if !kinds.contains(&FileKind::Log) {
                 for kind in kinds.into_iter().filter(|kind| *kind != FileKind::ProducerSnapshot) {
-                    tracing::warn!("{} has no matching .log file: removing it", kind.file_name(base_offset));
-                    self.remove(&kind.file_name(base_offset))?;
+                    let name = kind.file_name(base_offset);
+                    tracing::warn!("{} has no matching .log file: removing it", self.directory.join(&name).display());
+                    self.remove(&name)?;
                 }
                 continue;
             }
@@ -336,7 +368,7 @@ impl Loader {
                 segment.time_index.file().create()?;
             }
             let is_recovered_anyway = scan_from.is_some_and(|from| base_offset >= from);
-            let has_transactions = is_recovered_anyway || self.has_plausible_transactions(base_offset, &kinds)?;
+            let has_transactions = is_recovered_anyway || self.has_right_transactions(&segment, &kinds)?;
             if !has_transactions || !(has_index || is_recovered_anyway) {
                 match base_offsets.range(base_offset..).nth(1) {
                     Some(end_offset) => self.rebuild_indexes(&segment, *end_offset, has_transactions)?,
@@ -373,20 +405,26 @@ impl Loader {
         Ok(before_torn_write.or(last).is_some_and(|last| last.header.last_offset() >= segment.base_offset))
     }
 
-    fn has_plausible_transactions(&self, base_offset: i64, kinds: &BTreeSet<FileKind>) -> Result<bool> {
-        if !kinds.contains(&FileKind::TransactionIndex) {
-            return Ok(true);
+    /// Loads a segment's transaction index, if it is the one that was recorded. Without a record, it only has to be plausible.
+    fn has_right_transactions(&self, segment: &Segment, kinds: &BTreeSet<FileKind>) -> Result<bool> {
+        let path = segment.transaction_index.file().path();
+        let mut bytes = Vec::new();
+        if kinds.contains(&FileKind::TransactionIndex) {
+            bytes = self.open.cache.file_system().read(&path).map_err(LogError::storage("read", &path))?;
         }
-        let path = self.open.directory.join(FileKind::TransactionIndex.file_name(base_offset));
-        let bytes = self.open.cache.file_system().read(&path).map_err(LogError::storage("read", &path))?;
-        let is_plausible = transaction_index::is_plausible(&bytes, base_offset);
-        if !is_plausible {
-            tracing::warn!("{} is corrupt: rebuilding it from the log", path.display());
+        if transaction_index::is_plausible(&bytes, segment.base_offset) {
+            segment.transaction_index.load_from(&bytes);
+            let crc = segment.transaction_index.crc()?;
+            if self.segment_records.get(&segment.base_offset).is_none_or(|record| record.aborted_crc == crc) {
+                return Ok(true);
+            }
         }
-        Ok(is_plausible)
+        tracing::warn!("{} is missing or corrupt: rebuilding it from the log", path.display());
+        Ok(false)
     }
 
     fn remove_segment(&mut self, segment: &Segment) -> Result<()> {
+        self.forget_record(segment.base_offset)?;
         self.segments.remove(&segment.base_offset);
         segment.release();
         for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
@@ -466,9 +504,15 @@ impl Loader {
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
             if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
-        let has_lost_records = self.report.bytes_truncated > 0
-            || log_end_offset < self.open.synced_or_committed_end()
-            || self.recovering_from.is_some();
+        let completeness = if self.has_lost_end || self.has_loss_marker {
+            Completeness::Lost
+        } else if self.open.is_new {
+            Completeness::Complete
+        } else if self.report.bytes_truncated > 0 || self.recovering_from.is_some() || !self.open.clean_shutdown {
+            Completeness::Doubtful
+        } else {
+            Completeness::Complete
+        };
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
             follower: if self.open.topic_partition.is_internal() { Writer::Coordinator } else { Writer::Copy },
@@ -493,7 +537,9 @@ impl Loader {
             recovering_from: AtomicI64::new(self.recovering_from.unwrap_or(NOT_RECOVERING)),
             first_unstable_offset: AtomicI64::new(i64::MAX),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
-            may_be_incomplete: AtomicBool::new(has_lost_records || !self.open.clean_shutdown),
+            completeness: Mutex::new(completeness),
+            file_markers: FileMarkers::new(self.open.is_replica, self.recorded_start, self.segment_records),
+            recent: Mutex::default(),
             scrubbed_at_ms: AtomicI64::new(0),
             offline: OnceLock::new(),
             disruptions: AtomicU64::new(0),

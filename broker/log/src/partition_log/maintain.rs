@@ -9,7 +9,7 @@ use kedge_files::write_aside;
 use kedge_protocol::{MonotonicTime, Uuid};
 
 use super::producers::replay_producers;
-use super::{Appender, OfflineCause, PartitionLog};
+use super::{Appender, Completeness, OfflineCause, PartitionLog};
 use crate::checkpoint::{
     LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
 };
@@ -24,6 +24,9 @@ use crate::truncated::{Destination, Tail};
 /// The files of a segment, the one first without which the others are nothing.
 pub(super) const SEGMENT_FILES: [FileKind; 4] =
     [FileKind::Log, FileKind::TransactionIndex, FileKind::OffsetIndex, FileKind::TimeIndex];
+
+/// Producers' clocks may be ahead by this much before it is worth a warning.
+const FUTURE_TIMESTAMP_MS: i64 = 3_600_000;
 
 /// What a truncation does with the records that it removes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,7 +61,7 @@ impl PartitionLog {
         self.or_offline(flushed)?;
         self.recovery_point.fetch_max(log_end_offset, Ordering::AcqRel);
         self.last_flush_ms.store(self.cache.clock().monotonic_now(), Ordering::Release);
-        Ok(())
+        self.record_synced_segments()
     }
 
     /// Makes the records durable. This is cheaper than [`PartitionLog::flush`]: the recovery point stays, so recovery rebuilds the
@@ -196,6 +199,14 @@ impl PartitionLog {
                 }
                 match segment.retention_timestamp(&self.cache) {
                     Ok(timestamp_ms) if now_ms - timestamp_ms > config.retention_ms => {}
+                    Ok(timestamp_ms) if timestamp_ms - now_ms > FUTURE_TIMESTAMP_MS => {
+                        tracing::warn!(
+                            "{} has the timestamp {timestamp_ms}, which lies in the future. Until then, retention.ms deletes neither \
+                             this segment nor a later one. Check that the producers' timestamps are in milliseconds",
+                            segment.log.path().display()
+                        );
+                        break;
+                    }
                     Ok(_) => break,
                     // The segments before a damaged one still go. The next pass reports the damage.
                     Err(error) if error.corrupt_segment().is_some() && expired > 0 => break,
@@ -214,7 +225,7 @@ impl PartitionLog {
         }
         let segments = self.segments();
         let (gone, kept) = segments.split_at(expired);
-        self.move_log_start(&mut appender, kept[0].base_offset);
+        self.move_log_start(&mut appender, kept[0].base_offset)?;
         self.replace_segments(kept.to_vec());
         // Should one of the renames fail, its files are found again at the next start, below the log start.
         for segment in gone {
@@ -235,19 +246,21 @@ impl PartitionLog {
                 log_end_offset: self.high_watermark(),
             });
         }
-        self.move_log_start(&mut appender, log_start_offset);
-        Ok(())
+        self.move_log_start(&mut appender, log_start_offset)
     }
 
-    fn move_log_start(&self, appender: &mut Appender, log_start_offset: i64) {
-        if self.log_start_offset.fetch_max(log_start_offset, Ordering::AcqRel) >= log_start_offset {
-            return;
+    pub(super) fn move_log_start(&self, appender: &mut Appender, log_start_offset: i64) -> Result<()> {
+        if log_start_offset <= self.log_start_offset() {
+            return Ok(());
         }
+        self.record_start(appender, log_start_offset.max(self.peek_segments()[0].base_offset))?;
+        self.log_start_offset.store(log_start_offset, Ordering::Release);
         let mut epochs = self.epochs.write();
         epochs.dirty |= epochs.cache.truncate_from_start(log_start_offset);
         drop(epochs);
         appender.producers.truncate_from_start(log_start_offset);
         self.publish_unstable_offset(&appender.producers);
+        Ok(())
     }
 
     /// Cuts the log so that it ends at `end_offset`; nothing happens if it ends there or before. Returns whether anything was cut.
@@ -273,7 +286,7 @@ impl PartitionLog {
             epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
             return Ok(None);
         }
-        let end_offset = self.before_damage(end_offset);
+        let end_offset = self.before_damage(end_offset)?;
         // These read the headers that the truncation relies on. Damage there is thus found while the log is still whole and usable.
         let producers = match self.check_cut(end_offset).and_then(|()| self.producers_before(&appender, end_offset)) {
             // The end of the recovery computes the state.
@@ -312,11 +325,11 @@ impl PartitionLog {
     }
 
     /// The position of an offset inside a damaged part is not known, so a truncation removes that whole part.
-    fn before_damage(&self, end_offset: i64) -> i64 {
+    fn before_damage(&self, end_offset: i64) -> Result<i64> {
         let is_around = |damage: &Damage| damage.offsets.start < end_offset && end_offset < damage.offsets.end;
-        let Some(damage) = self.damage().into_iter().find(is_around) else { return end_offset };
-        self.set_may_be_incomplete(true);
-        damage.offsets.start
+        let Some(damage) = self.damage().into_iter().find(is_around) else { return Ok(end_offset) };
+        self.lower_completeness(Completeness::Lost)?;
+        Ok(damage.offsets.start)
     }
 
     fn save_from(&self, end_offset: i64, deletes_all: bool) -> Result<Vec<PathBuf>> {
@@ -347,7 +360,7 @@ impl PartitionLog {
         if segments[0].base_offset > end_offset {
             return self.restart_at(appender, end_offset);
         }
-        self.shrink_offsets(end_offset)?;
+        self.shrink_offsets(appender, end_offset)?;
         self.remove_epoch_markers(appender)?;
         let kept = segments.partition_point(|segment| segment.base_offset <= end_offset);
         self.replace_segments(segments[..kept].to_vec());
@@ -356,6 +369,7 @@ impl PartitionLog {
             self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
         }
         self.remove_roll_markers_of(&segments[kept - 1])?;
+        self.forget_segment(&segments[kept - 1])?;
         self.truncate_segment(&segments[kept - 1], end_offset)?;
         let mut epochs = self.epochs.write();
         epochs.cache.truncate_from_end(end_offset);
@@ -372,6 +386,7 @@ impl PartitionLog {
         if let Err(error) = &result {
             self.offline.get_or_init(|| match error {
                 _ if error.is_out_of_descriptors() => OfflineCause::OutOfDescriptors,
+                LogError::Storage { path, .. } if error.is_missing_file() => OfflineCause::MissingFile(path.clone()),
                 _ if error.is_damage() => OfflineCause::Damage(error.to_string()),
                 _ => OfflineCause::Disk,
             });
@@ -391,7 +406,7 @@ impl PartitionLog {
 
     fn restart_at(&self, appender: &mut Appender, start_offset: i64) -> Result<()> {
         let old = self.segments();
-        self.shrink_offsets(start_offset)?;
+        self.shrink_offsets(appender, start_offset)?;
         self.remove_epoch_markers(appender)?;
         for segment in old.iter() {
             self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
@@ -400,6 +415,7 @@ impl PartitionLog {
         for offset in std::mem::take(&mut appender.snapshots) {
             self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
         }
+        self.record_start(appender, start_offset)?;
         let segment = Segment::create(&self.cache, &self.directory, start_offset)?;
         self.replace_segments(vec![Arc::new(segment)]);
         self.log_start_offset.store(start_offset, Ordering::Release);
@@ -419,7 +435,10 @@ impl PartitionLog {
 
     /// Lowers every published offset to `end_offset`, before the bytes go. The checkpoints go first of all: after a crash, what is appended
     /// over the cut would not be verified otherwise, or lie below the log start.
-    fn shrink_offsets(&self, end_offset: i64) -> Result<()> {
+    fn shrink_offsets(&self, appender: &Appender, end_offset: i64) -> Result<()> {
+        if end_offset < self.log_start_offset() {
+            self.record_start(appender, end_offset)?;
+        }
         self.disruptions.fetch_add(1, Ordering::AcqRel);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
         self.log_end_offset.fetch_min(end_offset, Ordering::AcqRel);
@@ -532,6 +551,7 @@ impl PartitionLog {
         self.sync_segments(true)?;
         self.flush()?;
         self.remove_epoch_markers(&mut self.appender())?;
+        self.record_closed_segments()?;
         self.release();
         Ok(())
     }
@@ -566,6 +586,9 @@ impl PartitionLog {
         {
             tracing::warn!("{problem}; the file will be removed later");
         }
+        if let Err(problem) = self.record_closed_segments() {
+            tracing::warn!("{problem}; the next start records this segment");
+        }
     }
 
     /// Gives the partition's descriptors and cached index blocks back; the next use opens them again.
@@ -594,6 +617,7 @@ impl PartitionLog {
         snapshots: &mut BTreeSet<i64>,
         delay_ms: i64,
     ) -> Result<()> {
+        self.forget_segment(segment)?;
         snapshots.remove(&segment.base_offset);
         segment.release();
         self.set_aside(segment.base_offset, &SEGMENT_FILES, delay_ms)?;

@@ -5,13 +5,16 @@
 
 mod append;
 mod clean;
+mod completeness;
 mod copy;
 mod epoch_markers;
+mod file_markers;
 mod load;
 mod maintain;
 mod producers;
 mod read;
 mod read_committed;
+mod recent;
 mod replace;
 mod rewrite;
 mod roll_markers;
@@ -27,6 +30,7 @@ use kedge_protocol::{AtomicMonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
+pub use completeness::Completeness;
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
 pub use read::{FetchSlice, SliceCheck, TimestampedOffset};
 pub(crate) use rewrite::Rewrite;
@@ -77,7 +81,10 @@ pub struct PartitionLog {
     last_flush_ms: AtomicMonotonicTime,
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
-    may_be_incomplete: AtomicBool,
+    /// Never held during a file operation.
+    completeness: Mutex<Completeness>,
+    file_markers: file_markers::FileMarkers,
+    recent: Mutex<recent::RecentAppends>,
     scrubbed_at_ms: AtomicI64,
     /// Set when a change has stopped half-way, so that memory and disk no longer match.
     offline: OnceLock<OfflineCause>,
@@ -122,6 +129,8 @@ enum OfflineCause {
     Disk,
     /// What is on disk is good, and the log can be opened again.
     OutOfDescriptors,
+    /// Somebody has removed one of its files. The disk and its other logs are not affected.
+    MissingFile(PathBuf),
     /// A file has the wrong content. The disk and its other logs are not affected.
     Damage(String),
 }
@@ -228,17 +237,6 @@ impl PartitionLog {
             false => 0,
         };
         (offset > 0).then_some(offset)
-    }
-
-    /// Whether this log may lack records that its replica once had. That is so for a new log, after an unclean shutdown, and if
-    /// opening it has found a loss.
-    pub fn may_be_incomplete(&self) -> bool {
-        self.may_be_incomplete.load(Ordering::Acquire)
-    }
-
-    /// Only a comparison with other replicas can tell that a log is complete. The value survives a clean shutdown.
-    pub fn set_may_be_incomplete(&self, may_be_incomplete: bool) {
-        self.may_be_incomplete.store(may_be_incomplete, Ordering::Release);
     }
 
     /// Whether a change has stopped half-way; every append and flush is refused then.
@@ -365,6 +363,7 @@ impl PartitionLog {
             OfflineCause::OutOfDescriptors => {
                 LogError::storage("finish truncating", &path)(rustix::io::Errno::MFILE.into())
             }
+            OfflineCause::MissingFile(file) => LogError::storage("use", file)(std::io::ErrorKind::NotFound.into()),
             OfflineCause::Damage(problem) => LogError::Damaged { path, problem: problem.clone() },
         })
     }

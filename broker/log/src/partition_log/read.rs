@@ -31,6 +31,8 @@ pub struct FetchSlice {
     pub first_batch_incomplete: bool,
     /// What can be read goes on in the next segment: a wait would not make the slice larger.
     pub is_at_segment_end: bool,
+    /// This process has just appended its batches, so they do not come from the disk.
+    pub is_recent: bool,
     /// Log start offset at the time of the read.
     pub log_start_offset: i64,
     /// Log end offset at the time of the read.
@@ -133,6 +135,7 @@ impl PartitionLog {
             size_bytes: 0,
             first_batch_incomplete: false,
             is_at_segment_end: false,
+            is_recent: false,
             log_start_offset,
             log_end_offset,
             segment_base_offset: -1,
@@ -186,6 +189,7 @@ impl PartitionLog {
             slice.size_bytes = limit.min(end.saturating_sub(first.position) as usize);
             slice.first_batch_incomplete = limit < first_size;
             slice.is_at_segment_end = next_base_offset <= bound_offset || damage_position == Some(end);
+            slice.is_recent = self.recent.lock().contains(first.header.base_offset, self.cache.clock().monotonic_now());
             slice.file = Some(segment.log.get()?);
             slice.segment_base_offset = segment.base_offset;
             break;

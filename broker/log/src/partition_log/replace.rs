@@ -64,6 +64,7 @@ impl PartitionLog {
             // This removes the markers. Recovery would otherwise take the smaller segment for one that lost its end.
             self.sync_records_locked()?;
         }
+        sources.iter().try_for_each(|source| self.forget_segment(source))?;
         if let Err(error) = self.to_swap(cleaned) {
             // A start would finish a whole swap, whatever became of the log meanwhile.
             for segment in cleaned {
@@ -73,6 +74,9 @@ impl PartitionLog {
         }
         // There is no way back from here: what fails now leaves files that only a start puts in order.
         self.or_offline(self.finish_swap(sources, cleaned, config.file_delete_delay_ms))?;
+        if let Err(problem) = self.record_synced_segments() {
+            tracing::warn!("{problem}; the next flush records this segment");
+        }
         Ok(true)
     }
 

@@ -1,6 +1,6 @@
 //! Scrubs a log: checks its segments in steps, marks their damaged parts, and corrects the indexes.
 //!
-//! A step takes no lock while it reads. The result for a segment counts only if the log still has that segment, and was not
+//! It reads the segments from the disk, past the page cache. A step takes no lock while it reads. The result for a segment counts only if the log still has that segment, and was not
 //! truncated meanwhile. Otherwise that part of the log is checked again.
 
 use std::ops::Range;
@@ -48,7 +48,10 @@ struct SegmentScrub {
     /// None if an index cannot be read.
     indexes: Option<IndexCheck>,
     epochs: EpochCheck,
+    /// As the file has them.
     aborted: Vec<EndedTransaction>,
+    /// The size of the transaction index when the check began.
+    aborted_count: usize,
 }
 
 impl LogScrub {
@@ -107,7 +110,7 @@ impl PartitionLog {
         };
         let SegmentScrub { segment, batches, indexes, epochs, .. } = &mut current;
         let transactions = &mut scrub.transactions;
-        let stepped = segment.log.get().and_then(|file| {
+        let stepped = segment.log.open_uncached().and_then(|file| {
             batches.step(&*file, &segment.log.path(), STEP_BYTES, &mut |batch| {
                 indexes.iter_mut().for_each(|indexes| indexes.note(batch));
                 transactions.iter_mut().for_each(|transactions| transactions.note(batch));
@@ -141,11 +144,16 @@ impl PartitionLog {
         // The indexes of the active segment have to match the size above.
         let _appender = next_base_offset.is_none().then_some(appender);
         // A file that was removed is then damage, and not a failure of the disk.
-        segment.log.create()?;
+        segment.log.create_if_removed()?;
+        if scrub.transactions.is_none() {
+            // A read has met damage here, which may be in the cached pages alone.
+            segment.log.drop_cached_pages()?;
+        }
         let offset_entries = unless_unreadable(segment.offset_index.entries())?;
         let time_entries = unless_unreadable(segment.time_index.entries())?;
         let entries = offset_entries.zip(time_entries);
-        let aborted = unless_unreadable(segment.transaction_index.entries())?.unwrap_or_default();
+        let aborted = unless_unreadable(segment.transaction_index.entries_in_file())?.unwrap_or_default();
+        let aborted_count = segment.transaction_index.count()? as usize;
         let follows_previous = match (scrub.previous.take(), following.checked_sub(2)) {
             (Some(previous), Some(index)) => Arc::ptr_eq(&previous, &segments[index]),
             _ => false,
@@ -163,6 +171,7 @@ impl PartitionLog {
             batches,
             epochs,
             aborted,
+            aborted_count,
         })
     }
 
@@ -199,10 +208,12 @@ impl PartitionLog {
 
     /// Makes the other files of an intact segment match its batches. Returns the number of corrections.
     fn correct(&self, checked: SegmentScrub, transactions: Option<&mut TransactionCheck>) -> Result<u64> {
-        let SegmentScrub { segment, end_offset, is_sealed, indexes, aborted, .. } = checked;
+        let SegmentScrub { segment, end_offset, is_sealed, indexes, aborted, aborted_count, .. } = checked;
         let path = segment.log.path();
         let mut corrections = 0;
-        if indexes.is_none_or(|indexes| indexes.is_wrong(is_sealed)) {
+        // An index cannot describe the offsets that overflow it.
+        let may_overflow = i32::try_from(end_offset - 1 - segment.base_offset).is_err();
+        if indexes.is_none_or(|indexes| !may_overflow && indexes.is_wrong(is_sealed)) {
             tracing::warn!("an index of {} does not match the log: rebuilding it", path.display());
             segment.rebuild_indexes(&self.config().unwrap_or_default())?;
             corrections += 1;
@@ -214,14 +225,16 @@ impl PartitionLog {
                 tracing::warn!("the transaction index of {} does not match the log: correcting it", path.display());
                 let _appender = self.appender();
                 if !is_sealed {
-                    entries.extend(segment.transaction_index.entries()?.into_iter().skip(aborted.len()));
+                    entries.extend(segment.transaction_index.entries()?.into_iter().skip(aborted_count));
                 }
+                self.forget_segment(&segment)?;
                 segment.replace_aborted(entries)?;
                 corrections += 1;
             }
         }
         if corrections > 0 {
             segment.sync(true)?;
+            self.record_synced_segments()?;
         }
         Ok(corrections)
     }

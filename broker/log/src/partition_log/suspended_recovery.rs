@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use super::append::write_snapshot;
-use super::{PartitionLog, transaction_marker};
+use super::{Completeness, PartitionLog, transaction_marker};
 use crate::damage::Damage;
 use crate::error::{LogError, Result};
 use crate::names::{FileKind, SegmentMarker};
@@ -46,6 +46,9 @@ impl PartitionLog {
     pub fn truncate_at_damage(&self, damage: &Damage, saves: bool) -> Result<Vec<PathBuf>> {
         let log_start_offset = self.log_start_offset();
         let end_offset = damage.offsets.start;
+        if end_offset < self.high_watermark() {
+            self.lower_completeness(Completeness::Lost)?;
+        }
         let delete = || self.truncate_to(end_offset).map(|_| Vec::new());
         let saved_in = match if saves { self.truncate_and_save(end_offset) } else { delete() } {
             // This is what any power loss leaves, and it must not keep a replica from starting.
@@ -97,6 +100,7 @@ impl PartitionLog {
             segment.replay_from(start_offset, |header, control| {
                 aborted.extend(producers.apply(header, control.and_then(|batch| transaction_marker(header, batch))));
             })?;
+            self.forget_segment(segment)?;
             segment.replace_aborted(aborted)?;
             self.or_offline(segment.sync(true))?;
         }

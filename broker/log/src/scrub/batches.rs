@@ -15,6 +15,10 @@ const WINDOW_BYTES: usize = 256 << 10;
 /// A larger batch is read only if another one follows it. A damaged length could otherwise allocate a gigabyte.
 const TRUSTED_BATCH_BYTES: usize = 16 << 20;
 
+/// The first two fields of a batch. They are never all zeros, so a search can pass over a longer run of those at once.
+const OFFSET_AND_LENGTH_BYTES: usize = 12;
+const ZEROS_STEP_BYTES: usize = 4 << 10;
+
 /// A segment with more gaps has been compacted.
 const GAPS_MAX: usize = 4;
 
@@ -216,6 +220,11 @@ impl BatchCheck {
     /// Moves on byte by byte, to the next intact batch or to `stop`.
     fn search(&mut self, scanner: &mut BatchScanner<'_>, stop: u64) -> Result<()> {
         while self.position < stop {
+            let zeros = scanner.bytes(self.position, ZEROS_STEP_BYTES)?.iter().take_while(|byte| **byte == 0).count();
+            if zeros > OFFSET_AND_LENGTH_BYTES {
+                self.position += (zeros - OFFSET_AND_LENGTH_BYTES) as u64;
+                continue;
+            }
             let header = BatchHeader::parse_any(scanner.bytes(self.position, HEADER_SIZE_BYTES)?);
             if let Ok(header) = header
                 && (self.next_offset..self.offsets.end).contains(&header.base_offset)
@@ -350,9 +359,10 @@ impl BatchCheck {
             return Ok(Err(BatchError::InvalidLength { batch_length: header.batch_length }));
         }
         let bytes = scanner.bytes(position, header.size_bytes())?;
+        // The cleaner of Apache Kafka before 0.11 wrote offsets that overflow a segment's indexes. The next segment still bounds them.
         let is_inside = header.base_offset >= self.offsets.start
             && header.last_offset() < self.offsets.end
-            && i32::try_from(header.last_offset() - self.offsets.start).is_ok();
+            && (self.offsets.end < i64::MAX || i32::try_from(header.last_offset() - self.offsets.start).is_ok());
         Ok(match (BatchView { header, position: 0, bytes }).validate_crc() {
             Ok(()) if is_inside => Ok(IntactBatch { position, header, marker: transaction_marker(&header, bytes) }),
             Ok(()) => Err(misplaced(header.base_offset)),

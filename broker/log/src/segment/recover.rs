@@ -152,20 +152,28 @@ impl Segment {
         let mut builder = IndexBuilder::default();
         let mut offsets = Vec::new();
         let mut times = Vec::new();
+        let mut found = (-1, -1);
         let mut newest: Option<TimeEntry> = None;
+        let mut next_offset = self.base_offset;
         while let Some((position, header)) = scanner.next()? {
-            let entry = self.offset_entry(header.last_offset(), position)?;
-            if header.max_timestamp > newest.map_or(-1, |entry| entry.timestamp_ms) {
-                newest = Some(TimeEntry { timestamp_ms: header.max_timestamp, relative_offset: entry.relative_offset });
+            let last_offset = header.last_offset();
+            let overflows = last_offset > self.base_offset && self.relative(last_offset).is_none();
+            // A flipped bit overflows too, but the next batch then lies below it.
+            if self.relative(next_offset.max(self.base_offset + 1) - 1).is_none() && header.base_offset < next_offset {
+                return Err(self.misplaced(header.base_offset, position));
+            }
+            next_offset = header.next_offset();
+            let entry = (!overflows).then(|| self.offset_entry(last_offset, position)).transpose()?;
+            if header.max_timestamp > found.0 {
+                found = (header.max_timestamp, last_offset);
+                newest = Some(self.time_entry(header.max_timestamp, last_offset)?);
             }
             if builder.starts_interval(position, config) {
-                offsets.push(entry);
+                offsets.extend(entry);
                 times.extend(newest);
             }
         }
         times.extend(newest);
-        let found =
-            newest.map_or((-1, -1), |entry| (entry.timestamp_ms, self.base_offset + i64::from(entry.relative_offset)));
         {
             // An append during the scan may have brought a later timestamp.
             let mut state = self.state();

@@ -74,7 +74,7 @@ fn dump_log_segments_reads_ours_without_complaint() {
     }
     let (segments, log_end_offset) = (log.segment_base_offsets().len(), log.log_end_offset());
     assert!(segments > 2);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     let partition = dir.join("swap-0");
 
     let text = dump(&site, &files_with_extension(&partition, "log"), &["--deep-iteration", "--print-data-log"]);
@@ -228,7 +228,7 @@ fn goes_both_ways(
         log.set_high_watermark(last_offset + 1);
     }
     let second = seen(&log);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop((log, manager));
     before_restart();
     apache.restart().unwrap();

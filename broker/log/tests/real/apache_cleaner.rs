@@ -186,7 +186,7 @@ fn apache_and_kedge_leave_the_same() {
     }
     assert_eq!(left(&ours), left(&theirs));
     assert_eq!(transaction_indexes(&ours), transaction_indexes(&theirs));
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
     apache.restart().unwrap();
     let consumed = consume("1");

@@ -285,8 +285,7 @@ impl CreateWithDefaults for LogManager {
         topic_id: Option<Uuid>,
         directory_id: Option<Uuid>,
     ) -> kedge_log::Result<Arc<PartitionLog>> {
-        self.create_partition(partition, topic_id, directory_id, self.defaults())
-            .inspect(|log| log.set_may_be_incomplete(false))
+        self.create_partition(partition, topic_id, directory_id, self.defaults()).inspect(|log| log.confirm_complete())
     }
 }
 

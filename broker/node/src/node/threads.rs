@@ -31,6 +31,8 @@ pub enum Ending {
     /// Its metadata log, its metadata source or its last log directory has failed, and the cause is logged. The process must exit now, as
     /// Apache Kafka does. Otherwise the node would look alive but do nothing.
     Failed,
+    /// A log directory has hung, and only a new start can bring it back. The process must start again.
+    Restart,
 }
 
 /// The tokio runtimes of a node.
@@ -68,7 +70,7 @@ impl Threads {
                 info!("[KafkaServer id={node_id}] shut down completed");
             }
             // A thread that hangs on a failed disk must not keep the process from exiting.
-            Ending::Failed | Ending::Abandoned => {
+            Ending::Failed | Ending::Abandoned | Ending::Restart => {
                 self.serving.shutdown_background();
                 self.controller.shutdown_background();
             }

@@ -10,7 +10,7 @@ use kedge_cluster::{
 };
 use kedge_metadata_state::{Authority, MonotonicTime};
 use kedge_metadata_store::{
-    Registration,
+    MemberError, Registration,
     membership::{Membership, Step},
 };
 use kedge_replica::{LinkCell, link::ControllerLink};
@@ -62,6 +62,7 @@ impl Admission<'_> {
             }
             Step::AwaitIsrRemoval => self.await_isr_removal().await,
             Step::Register(Authority::ZooKeeper) => {
+                self.check_for_older_disks().await?;
                 self.lifecycle.register_with(Authority::ZooKeeper, self.zookeeper, self.registration).await?;
                 self.membership.update(Membership::on_registered_in_zookeeper);
             }
@@ -73,6 +74,20 @@ impl Admission<'_> {
             // The metadata publisher carries these out.
             Step::AwaitRoles | Step::Serve => {}
         }
+        Ok(())
+    }
+
+    /// Before the registration, which replaces the stored epoch, and after which this broker can be elected.
+    async fn check_for_older_disks(&self) -> Result<(), LifecycleError> {
+        let read = || async {
+            match self.member.last_broker_epoch(self.registration.broker.broker_id).await {
+                Err(error @ MemberError::Unavailable(_)) => Err(registration_error(error)),
+                // A znode that is malformed or forbidden confirms nothing, and must not keep the broker from starting.
+                read => Ok(read.inspect_err(|error| warn!(%error, "cannot read the last broker epoch")).ok().flatten()),
+            }
+        };
+        let previous = self.lifecycle.retry_registration(read).await?;
+        self.lifecycle.replicas.check_for_older_disks(Authority::ZooKeeper, previous);
         Ok(())
     }
 

@@ -64,7 +64,16 @@ pub async fn fetch(
     if context.api_version < FIRST_RESPONSE_LIMIT_VERSION {
         down_conversion::take_turns(&mut request, context.correlation_id);
     }
-    let reader = reader_of(&request);
+    let asked_as = reader_of(&request);
+    let is_repair =
+        asked_as == Reader::Debugger && context.would_authorize(Operation::ClusterAction, Resource::Cluster);
+    // Only a broker gets uncommitted records, and the logs of removed replicas. Others stop at the high watermark, as in Kafka.
+    let reader = match asked_as {
+        Reader::Debugger if !is_repair => {
+            Reader::Consumer { read_committed: request.isolation_level == READ_COMMITTED }
+        }
+        reader => reader,
+    };
     let is_follower = matches!(reader, Reader::Follower { .. });
     // The authorizer gets new ACLs before they are published, so it is never behind this image.
     let image = images.load().image;
@@ -82,7 +91,7 @@ pub async fn fetch(
         image: image.clone(),
         context: &context,
         is_follower,
-        is_repair: reader == Reader::Debugger && context.would_authorize(Operation::ClusterAction, Resource::Cluster),
+        is_repair,
         may_replicate: !is_follower || context.authorize(Operation::ClusterAction, Resource::Cluster),
         last_asked: RefCell::default(),
     };
@@ -100,6 +109,7 @@ pub async fn fetch(
         reader,
         source: match reader {
             Reader::Follower { .. } => Source::Leader,
+            _ if asked_as == Reader::Debugger => Source::Any,
             _ if context.api_version < FIRST_RACK_VERSION => Source::Leader,
             _ if replicas.config().selects_by_rack && !request.rack_id.is_empty() => {
                 Source::Near { rack: request.rack_id.clone(), listener_name: context.listener_name.clone() }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
-    blocking::may_take_long,
+    blocking::{may_block, may_take_long},
     context::{Operation, RequestContext, Resource},
     scrub_api::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
 };
@@ -24,8 +24,13 @@ pub fn scrub(replicas: &ReplicaManager, context: &RequestContext, request: &Scru
     }
     let image = replicas.context.image();
     let ids = selected(replicas, &image, &request.selections);
-    let statuses =
-        may_take_long(ids.len(), || ids.iter().filter_map(|id| act(replicas, &image, *id, request)).collect());
+    let unfit =
+        if request.action == Action::CanLead { may_block(|| replicas.unfit_replicas()) } else { BTreeSet::new() };
+    let status = |id: &TopicIdPartition| {
+        let status = act(replicas, &image, *id, request)?;
+        Some(ReplicaStatus { is_offline: status.is_offline || unfit.contains(id), ..status })
+    };
+    let statuses = may_take_long(ids.len(), || ids.iter().filter_map(status).collect());
     ScrubResponse {
         error_code: ErrorCode::NONE.0,
         process_id: replicas.context.scrubber.process_id,
@@ -39,7 +44,7 @@ fn is_authorized(context: &RequestContext, request: &ScrubRequest) -> bool {
     let operation = match request.action {
         Action::AcceptLoss => Operation::Alter,
         _ if request.former_replica.is_some() || is_broker() => Operation::ClusterAction,
-        Action::Describe => Operation::Describe,
+        Action::Describe | Action::CanLead => Operation::Describe,
         Action::Start | Action::Repair => Operation::Alter,
     };
     context.authorize(operation, Resource::Cluster)
@@ -77,7 +82,7 @@ fn act(
         scrubber.note_former_replica(id, broker_id);
     }
     match request.action {
-        Action::Describe => {}
+        Action::Describe | Action::CanLead => {}
         Action::Start => scrubber.request_scrub(id),
         Action::Repair => scrubber.repair_now(id, &log, Vec::new()),
         Action::AcceptLoss => scrubber.repair_now(id, &log, log.damage()),

@@ -2,10 +2,13 @@
 //! (`docs/decisions/0029-comparing-logs.md`).
 //!
 //! A follower's fetch says where its log ends. The candidate notes that and rejects the fetch, so the follower truncates nothing.
+//!
+//! A follower outside the ISR of a partition without a leader stands for election, with the same request.
 
 use std::collections::BTreeMap;
 
-use kedge_controller::log_comparison::NO_TIMEOUT_MS;
+use kedge_controller::log_comparison::{ACTIVE_REPLICA_WAIT_MS, NO_TIMEOUT_MS};
+use kedge_log::Completeness;
 use kedge_metadata_state::{
     BrokerId, MonotonicTime,
     image::{LeaderRecoveryState, PartitionImage},
@@ -15,7 +18,7 @@ use tracing::{info, warn};
 
 use super::{Partition, Role, RoleChange, State};
 use crate::{
-    link::{Comparison, LogEnd, Verdict},
+    link::{Comparison, LogEnd, SenderLog, Verdict},
     metrics::IsrGauges,
 };
 
@@ -60,25 +63,71 @@ impl Candidate {
 
 impl Partition {
     /// Whether this replica must not serve as the leader without a comparison.
-    pub(super) fn needs_comparison(&self, state: &State, image: &PartitionImage) -> bool {
+    pub(super) fn needs_comparison(&self, image: &PartitionImage) -> bool {
         self.log().may_be_incomplete()
-            && self.comparison_timeout_ms(state, image) > 0
-            && image.leader_recovery_state == LeaderRecoveryState::Recovered
+            && image.replicas.len() > 1
+            && self.context.comparison_timeout_ms != Some(0)
             && !has_bug(PlantedBug::LogsAreNotCompared)
     }
 
-    /// Zero if acknowledged records need not be on another replica.
-    fn comparison_timeout_ms(&self, state: &State, image: &PartitionImage) -> i64 {
-        let copies = state.min_insync_replicas.min(image.replicas.len());
-        if copies > 1 { self.context.comparison_timeout_ms.unwrap_or(NO_TIMEOUT_MS) } else { 0 }
+    /// What an election says about the log, beyond what this replica knows itself.
+    pub(super) fn completeness_if_elected(&self, state: &State, image: &PartitionImage) -> Completeness {
+        let was_outside_isr = matches!(state.role, Role::Follower { is_in_isr: false, .. });
+        match image.leader_recovery_state {
+            _ if matches!(state.role, Role::Leader(_)) => Completeness::Complete,
+            // An unclean election goes by the assignment, and another running replica may have more.
+            LeaderRecoveryState::Recovering => Completeness::Unconfirmed,
+            // It is a former member of the ISR, which may lead by itself only with a confirmed log.
+            LeaderRecoveryState::Recovered if was_outside_isr && self.log().may_be_incomplete() => {
+                Completeness::Doubtful
+            }
+            LeaderRecoveryState::Recovered => Completeness::Complete,
+        }
+    }
+
+    /// With `min.insync.replicas=1`, a mere crash is no reason to wait for stopped brokers, but a known loss is.
+    pub(super) fn sender_log(&self, state: &State) -> SenderLog {
+        let log = self.log();
+        match log.completeness() {
+            _ if log.is_recovering() => SenderLog::InDoubt,
+            Completeness::Lost => SenderLog::InDoubt,
+            Completeness::Doubtful if state.min_insync_replicas > 1 => SenderLog::InDoubt,
+            Completeness::Doubtful | Completeness::Unconfirmed => SenderLog::ProbablyComplete,
+            Completeness::Complete => SenderLog::Complete,
+        }
+    }
+
+    /// The same values as in its fetches, so that all replicas rank the logs alike.
+    fn own_log_end(&self) -> BTreeMap<BrokerId, LogEnd> {
+        let log = self.log();
+        let end = LogEnd { last_epoch: log.latest_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
+        BTreeMap::from([(self.context.broker_id, end)])
+    }
+
+    /// Whether this replica stands for election. Only the controller knows whether it was among the last members of the ISR.
+    fn stands(&self, state: &State) -> bool {
+        matches!(state.role, Role::Follower { leader: PartitionImage::NO_LEADER, is_in_isr: false, .. })
+            && state.min_insync_replicas > 1
+            && self.context.comparison_timeout_ms != Some(0)
+            && self.log().completeness() != Completeness::Lost
+            && !self.log().is_recovering()
+    }
+
+    pub(super) fn stand_if_eligible(&self, state: &State) {
+        if self.stands(state) {
+            self.context.comparison_queue.push(self.id);
+        }
+    }
+
+    /// Whether the controller has to be asked again.
+    pub(crate) fn awaits_election(&self) -> bool {
+        let state = self.read_state();
+        matches!(state.role, Role::Candidate(_)) || self.stands(&state)
     }
 
     pub(super) fn become_candidate(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
         let since = self.context.now_ms();
-        let log = self.log();
-        // The same values as in its fetches, so that all replicas rank the logs alike.
-        let own_end = LogEnd { last_epoch: log.latest_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
-        let log_ends = BTreeMap::from([(self.context.broker_id, own_end)]);
+        let log_ends = self.own_log_end();
         let candidate =
             Candidate { image: image.clone(), since, log_ends, awaited: Vec::new(), approved_end_offset: None };
         self.end_term(state, Role::Candidate(Box::new(candidate)));
@@ -114,18 +163,25 @@ impl Partition {
         }
     }
 
-    /// What to ask the controller. None unless this replica is a candidate that needs a comparison.
+    /// What to ask the controller. None unless this replica is a candidate that needs a comparison, or stands for election.
     pub(crate) fn comparison(&self) -> Option<Comparison> {
         let state = self.read_state();
-        let Role::Candidate(candidate) = &state.role else { return None };
-        let only_recovers = self.log().is_recovering() && !self.needs_comparison(&state, &candidate.image);
-        (!only_recovers).then(|| Comparison {
+        let (leader_epoch, partition_epoch, waited_ms, log_ends) = match &state.role {
+            Role::Candidate(candidate) if !self.log().is_recovering() || self.needs_comparison(&candidate.image) => {
+                let PartitionImage { leader_epoch, partition_epoch, .. } = candidate.image;
+                (leader_epoch, partition_epoch, self.context.now_ms() - candidate.since, candidate.log_ends.clone())
+            }
+            Role::Follower { leader_epoch, .. } if self.stands(&state) => (*leader_epoch, -1, 0, self.own_log_end()),
+            _ => return None,
+        };
+        Some(Comparison {
             at: self.id,
-            leader_epoch: candidate.image.leader_epoch,
-            partition_epoch: candidate.image.partition_epoch,
-            waited_ms: self.context.now_ms() - candidate.since,
-            timeout_ms: self.comparison_timeout_ms(&state, &candidate.image),
-            log_ends: candidate.log_ends.clone(),
+            leader_epoch,
+            partition_epoch,
+            waited_ms,
+            timeout_ms: self.context.comparison_timeout_ms.unwrap_or(NO_TIMEOUT_MS),
+            sender_log: self.sender_log(&state),
+            log_ends,
         })
     }
 
@@ -143,7 +199,10 @@ impl Partition {
         match verdict {
             Verdict::Changed => {}
             Verdict::WaitFor(awaited) => {
-                if awaited != candidate.awaited {
+                // Running brokers report within moments.
+                let is_long =
+                    comparison.sender_log == SenderLog::InDoubt || comparison.waited_ms >= ACTIVE_REPLICA_WAIT_MS;
+                if awaited != candidate.awaited && is_long {
                     let left_ms = (comparison.timeout_ms - comparison.waited_ms).max(0);
                     warn!(
                         partition = self.name(),
@@ -169,7 +228,9 @@ impl Partition {
 
     pub(super) fn log_end_of_wait(&self, state: &State, image: &PartitionImage) {
         let Role::Candidate(candidate) = &state.role else { return };
-        if image.leader_recovery_state == LeaderRecoveryState::Recovering {
+        if image.leader_recovery_state != candidate.image.leader_recovery_state
+            && image.leader_recovery_state == LeaderRecoveryState::Recovering
+        {
             warn!(
                 partition = self.name(),
                 leader = image.leader,

@@ -61,7 +61,7 @@ impl Partition {
         update(catch_up);
         let log = self.log();
         if catch_up.is_complete_at(log.log_end_offset()) {
-            log.set_may_be_incomplete(false);
+            log.confirm_complete();
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use kedge_log::{EpochEndOffset, LogError, LogManager, PartitionLog};
+use kedge_log::{Completeness, EpochEndOffset, LogError, LogManager, PartitionLog};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::may_block;
 use tracing::{info, warn};
@@ -146,7 +146,7 @@ impl Partition {
         match self.truncate_exactly(end_offset) {
             // The truncation waits for the repair, and the repair for the truncation. The leader has the records in between.
             Err(LogError::KnownDamage { offsets, .. }) if self.context.scrubber.waits_for_commit(self.id) => {
-                self.log().set_may_be_incomplete(true);
+                self.log().lower_completeness(Completeness::Lost)?;
                 self.truncate_exactly(offsets.start)
             }
             truncated => truncated,

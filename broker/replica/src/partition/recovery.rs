@@ -7,7 +7,10 @@ use std::{sync::Arc, time::Duration};
 
 use kedge_controller::log_comparison::ACTIVE_REPLICA_WAIT_MS;
 use kedge_log::{Damage, LogError};
-use kedge_metadata_state::{BrokerId, image::is_true};
+use kedge_metadata_state::{
+    BrokerId,
+    image::{LeaderRecoveryState, is_true},
+};
 use tracing::{error, info};
 
 use super::{FetcherMoves, Partition, Role};
@@ -21,11 +24,15 @@ impl Partition {
     /// None if there is no limit, and while the partition has no leader, because a truncation would then gain nothing.
     pub(crate) fn recovery_timeout(&self) -> Option<Duration> {
         let configured_ms = self.context.comparison_timeout_ms;
-        let unclean_ms = self.allows_unclean_elections().then_some(ACTIVE_REPLICA_WAIT_MS);
+        let allows_unclean = self.allows_unclean_elections();
         let state = self.read_state();
         let timeout_ms = match &state.role {
-            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => 0,
-            Role::Candidate(_) => configured_ms.into_iter().chain(unclean_ms).min()?,
+            Role::Candidate(candidate) if !self.needs_comparison(&candidate.image) => 0,
+            Role::Candidate(candidate) => {
+                let is_unclean =
+                    allows_unclean || candidate.image.leader_recovery_state == LeaderRecoveryState::Recovering;
+                configured_ms.into_iter().chain(is_unclean.then_some(ACTIVE_REPLICA_WAIT_MS)).min()?
+            }
             // It should report what it has before an unclean election ends the candidate's wait.
             Role::Follower { leader, .. } if *leader >= 0 => configured_ms? / 2,
             _ => return None,
@@ -105,7 +112,7 @@ impl Partition {
         }
         info!(partition = self.name(), log_end_offset = log.log_end_offset(), "the recovery of the log is complete");
         match &state.role {
-            Role::Candidate(candidate) if !self.needs_comparison(&state, &candidate.image) => {
+            Role::Candidate(candidate) if !self.needs_comparison(&candidate.image) => {
                 let image = candidate.image.clone();
                 self.become_leader(&mut state, &image);
             }

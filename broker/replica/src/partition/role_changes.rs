@@ -53,6 +53,7 @@ impl Partition {
             {
                 *is_added = image.adding_replicas.contains(&self.context.broker_id);
                 *is_in_isr = image.isr.contains(&self.context.broker_id);
+                self.stand_if_eligible(&state);
                 return RoleChange::Unchanged;
             }
             _ if leads => self.take_election(&mut state, image, fetchers),
@@ -67,13 +68,16 @@ impl Partition {
             self.advance_high_watermark(leader, state.min_insync_replicas);
         }
         self.queue_sync_if_last(&state);
+        self.stand_if_eligible(&state);
         drop(state);
         self.wake_all();
     }
 
     fn take_election(&self, state: &mut State, image: &PartitionImage, fetchers: &dyn FetcherMoves) -> RoleChange {
         fetchers.unfollow(self.id);
-        if self.needs_comparison(state, image) || self.log().is_recovering() {
+        // Only a known loss is stored, so this cannot fail.
+        let _ = self.log().lower_completeness(self.completeness_if_elected(state, image));
+        if self.needs_comparison(image) || self.log().is_recovering() {
             self.become_candidate(state, image)
         } else {
             self.become_leader(state, image)
@@ -82,7 +86,7 @@ impl Partition {
 
     pub(super) fn become_leader(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
         // From now on, the other replicas have to match this log.
-        self.log().set_may_be_incomplete(false);
+        self.log().confirm_complete();
         self.log().assign_leader_epoch(image.leader_epoch);
         let log_end_offset = self.log().log_end_offset();
         let now_ms = self.context.now_ms();

@@ -2,10 +2,8 @@
 //!
 //! - `passes`: scrubs logs in the background, on request, and where a read has met damage.
 //! - `repair`: replaces damaged parts with the batches that `peers` fetches.
-//! - `leadership`: has an intact replica elected in the place of a damaged leader.
 //! - `removed`: keeps the log of a reassigned replica until the leader's is known to be intact.
 
-mod leadership;
 mod passes;
 mod peers;
 mod removed;
@@ -26,7 +24,6 @@ pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {
         tokio::spawn(passes::run_requested(weak(), context())),
         tokio::spawn(passes::run_suspected(weak(), context())),
         tokio::spawn(repair::run(weak(), context())),
-        tokio::spawn(leadership::run(weak(), context())),
         tokio::spawn(removed::run(weak(), context())),
     ];
     tasks.extend(manager.config.scrub.interval.map(|interval| tokio::spawn(passes::run_background(weak(), interval))));

@@ -11,7 +11,7 @@ use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::{
     blocking::may_block,
     client::ClientError,
-    scrub_api::{ScrubRequest, ScrubResponse, Selection},
+    scrub_api::{Action, ScrubRequest, ScrubResponse, Selection},
 };
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
@@ -245,11 +245,11 @@ impl ReplicaManager {
             Err(ClientError::NotServed { .. }) => true,
             Err(_) => false,
         };
-        (serves && self.without_damage(leader, &[id]).await.contains(&id)).then_some(leader_epoch)
+        (serves && self.healthy_at(leader, Action::Describe, &[id]).await.contains(&id)).then_some(leader_epoch)
     }
 
     /// Sends a Scrub request. None if the broker runs Apache Kafka.
-    pub(super) async fn ask_about_scrub(
+    pub(crate) async fn ask_about_scrub(
         &self,
         broker_id: BrokerId,
         request: &ScrubRequest,

@@ -42,7 +42,7 @@ async fn after_a_loss(verdict: Option<Verdict>) -> Pair {
     pair.learn_both(&led_by(-1, 1, &[1], 1));
     let log = replica(&pair.brokers[0]).log();
     log.truncate_fully_and_start_at(0).unwrap();
-    log.set_may_be_incomplete(true);
+    log.lower_completeness(kedge_log::Completeness::Lost).unwrap();
     *pair.brokers[0].link.verdict.lock() = verdict;
     pair.learn_both(&led_by(1, 2, &[1], 2));
     pair
@@ -91,7 +91,7 @@ async fn a_follower_of_an_idle_partition_learns_without_delay_that_it_is_complet
     .await;
     pair.learn_both(&led_by(-1, 1, &[1], 1));
     let log = replica(&pair.brokers[1]).log();
-    log.set_may_be_incomplete(true);
+    log.lower_completeness(kedge_log::Completeness::Lost).unwrap();
     pair.learn_both(&led_by(1, 2, &[1], 2));
     until(|| !log.may_be_incomplete()).await;
 }

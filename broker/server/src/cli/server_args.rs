@@ -174,7 +174,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     }
     let of_container = environment.as_ref().ok().and_then(|found| found.as_ref()?.log_level);
     let loaded = environment.and_then(|environment| load(&args, environment.as_ref()));
-    let _flush_on_return = match args.log.start(of_container) {
+    let flush_on_return = match args.log.start(of_container) {
         Ok(guard) => guard,
         Err(problem) => {
             eprintln!("{problem}");
@@ -210,6 +210,12 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     match serve(config) {
         Ok(Ending::Stopped(_) | Ending::Abandoned) => ExitCode::SUCCESS,
         Ok(Ending::Failed) => ExitCode::FAILURE,
+        Ok(Ending::Restart) => {
+            warn!(target: "kafka.Kafka$", "starting again, as soon as the log directories respond");
+            drop(flush_on_return);
+            eprintln!("cannot start again: {}", startup::restart_process());
+            ExitCode::FAILURE
+        }
         Err(problem) => {
             error!(target: "kafka.Kafka$", "{FATAL} {problem}");
             ExitCode::FAILURE
@@ -257,7 +263,8 @@ async fn run_until(
     }
     // The node may have ended by itself just now.
     let _ = stop_node.send(());
-    node.await.map_err(ToolError::new)
+    // The operator wants the node to stay down.
+    node.await.map(|ending| if ending == Ending::Restart { Ending::Failed } else { ending }).map_err(ToolError::new)
 }
 
 /// The signals that a node reacts to. One that was ignored when the process began stays ignored: `nohup` and shells that put a

@@ -5,7 +5,7 @@ mod model;
 use kedge_controller::{
     Election, brokers, configs,
     election::{ElectLeadersRequest, elect_leaders_and_end_waits},
-    log_comparison::{Comparison, LogEnd, NO_TIMEOUT_MS, Verdict, Waits, compare_logs},
+    log_comparison::{Comparison, LogEnd, NO_TIMEOUT_MS, SenderLog, Verdict, Waits, compare_logs},
 };
 use kedge_metadata_state::{
     BrokerId, ErrorCode, MetadataLogId, Recovery, TopicIdPartition, Uuid, image::LeaderRecoveryState,
@@ -44,6 +44,7 @@ impl Case {
             partition_epoch: partition.partition_epoch,
             waited_ms,
             timeout_ms: TIMEOUT_MS,
+            sender_log: SenderLog::InDoubt,
             log_ends: reports
                 .iter()
                 .map(|&(id, last_epoch, end_offset)| (id, LogEnd { last_epoch, end_offset }))

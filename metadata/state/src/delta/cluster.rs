@@ -16,7 +16,12 @@ use crate::{
 impl Delta {
     pub(super) fn replay_register_broker(&mut self, record: &RegisterBrokerRecord) {
         let registration = BrokerRegistration::from_record(record);
-        self.image.cluster.brokers.insert(record.broker_id, Arc::new(registration));
+        let cluster = &mut self.image.cluster;
+        match cluster.brokers.insert(record.broker_id, Arc::new(registration)) {
+            Some(former) if former.incarnation_id == record.incarnation_id => {}
+            Some(former) => drop(cluster.previous_epochs.0.insert(record.broker_id, former.broker_epoch)),
+            None => drop(cluster.previous_epochs.0.remove(&record.broker_id)),
+        }
         self.touched.brokers.insert(record.broker_id);
     }
 

@@ -48,7 +48,9 @@ impl Delta {
         let Some(partition) = topic.partitions.get(&partition_id) else {
             return Err(ReplayError::UnknownPartition { topic_id, partition_id });
         };
-        let merged = partition.merge(record)?;
+        let mut merged = partition.merge(record)?;
+        merged.previous_isr.is_eligible = merged.previous_isr.is_eligible
+            && merged.isr.iter().all(|member| self.image.commits_nothing_alone(&topic.name, *member));
         self.put_partition(topic_id, partition_id, merged);
         Ok(())
     }

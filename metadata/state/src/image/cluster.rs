@@ -21,6 +21,19 @@ pub struct ClusterImage {
     pub brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     /// Every registered controller (KIP-919).
     pub controllers: OrdMap<BrokerId, Arc<ControllerRegistration>>,
+    /// The broker epoch of each broker's process before the registered one.
+    pub previous_epochs: PreviousEpochs,
+}
+
+/// No record has them. They are derived while registrations are replayed, and a snapshot loses them. So they take no part in comparisons
+/// of images.
+#[derive(Clone, Debug, Default)]
+pub struct PreviousEpochs(pub OrdMap<BrokerId, i64>);
+
+impl PartialEq for PreviousEpochs {
+    fn eq(&self, _: &PreviousEpochs) -> bool {
+        true
+    }
 }
 
 impl ClusterImage {

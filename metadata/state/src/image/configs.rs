@@ -63,6 +63,9 @@ pub struct ConfigsImage {
     pub by_resource: OrdMap<ConfigResource, Arc<ConfigMap>>,
 }
 
+/// The broker config that has the version of an old Apache Kafka broker.
+pub const APACHE_RELEASE: &str = "kedge.apache.release";
+
 impl ConfigsImage {
     /// The overrides of a topic.
     pub fn topic(&self, topic_name: &str) -> Option<&Arc<ConfigMap>> {

@@ -11,9 +11,11 @@ pub mod topics;
 pub(crate) mod writer;
 
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
-pub use configs::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage, is_true};
+pub use configs::{
+    APACHE_RELEASE, CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage, is_true,
+};
 pub use features::{FeaturesImage, ZkMigrationState};
-pub use previous_isr::{PreviousIsr, StoredPreviousIsr};
+pub use previous_isr::{MIN_INSYNC_REPLICAS, PreviousIsr, StoredPreviousIsr};
 pub use security::SecurityImage;
 pub use topics::{LeaderRecoveryState, PartitionImage, TopicImage, TopicsImage};
 

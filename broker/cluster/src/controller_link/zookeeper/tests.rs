@@ -110,6 +110,12 @@ impl Member for FakeMember {
     async fn set_consumer_offset(&self, _: &ConsumerPartition, _: i64) -> Result<(), MemberError> {
         Ok(())
     }
+    async fn last_broker_epoch(&self, _: BrokerId) -> Result<Option<i64>, MemberError> {
+        Ok(None)
+    }
+    async fn set_last_broker_epoch(&self, _: BrokerId, _: i64) -> Result<(), MemberError> {
+        Ok(())
+    }
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
         self.log_dir_notices.lock().push(broker_id);
         Ok(())

@@ -29,6 +29,7 @@ impl Loader {
             self.damaged.insert(segment.base_offset);
             return Ok(());
         }
+        self.forget_record(segment.base_offset)?;
         // Only the transaction index depends on earlier segments.
         let mut producers =
             if has_markers { self.producers_at(segment.base_offset)? } else { ProducerState::default() };
@@ -70,6 +71,7 @@ impl Loader {
         // They describe a log that may have been cut.
         self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
         let segments: Vec<Arc<Segment>> = self.segments.range(scan_from..).map(|(_, it)| it.clone()).collect();
+        segments.iter().try_for_each(|segment| self.forget_record(segment.base_offset))?;
         let mut producers = self.producers_or_suspend(scan_from)?;
         let markers = Vec::from_iter(self.epoch_markers.iter().map(|it| (it.leader_epoch, it.start_offset)));
         let mut epochs = EpochRecovery::new(&self.epochs, self.open.recovery_point, &markers);

@@ -3,13 +3,16 @@
 use std::num::NonZeroU64;
 use std::sync::atomic::Ordering;
 
-use kedge_protocol::batch::{BatchError, BatchHeader};
+use kedge_protocol::batch::{BatchError, BatchHeader, HEADER_SIZE_BYTES};
 use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
 use crate::error::{LogError, Result};
 use crate::scan::{BatchScanner, WINDOW_BYTES};
 use crate::segment::BatchPosition;
+
+/// Large enough to need few reads, and small enough to stay in the CPU's cache until its CRCs are computed.
+const CRC_WINDOW_BYTES: usize = 128 << 10;
 
 /// What [`FetchSlice::check`] checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,8 +60,11 @@ impl FetchSlice {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
             let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
         }
-        let mut scanner =
-            BatchScanner::new(&**file, &self.path, self.position, self.readable_end).starting_with_one_header();
+        let scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end);
+        let mut scanner = match check {
+            SliceCheck::Headers => scanner.starting_with_one_header(),
+            SliceCheck::Everything => scanner.with_window(CRC_WINDOW_BYTES.min(self.size_bytes + HEADER_SIZE_BYTES)),
+        };
         let end = self.position + self.size_bytes as u64;
         let mut previous: Option<BatchPosition> = None;
         // Each header confirms the offset and the length of the batch before it, so the one after the slice is read too.

@@ -42,7 +42,7 @@ fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
         let bench = Bench::fast();
         let (logs, disk) = filled(&bench, count);
         let to_make = disk.faults.take_waits();
-        assert!(logs.shutdown_clean(-1).is_empty());
+        assert!(logs.shutdown_clean(None).is_empty());
         (to_make, disk.faults.take_waits())
     };
     assert_eq!([waits(MANY), waits(2 * MANY)], [(2, 10); 2]);
@@ -58,7 +58,7 @@ fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
             std::os::unix::fs::symlink(bench.path("elsewhere"), bench.path("a/orders-0")).unwrap();
         }
         disk.faults.take_waits();
-        assert!(logs.shutdown_clean(-1).is_empty());
+        assert!(logs.shutdown_clean(None).is_empty());
         disk.faults.take_waits()
     };
     assert!(waits(true) > waits(false));
@@ -69,7 +69,7 @@ fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
     let left = |count| {
         let bench = Bench::fast();
         let (logs, disk) = filled(&bench, count);
-        assert!(logs.shutdown_clean(-1).is_empty());
+        assert!(logs.shutdown_clean(None).is_empty());
         drop(logs);
         lose_power(&disk, &mut Random::new(1));
         let recovery_points = std::fs::read_to_string(bench.path("a/recovery-point-offset-checkpoint")).unwrap();
@@ -87,7 +87,7 @@ fn power_may_fail_at_any_point_of_a_stop() {
         let (logs, disk) = filled(&bench, MANY);
         logs.get(&orders(0)).unwrap().flush().unwrap();
         disk.faults.die_after(changes);
-        let is_clean = logs.shutdown_clean(-1).is_empty();
+        let is_clean = logs.shutdown_clean(None).is_empty();
         drop(logs);
         lose_power(&disk, &mut Random::new(seed));
         let (logs, report) = bench.open(&["a"]);
@@ -121,7 +121,7 @@ fn after_a_volume_has_failed_each_file_answers_for_itself() {
     prepare(&logs, MANY);
     create(&logs, MANY);
     assert!(disk.faults.take_waits() >= i64::from(MANY));
-    assert!(logs.shutdown_clean(-1).is_empty());
+    assert!(logs.shutdown_clean(None).is_empty());
     assert!(disk.faults.take_waits() >= i64::from(MANY), "the failure may have been about any of them");
 }
 

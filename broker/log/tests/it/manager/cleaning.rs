@@ -35,7 +35,7 @@ fn among_many_logs_a_cleaned_offset_waits_for_the_next_or_for_the_stop() {
     let checkpoint = || std::fs::read_to_string(bench.path("d1/cleaner-offset-checkpoint")).ok();
     manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).unwrap().1.unwrap();
     assert_eq!(checkpoint(), None);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     assert_eq!(checkpoint().as_deref(), Some("0\n1\norders 0 80\n"));
 }
 
@@ -87,7 +87,7 @@ fn a_stop_does_not_wait_for_a_slow_cleaner() {
             })
         });
         rests.recv().unwrap();
-        assert!(manager.shutdown_clean(-1).is_empty());
+        assert!(manager.shutdown_clean(None).is_empty());
         assert!(matches!(cleaner.join().unwrap(), Some((_, Ok(None)))));
     });
     assert!(manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).is_none(), "and none begins");
@@ -98,7 +98,7 @@ fn a_loaded_log_is_untouched_until_the_configs_of_its_topic_id_are_known() {
     let bench = Bench::new();
     let manager = compacted(&bench);
     manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     let mut config = bench.config(&["d1"]);
     config.defaults = manager.defaults();
     drop(manager);

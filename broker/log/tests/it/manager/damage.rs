@@ -22,7 +22,7 @@ fn stopped_cleanly(dirs: &[&str]) -> Bench {
         log.advance_log_start_offset(2).unwrap();
         assert!(log.segment_base_offsets().len() >= 3);
     }
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     bench
 }
 
@@ -65,7 +65,7 @@ fn a_truncation_into_a_damaged_segment_changes_nothing() {
     let error = log.truncate_to(8).unwrap_err();
     assert!(!error.is_storage() && error.to_string().contains("is corrupt"), "{error}");
     assert_eq!((log.is_offline(), log.log_end_offset(), log.high_watermark()), (false, 40, 36));
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_log_that_cannot_be_opened_is_kept_as_it_is_and_the_others_are_served() {
             let error = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).err().unwrap();
             assert_eq!((error.error_code(), error.is_storage()), (ErrorCode::KAFKA_STORAGE_ERROR, false));
             append(&manager, 1, 4, 1, None);
-            assert!(manager.shutdown_clean(-1).is_empty());
+            assert!(manager.shutdown_clean(None).is_empty());
             assert!(files_in(&directory) == damaged);
             assert!(bench.path("d1/.kafka_cleanshutdown").exists(), "the other logs need no recovery");
         }
@@ -104,7 +104,7 @@ fn a_log_that_could_not_be_recovered_is_not_marked_as_clean() {
     let bench = stopped_cleanly(&["d1"]);
     std::fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
     zero_from(&bench.path("d1/orders-0/partition.metadata"), 0);
-    assert!(bench.open(&["d1"]).0.shutdown_clean(-1).is_empty());
+    assert!(bench.open(&["d1"]).0.shutdown_clean(None).is_empty());
     assert!(!bench.path("d1/.kafka_cleanshutdown").exists());
 }
 
@@ -178,7 +178,7 @@ fn use_in_every_way(manager: &LogManager, log: &PartitionLog) {
         check(log.truncate_to(end_offset).err());
     }
     check(log.apply_retention().err());
-    manager.shutdown_clean(-1).into_iter().for_each(|error| check(Some(error)));
+    manager.shutdown_clean(None).into_iter().for_each(|error| check(Some(error)));
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn running_out_of_descriptors_is_no_disk_error() {
     manager.create_with_defaults(&orders(99), None, None).unwrap();
     // The stop closes many logs at once.
     file_system.faults.add_descriptors(100);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop((log, manager));
     assert_eq!(bench.open(&["d1"]).0.get(&orders(0)).unwrap().log_end_offset(), 38);
 }
@@ -152,7 +152,7 @@ fn an_empty_segment_inside_another_costs_no_records() {
             std::fs::write(bench.path("d1/orders-0/00000000000000000002.log"), "").unwrap();
             log.flush().unwrap();
             match stop {
-                "clean" => assert!(manager.shutdown_clean(-1).is_empty()),
+                "clean" => assert!(manager.shutdown_clean(None).is_empty()),
                 "crash" => {}
                 _ => assert!(manager.checkpoint_recovery_points().is_empty()),
             }

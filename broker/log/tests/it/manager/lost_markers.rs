@@ -184,7 +184,7 @@ fn a_missing_snapshot_or_index_gives_a_warning_and_commits_no_aborted_records() 
             damage(&bench, first..first + 1);
             scrub(&replica.log);
             expected.retain(|offset| !replica.log.damage()[0].offsets.contains(offset));
-            assert!(replica.manager.shutdown_clean(-1).is_empty());
+            assert!(replica.manager.shutdown_clean(None).is_empty());
             drop(replica);
             let last_snapshot = files(&bench, "snapshot").pop().unwrap();
             files(&bench, extension)

@@ -10,7 +10,7 @@ fn filled(bench: &Bench, manager: LogManager) -> LogManager {
         let log =
             manager.create_partition(&orders(partition), Some(TOPIC_ID), None, bench.config(&[]).defaults).unwrap();
         assert!(log.may_be_incomplete(), "a new log may replace a lost one");
-        log.set_may_be_incomplete(false);
+        log.confirm_complete();
         (0..20).for_each(|_| append(&manager, partition, 1, 0, None));
         log.set_high_watermark(20);
     }
@@ -22,7 +22,7 @@ fn incomplete(manager: &LogManager) -> [bool; 3] {
 }
 
 fn restart(bench: &Bench, manager: LogManager, meanwhile: impl FnOnce()) -> LogManager {
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
     meanwhile();
     bench.open(&["a"]).0
@@ -41,13 +41,13 @@ fn a_clean_shutdown_does_not_hide_an_earlier_crash() {
     let manager = bench.open(&["a"]).0;
     assert_eq!(incomplete(&manager), [true; 3]);
 
-    manager.get(&orders(1)).unwrap().set_may_be_incomplete(false);
+    manager.get(&orders(1)).unwrap().confirm_complete();
     let manager = restart(&bench, manager, || ());
     assert_eq!(incomplete(&manager), [true, false, true]);
     let manager = restart(&bench, manager, || std::fs::write(bench.path("a/kedge-incomplete-logs"), [0; 9]).unwrap());
     assert_eq!(incomplete(&manager), [true; 3]);
 
-    manager.partitions().iter().for_each(|(_, log)| log.set_may_be_incomplete(false));
+    manager.partitions().iter().for_each(|(_, log)| log.confirm_complete());
     assert_eq!(incomplete(&restart(&bench, manager, || ())), [false; 3]);
     assert!(!bench.path("a/kedge-incomplete-logs").exists());
 }

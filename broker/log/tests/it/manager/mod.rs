@@ -145,7 +145,7 @@ fn a_cleanly_stopped_directory_is_kafkas_byte_for_byte() {
     }
     log.set_high_watermark(20);
     log.advance_log_start_offset(3).unwrap();
-    assert!(manager.shutdown_clean(9).is_empty());
+    assert!(manager.shutdown_clean(Some(kedge_log::LastRegistration::KRaft(9))).is_empty());
     drop(manager);
     let mut text = String::new();
     dump(&bench.path("d1"), "", &mut text);
@@ -155,7 +155,15 @@ fn a_cleanly_stopped_directory_is_kafkas_byte_for_byte() {
 #[test]
 fn a_shutdown_counts_as_clean_only_if_every_directory_shows_it() {
     let bench = Bench::new();
-    let stop = |dirs: &[&str], broker_epoch| assert!(bench.open(dirs).0.shutdown_clean(broker_epoch).is_empty());
+    let stop = |dirs: &[&str], broker_epoch| {
+        assert!(
+            bench
+                .open(dirs)
+                .0
+                .shutdown_clean((broker_epoch >= 0).then_some(kedge_log::LastRegistration::KRaft(broker_epoch)))
+                .is_empty()
+        )
+    };
     stop(&["d1", "d2"], 41);
     stop(&["d1"], 42);
     assert_eq!(bench.open(&["d1", "d2"]).0.previous_broker_epoch(), None);
@@ -193,7 +201,7 @@ fn clean_and_unclean_stops_come_back_the_same() {
     assert_eq!(counts, [3, 3], "partitions go where the fewest are");
     let before = state(&manager);
 
-    assert!(manager.shutdown_clean(41).is_empty());
+    assert!(manager.shutdown_clean(Some(kedge_log::LastRegistration::KRaft(41))).is_empty());
     drop(manager);
     let (manager, report) = bench.open(&["d1", "d2"]);
     assert_eq!((report.partitions_count, report.segments_scanned), (6, 0), "no scan after a clean stop");
@@ -253,7 +261,7 @@ fn an_idle_broker_holds_no_descriptors() {
     assert_eq!(manager.open_files_count(), 0);
     append(&manager, 3, 1, 0, None);
     assert_eq!(manager.get(&orders(3)).unwrap().log_end_offset(), 3);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
     assert_eq!(bench.open(&["d1"]).0.open_files_count(), 0, "nor does one that has just started");
 }
@@ -405,7 +413,7 @@ fn a_log_of_an_earlier_topic_found_at_the_start_is_set_aside() {
             let (manager, _) = bench.open(&[dir]);
             manager.create_with_defaults(&orders(0), Some(topic_id), None).unwrap();
             (0..batches_count).for_each(|_| append(&manager, 0, 4, 0, None));
-            assert!(manager.shutdown_clean(-1).is_empty());
+            assert!(manager.shutdown_clean(None).is_empty());
         }
         let (manager, _) = bench.open(&dirs);
         // Directories are opened at once: either log may have been found first.
@@ -484,7 +492,7 @@ fn plain_files_in_a_log_directory_are_left_alone() {
     for file in files {
         std::fs::write(bench.path("d1").join(file), "[2026-11-21 10:00:00,000] INFO started\n").unwrap();
     }
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
     let (manager, report) = bench.open(&["d1"]);
     assert_eq!((report.partitions_count, report.offline_dirs.len()), (1, 0));
@@ -508,7 +516,7 @@ fn a_directory_that_takes_no_checkpoint_does_not_keep_the_others() {
     assert!(matches!(&failed[..], [(path, error)] if *path == bench.path("d1") && error.is_storage()), "{failed:?}");
     let written = std::fs::read_to_string(bench.path("d2/replication-offset-checkpoint")).unwrap();
     assert_eq!(written, "0\n1\norders 1 0\n");
-    assert_eq!(manager.shutdown_clean(-1).len(), 1);
+    assert_eq!(manager.shutdown_clean(None).len(), 1);
     let is_clean = |dir: &str| bench.path(dir).join(".kafka_cleanshutdown").exists();
     assert_eq!((is_clean("d1"), is_clean("d2")), (false, true));
 }
@@ -536,7 +544,7 @@ fn a_linked_partition_directory_is_loaded_with_its_checkpoints() {
         append(&manager, 0, 3, 0, None);
         log.set_high_watermark(3);
         log.advance_log_start_offset(2).unwrap();
-        assert!(manager.shutdown_clean(-1).is_empty());
+        assert!(manager.shutdown_clean(None).is_empty());
     }
     std::fs::rename(bench.path("a/orders-0"), bench.path("moved")).unwrap();
     for link in ["a/orders-0", "a/unrelated"] {
@@ -556,7 +564,7 @@ fn a_log_whose_older_segments_are_in_remote_storage_keeps_its_epochs_and_its_sta
     (0..10).for_each(|leader_epoch| append(&manager, 0, 4, leader_epoch, None));
     log.set_high_watermark(40);
     log.advance_log_start_offset(2).unwrap();
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
     for extension in ["log", "index", "timeindex"] {
         std::fs::remove_file(bench.path(&format!("d1/orders-0/00000000000000000000.{extension}"))).unwrap();
@@ -569,7 +577,7 @@ fn a_log_whose_older_segments_are_in_remote_storage_keeps_its_epochs_and_its_sta
 
     // The log of a tiered topic never gets its configs.
     let (manager, _) = bench.try_open(bench.config(&["d1"])).unwrap();
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     assert_eq!(checkpoints(), before);
 }
 

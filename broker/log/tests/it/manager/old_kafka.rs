@@ -68,7 +68,7 @@ fn formats_stand_side_by_side_after_a_stop_and_after_a_crash() {
         assert_eq!(log.latest_leader_epoch(), None, "epoch 5 does not go on");
         let written = std::fs::read(&path).unwrap();
         if is_clean {
-            assert!(manager.shutdown_clean(-1).is_empty());
+            assert!(manager.shutdown_clean(None).is_empty());
         } else {
             std::fs::write(&path, [&written, &old_messages(1, 15, 1)[..30]].concat()).unwrap();
         }
@@ -120,7 +120,7 @@ fn directory_ids_and_strays_are_kept_out_of_its_sight() {
     assert!(manager.mark_stray(&orders(0)).unwrap().starts_with(bench.path("d1/__kedge_strays-0")));
     manager.keep_for_old_kafka(false).unwrap();
     assert!(as_java_reads("d1").contains_key("directory.id"));
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     drop(manager);
 
     let (manager, report) = bench.open(&["d1", "d2"]);

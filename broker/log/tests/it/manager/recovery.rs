@@ -321,7 +321,7 @@ fn a_shutdown_leaves_a_suspended_recovery_to_whichever_program_starts_next() {
     for _ in 0..2 {
         let replica = start(&bench);
         assert!(replica.log.is_recovering());
-        assert!(replica.manager.shutdown_clean(-1).is_empty());
+        assert!(replica.manager.shutdown_clean(None).is_empty());
         assert!(!bench.path("d1/.kafka_cleanshutdown").exists());
         let checkpoint = fs::read_to_string(bench.path("d1/recovery-point-offset-checkpoint")).unwrap();
         assert_eq!(checkpoint, format!("0\n1\norders 0 {}\n", replica.log.segment_base_offsets()[1]));
@@ -494,7 +494,7 @@ fn a_snapshot_that_has_to_be_rebuilt_from_a_damaged_segment_waits_for_its_repair
     for (is_clean, byte, restarts) in [(true, 8, 0), (true, 50, 2), (false, 8, 2), (false, 50, 0)] {
         println!("{is_clean} {byte} {restarts}");
         let bench = without_snapshots(is_clean, byte);
-        (0..restarts).for_each(|_| assert!(start(&bench).manager.shutdown_clean(-1).is_empty()));
+        (0..restarts).for_each(|_| assert!(start(&bench).manager.shutdown_clean(None).is_empty()));
         let replica = start(&bench);
         let log = &replica.log;
         log.finish_recovery().unwrap();

@@ -59,7 +59,7 @@ pub(super) fn written() -> Bench {
     let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
     write(&log, 1, 40);
     assert!(log.segment_base_offsets().len() >= 4);
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     bench
 }
 
@@ -222,7 +222,7 @@ fn a_lost_segment_is_a_gap_that_another_replica_can_fill() {
     let gaps = scrub(&replica.log).gaps;
     assert_eq!((gaps.len(), &gaps[0].offsets), (1, &(bases[1]..bases[2])));
     replica.log.note_missing(&gaps[0]).unwrap();
-    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    assert!(replica.manager.shutdown_clean(None).is_empty());
     drop(replica);
     let replica = start(&bench);
     assert_eq!(scrub(&replica.log).damaged_segments, 1, "neither a restart nor another scrub forgets it");
@@ -238,7 +238,7 @@ fn a_sector_that_cannot_be_read_is_damage_and_not_a_failed_disk() {
         let (manager, _) = bench.open(&["d1"]);
         let config = LogConfig { segment_bytes: 16_000, ..manager.defaults() };
         write(&manager.create_partition(&orders(0), Some(TOPIC_ID), None, config).unwrap(), 1, 300);
-        assert!(manager.shutdown_clean(-1).is_empty());
+        assert!(manager.shutdown_clean(None).is_empty());
         bench
     });
     let source = start(&other);
@@ -293,7 +293,7 @@ fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
                 corrections += findings.corrections;
                 assert_eq!(answers(&replica.log), expected, "{} byte {byte} bit {bit}", path.display());
                 assert_eq!(scrub(&replica.log), Findings::default(), "{} byte {byte} bit {bit}", path.display());
-                assert!(replica.manager.shutdown_clean(-1).is_empty());
+                assert!(replica.manager.shutdown_clean(None).is_empty());
                 fs::write(&path, intact).unwrap();
             }
         }
@@ -355,7 +355,7 @@ fn known_damage_stays_known_over_a_restart_unless_the_file_was_restored() {
     let replica = start(&bench);
     scrub(&replica.log);
     replica.manager.note_scrubbed(&replica.log);
-    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    assert!(replica.manager.shutdown_clean(None).is_empty());
     drop(replica);
     // After a clean shutdown, and after a crash.
     for _ in 0..2 {
@@ -478,7 +478,7 @@ fn a_checkpoint_that_lacks_the_last_epoch_changes_no_batch() {
     for _ in 0..3 {
         replica.log.append_as_leader(&batch(START_MS, 1, 1, None), of_client(9)).unwrap();
     }
-    assert!(replica.manager.shutdown_clean(-1).is_empty());
+    assert!(replica.manager.shutdown_clean(None).is_empty());
     drop(replica);
     fs::write(&checkpoint, outdated).unwrap();
     let intact = content(&bench);

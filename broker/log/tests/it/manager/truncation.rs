@@ -10,7 +10,7 @@ use crate::support::scrub;
 
 /// What a truncation leaves: the size of the log, and the producer state that a clean shutdown stores.
 fn outcome(bench: &Bench, manager: &LogManager) -> (usize, Vec<u8>) {
-    assert!(manager.shutdown_clean(-1).is_empty());
+    assert!(manager.shutdown_clean(None).is_empty());
     (content(bench).len(), fs::read(files(bench, "snapshot").last().unwrap()).unwrap())
 }
 

@@ -1,0 +1,46 @@
+//! Ends the eligibility of the former members of an ISR when its last member may commit records alone.
+//!
+//! Each change of a partition derives the eligibility again, and both stores keep the result. A lowered `min.insync.replicas` is no change
+//! of the partition, so the controller makes one. Otherwise the value could be raised again, and nothing would show that records were
+//! committed in between.
+
+use kedge_metadata_state::{
+    Image, Touched,
+    image::{ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, PartitionImage, TopicImage},
+};
+
+use crate::{Context, Decision, election::partition_unit};
+
+fn is_outdated(image: &Image, topic: &TopicImage, partition: &PartitionImage) -> bool {
+    partition.previous_isr.is_eligible
+        && partition.leader != PartitionImage::NO_LEADER
+        && !image.commits_nothing_alone(&topic.name, partition.leader)
+}
+
+/// Whether a change of configs may have outdated an eligibility, so that [`end_outdated`] must follow at once.
+pub fn calls_for_a_look(before: &Image, image: &Image, touched: &Touched) -> bool {
+    let setting = |image: &Image, resource: &ConfigResource| {
+        image.configs.by_resource.get(resource)?.get(MIN_INSYNC_REPLICAS).cloned()
+    };
+    touched.configs.iter().any(|resource| match resource.resource_type {
+        ConfigResourceType::Topic => image
+            .topics
+            .get(&resource.resource_name)
+            .is_some_and(|topic| topic.partitions.values().any(|partition| is_outdated(image, topic, partition))),
+        ConfigResourceType::Broker => setting(before, resource) != setting(image, resource),
+        ConfigResourceType::Group | ConfigResourceType::ClientMetrics => false,
+    })
+}
+
+/// Gives each such partition a new leader epoch under the same leader. Returns whether another pass is needed.
+pub fn end_outdated(context: &mut Context<'_>) -> Decision<bool> {
+    let image = context.image;
+    let outdated = image.topics.partitions().filter(|(_, topic, partition)| is_outdated(image, topic, partition));
+    let mut units = outdated.filter_map(|(at, _, partition)| {
+        Some(partition_unit(at, partition.leader_epoch_bump(at.topic_id, at.partition_id)?))
+    });
+    Decision {
+        units: units.by_ref().take(crate::limits::ELECTIONS_PER_PASS_MAX).collect(),
+        response: units.next().is_some(),
+    }
+}

@@ -251,6 +251,11 @@ impl ProducerState {
         self.ongoing.iter().map(|(first_offset, producer_id)| (*first_offset, *producer_id))
     }
 
+    /// The timestamp of the last batch of the open transaction that began first.
+    pub(crate) fn oldest_transaction_ms(&self) -> Option<i64> {
+        Some(self.producers.get(self.ongoing.values().next()?)?.last_timestamp_ms)
+    }
+
     /// First offset that a read_committed reader may not see: of an open transaction, or of one whose end is not replicated yet.
     pub fn first_unstable_offset(&self) -> Option<i64> {
         let ongoing = self.ongoing.keys().next();

@@ -13,7 +13,17 @@ use crate::{
     dynamic_configs::{VERIFICATION, broker_config},
 };
 
+/// What Kafka allows beyond the longest timeout before it calls a transaction late.
+const LATE_TRANSACTION_MARGIN_MS: i64 = 5 * 60_000;
+
 impl ReplicaManager {
+    /// How many led partitions have an open transaction that its coordinator should have ended by now (KIP-664).
+    pub fn partitions_with_late_transactions(&self, now_ms: i64, max_timeout_ms: i32) -> usize {
+        let late_before_ms = now_ms - i64::from(max_timeout_ms) - LATE_TRANSACTION_MARGIN_MS;
+        let led = self.online().into_iter().filter(|partition| partition.isr_gauges().is_some());
+        led.filter(|partition| partition.log().oldest_transaction_ms().is_some_and(|ms| ms < late_before_ms)).count()
+    }
+
     /// Leave for a batch of a transaction, taken before its coordinator is asked; none if this broker is told not to ask.
     pub fn guard(
         &self,

@@ -536,6 +536,7 @@ impl Loader {
             recovery_point_at_start: recovery_point,
             recovering_from: AtomicI64::new(self.recovering_from.unwrap_or(NOT_RECOVERING)),
             first_unstable_offset: AtomicI64::new(i64::MAX),
+            oldest_transaction_ms: AtomicI64::new(-1),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
             completeness: Mutex::new(completeness),
             file_markers: FileMarkers::new(self.open.is_replica, self.recorded_start, self.segment_records),

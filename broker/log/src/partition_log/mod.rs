@@ -78,6 +78,8 @@ pub struct PartitionLog {
     recovering_from: AtomicI64,
     /// `i64::MAX` when no transaction is open.
     first_unstable_offset: AtomicI64,
+    /// See [`PartitionLog::oldest_transaction_ms`]; −1 for none.
+    oldest_transaction_ms: AtomicI64,
     last_flush_ms: AtomicMonotonicTime,
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
@@ -308,6 +310,11 @@ impl PartitionLog {
         self.note_leader_epoch(leader_epoch, self.log_end_offset());
     }
 
+    /// The timestamp of the last batch of the open transaction that began first. Takes no lock, so a disk that hangs cannot block it.
+    pub fn oldest_transaction_ms(&self) -> Option<i64> {
+        Some(self.oldest_transaction_ms.load(Ordering::Relaxed)).filter(|timestamp_ms| *timestamp_ms > 0)
+    }
+
     /// Producers known to this log (DescribeProducers).
     pub fn producers(&self) -> Vec<(i64, ProducerEntry)> {
         let appender = self.appender();
@@ -411,6 +418,7 @@ impl PartitionLog {
         // This keeps read_committed consumers and the cleaner away from transaction indexes that are not complete.
         let offset = if self.is_recovering() { 0 } else { producers.first_unstable_offset().unwrap_or(i64::MAX) };
         self.first_unstable_offset.store(offset, Ordering::Release);
+        self.oldest_transaction_ms.store(producers.oldest_transaction_ms().unwrap_or(-1), Ordering::Relaxed);
     }
 }
 

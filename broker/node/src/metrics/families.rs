@@ -269,6 +269,9 @@ families! {
         REASSIGNING = Gauge "kafka_server_replicamanager_reassigningpartitions" []
             "Partitions led by this broker that are being reassigned.",
             "kafka.server:type=ReplicaManager,name=ReassigningPartitions";
+        LATE_TRANSACTIONS = Gauge "kafka_server_replicamanager_partitionswithlatetransactionscount" []
+            "Partitions led by this broker whose oldest open transaction has had no write for transaction.max.timeout.ms plus 5 minutes.",
+            "kafka.server:type=ReplicaManager,name=PartitionsWithLateTransactionsCount";
         OFFLINE_REPLICAS = Gauge "kafka_server_replicamanager_offlinereplicacount" []
             "Offline replicas on this broker.", "kafka.server:type=ReplicaManager,name=OfflineReplicaCount";
         ISR_SHRINKS = Meter("shrinks") "kafka_server_replicamanager_isrshrinks_total" []

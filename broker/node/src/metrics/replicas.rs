@@ -43,7 +43,12 @@ pub fn collect_replica_instruments(replicas: &ReplicaManager, evictions: &Meter,
 }
 
 /// Adds the counters and gauges.
-pub fn collect_replica_gauges(replicas: &ReplicaManager, page: &mut Page) {
+pub fn collect_replica_gauges(
+    replicas: &ReplicaManager,
+    now_ms: i64,
+    transaction_max_timeout_ms: i32,
+    page: &mut Page,
+) {
     let metrics = replicas.metrics();
     if page.wants_any(&partition_row(&PartitionGauges::default()).map(|(family, _)| family)) {
         for partition in replicas.partition_gauges() {
@@ -76,6 +81,7 @@ pub fn collect_replica_gauges(replicas: &ReplicaManager, page: &mut Page) {
     gauge(&UNDER_MIN_ISR, gauges.under_min_isr_partitions);
     gauge(&AT_MIN_ISR, gauges.at_min_isr_partitions);
     gauge(&REASSIGNING, gauges.reassigning_partitions);
+    gauge(&LATE_TRANSACTIONS, replicas.partitions_with_late_transactions(now_ms, transaction_max_timeout_ms));
     gauge(&OFFLINE_REPLICAS, gauges.offline_partitions);
     gauge(&DAMAGED_REPLICAS, gauges.damaged_partitions);
     gauge(&REMOVED_REPLICAS, gauges.removed_partitions);

@@ -113,7 +113,7 @@ impl Sources {
         if let Some((broker, state)) = &self.broker {
             page.put_text(&CLUSTER_ID, &self.cluster_id);
             metrics::collect_broker_state(*state.borrow() as u8, broker.image.load().stamp.metadata_offset, page);
-            metrics::collect_replica_gauges(&broker.replicas, page);
+            metrics::collect_replica_gauges(&broker.replicas, now_ms, broker.config.transaction_max_timeout_ms, page);
             metrics::collect_groups(broker.groups.list().groups.iter().map(|group| group.state), page);
             metrics::collect_cleaner(&broker.replicas.logs().cleaner_gauges(), now_ms, page);
         }

@@ -5,6 +5,7 @@ mod configs;
 mod handlers;
 mod idle;
 mod last_replica;
+mod late_transactions;
 mod moves;
 mod partition;
 mod recovery;

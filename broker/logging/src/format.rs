@@ -8,7 +8,7 @@ use chrono::DateTime;
 use kedge_metadata_state::TimestampMs;
 use serde_json::{Map, Value};
 use tracing::{
-    Event,
+    Event, Level,
     field::{Field, Visit},
 };
 
@@ -30,13 +30,12 @@ impl LogFormat {
     pub(super) fn write(
         self,
         out: &mut impl fmt::Write,
-        event: &Event<'_>,
+        line: Line,
+        level: Level,
         logger: &str,
         now_ms: TimestampMs,
     ) -> fmt::Result {
-        let mut line = Line::default();
-        event.record(&mut line);
-        let level = event.metadata().level().as_str();
+        let level = level.as_str();
         match self {
             LogFormat::Text => {
                 let time = timestamp_text(now_ms, LOG4J_TIME);
@@ -66,7 +65,7 @@ impl LogFormat {
 
 /// What one event says.
 #[derive(Default)]
-struct Line {
+pub(super) struct Line {
     message: String,
     fields: Vec<(&'static str, Value)>,
 }
@@ -90,6 +89,21 @@ fn one_line(text: String) -> String {
 }
 
 impl Line {
+    pub(super) fn of(event: &Event<'_>) -> Line {
+        let mut line = Line::default();
+        event.record(&mut line);
+        line
+    }
+
+    /// Stands for `count` lines with this [`Line::message`] that were not written.
+    pub(super) fn repeated(message: String, count: u64) -> Line {
+        Line { message, fields: vec![("repeats", count.into())] }
+    }
+
+    pub(super) fn message(&self) -> &str {
+        &self.message
+    }
+
     fn put(&mut self, field: &Field, value: Value) {
         self.fields.push((field.name(), value));
     }

@@ -3,7 +3,7 @@
 //! - Which events are logged: `filter` parses the levels at startup, `names` relates Kedge's loggers to Kafka's, `levels` has the rules,
 //!   and `loggers` applies them to the running process.
 //! - Where they go: `format` makes the line, and `output` sends it to the main log and to Kafka's log files. Each of those files is a
-//!   `rolling_file` behind a `queue`.
+//!   `rolling_file` behind a `queue`. `repeats` limits the identical lines of denied requests.
 
 mod filter;
 mod format;
@@ -13,6 +13,7 @@ mod loggers;
 mod names;
 mod output;
 mod queue;
+mod repeats;
 mod rolling_file;
 #[cfg(test)]
 mod tests;
@@ -87,6 +88,7 @@ impl Drop for FlushGuard {
 pub fn init(settings: &LogSettings, clock: SharedClock) -> Result<FlushGuard, LoggingError> {
     let levels = filter::parse(&settings.filter)?.with_audit_level(settings.audit_level);
     let output = Arc::new(Output::open(settings, clock)?);
+    output.start_periods().map_err(LoggingError::Thread)?;
     LOGGERS.change(|current| *current = levels);
     tracing::subscriber::set_global_default(subscriber(LOGGERS.clone(), output.clone()))?;
     OUTPUT.get_or_init(|| output).create_files();

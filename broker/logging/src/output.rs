@@ -1,32 +1,39 @@
 //! Sends each line to the main log, and to the file in which Kafka's stock log4j configuration would put it.
 
 use std::{
+    ffi::OsStr,
     io::{self, Write as _},
+    mem,
     path::{Path, PathBuf},
     sync::Arc,
+    thread,
     time::{Duration, Instant},
 };
 
 use kedge_net::clock::SharedClock;
+use parking_lot::Mutex;
 use tracing::{Event, Level, Subscriber, error, info};
 use tracing_subscriber::{Layer, layer::Context};
 
 use super::{
     LogFormat, LogSettings, LoggingError,
+    format::Line,
     log_file::{self, LogFile},
     names::{self, AUTHORIZER, CLEANER, CONTROLLER, REQUESTS, STATE_CHANGES},
     queue::Queue,
+    repeats::{self, Repeats},
     rolling_file::{RollingFile, Rotation},
 };
 
 /// The loggers that have a file of their own.
 const OWN_FILES: [(&str, &str); 5] = [
-    (AUTHORIZER, "kafka-authorizer.log"),
+    (AUTHORIZER, AUDIT_LOG),
     (REQUESTS, "kafka-request.log"),
     (STATE_CHANGES, "state-change.log"),
     (CONTROLLER, "controller.log"),
     (CLEANER, "log-cleaner.log"),
 ];
+const AUDIT_LOG: &str = "kafka-authorizer.log";
 const SERVER_LOG: &str = "server.log";
 /// How long a disk that hangs can delay the end of the process.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +45,14 @@ pub struct LogFiles {
     pub dir: PathBuf,
     /// The most that one log may take, with its rotated files.
     pub max_bytes: u64,
+    /// The audit log is exempt from that limit: a flood of denied requests must not erase its earlier entries.
+    pub keeps_audit_log: bool,
+}
+
+impl LogFiles {
+    fn rotation(&self, name: &OsStr, is_hourly: bool) -> Rotation {
+        Rotation { is_hourly, max_bytes: self.max_bytes, keeps_all: self.keeps_audit_log && name == AUDIT_LOG }
+    }
 }
 
 enum MainLog {
@@ -54,23 +69,48 @@ pub(super) struct Output {
     main_path: Option<PathBuf>,
     /// Kafka's log files, by name.
     files: Vec<(&'static str, Queue)>,
+    /// The denied requests of this period, if Kafka's log files are written.
+    denials: Option<Mutex<Repeats>>,
 }
 
 impl Output {
     pub(super) fn open(settings: &LogSettings, clock: SharedClock) -> Result<Output, LoggingError> {
         let main = open_main(settings, &clock)?;
         let mut files = Vec::new();
-        if let Some(LogFiles { dir, max_bytes }) = &settings.files {
+        if let Some(log_files) = &settings.files {
             for name in OWN_FILES.iter().map(|(_, name)| *name).chain([SERVER_LOG]) {
-                let path = dir.join(name);
+                let path = log_files.dir.join(name);
                 // The main log may have one of these names, and must not get its lines twice.
                 if !settings.file.as_deref().is_some_and(|main| is_same_path(main, &path)) {
-                    let rotation = Rotation { is_hourly: true, max_bytes: *max_bytes };
+                    let rotation = log_files.rotation(name.as_ref(), true);
                     files.push((name, start_file(&path, Some(rotation), clock.clone())?));
                 }
             }
         }
-        Ok(Output { format: settings.format, clock, main, main_path: settings.file.clone(), files })
+        let denials = settings.files.is_some().then(Mutex::default);
+        Ok(Output { format: settings.format, clock, main, main_path: settings.file.clone(), files, denials })
+    }
+
+    /// Starts the thread that ends each period of [`Repeats`]. It runs until the process ends.
+    pub(super) fn start_periods(self: &Arc<Self>) -> io::Result<()> {
+        if self.denials.is_some() {
+            let output = self.clone();
+            thread::Builder::new().name("log-repeats".to_owned()).spawn(move || {
+                loop {
+                    thread::sleep(repeats::PERIOD);
+                    output.write_repeats();
+                }
+            })?;
+        }
+        Ok(())
+    }
+
+    fn write_repeats(&self) {
+        let Some(denials) = &self.denials else { return };
+        let ended = mem::take(&mut *denials.lock());
+        for (message, count) in ended.withheld() {
+            self.write_line(Line::repeated(message, count), Level::INFO, AUTHORIZER);
+        }
     }
 
     /// Log shippers expect the files to exist before the first line.
@@ -79,16 +119,23 @@ impl Output {
     }
 
     fn write(&self, event: &Event<'_>) {
-        let logger = names::of_event(event.metadata());
+        let (line, level, logger) = (Line::of(event), *event.metadata().level(), names::of_event(event.metadata()));
+        let denials = self.denials.as_ref().filter(|_| level == Level::INFO && logger == AUTHORIZER);
+        if denials.is_none_or(|denials| denials.lock().admit(line.message())) {
+            self.write_line(line, level, &logger);
+        }
+    }
+
+    fn write_line(&self, content: Line, level: Level, logger: &str) {
         let mut line = String::new();
-        if self.format.write(&mut line, event, &logger, self.clock.now_ms()).is_err() {
+        if self.format.write(&mut line, content, level, logger, self.clock.now_ms()).is_err() {
             return;
         }
-        let file_name = file_of(&logger);
+        let file_name = file_of(logger);
         if let Some((_, queue)) = self.files.iter().find(|(name, _)| *name == file_name) {
             queue.push(line.as_bytes());
             // A line for every request would crowd everything else out of the main log.
-            if matches!(logger.as_str(), AUTHORIZER | REQUESTS) && *event.metadata().level() > Level::INFO {
+            if matches!(logger, AUTHORIZER | REQUESTS) && level > Level::INFO {
                 return;
             }
         }
@@ -101,6 +148,7 @@ impl Output {
     }
 
     pub(super) fn flush(&self) {
+        self.write_repeats();
         let deadline = Instant::now() + FLUSH_TIMEOUT;
         self.files.iter().for_each(|(_, queue)| queue.flush(deadline));
         if let MainLog::Queued(queue) = &self.main {
@@ -133,8 +181,8 @@ fn open_main(settings: &LogSettings, clock: &SharedClock) -> Result<MainLog, Log
             // A wrong path stops the start, because no other log may be able to report it.
             log_file::create(path).map_err(LoggingError::File)?;
             // The operator rotates a file in any other directory.
-            let is_rotated = path.file_name().is_some_and(|name| is_same_path(path, &files.dir.join(name)));
-            let rotation = is_rotated.then_some(Rotation { is_hourly: false, max_bytes: files.max_bytes });
+            let name = path.file_name().filter(|name| is_same_path(path, &files.dir.join(name)));
+            let rotation = name.map(|name| files.rotation(name, false));
             start_file(path, rotation, clock.clone()).map(MainLog::Queued)
         }
     }

@@ -26,6 +26,8 @@ pub(super) struct Rotation {
     pub is_hourly: bool,
     /// The limit for the file and its rotated files together.
     pub max_bytes: u64,
+    /// Nothing is deleted, so `max_bytes` decides only the size of one file.
+    pub keeps_all: bool,
 }
 
 pub(super) struct RollingFile {
@@ -88,6 +90,7 @@ impl RollingFile {
         }
         let rotated = match self.last_write_ms {
             None if current.len() > file_bytes => self.keep(written_ms),
+            _ if rotation.keeps_all => self.rotate(written_ms, u64::MAX),
             _ => self.rotate(written_ms, (rotation.max_bytes - file_bytes).saturating_sub(current.len())),
         };
         if rotated.is_ok() {
@@ -165,7 +168,7 @@ mod tests {
     use super::*;
 
     fn log_in(dir: &Path) -> RollingFile {
-        RollingFile::new(dir.join("a.log"), Some(Rotation { is_hourly: true, max_bytes: 80 }))
+        RollingFile::new(dir.join("a.log"), Some(Rotation { is_hourly: true, max_bytes: 80, keeps_all: false }))
     }
 
     fn read(dir: &Path, name: &str) -> String {

@@ -114,7 +114,7 @@ fn every_module_with_a_kafka_name_exists() {
 fn each_line_goes_to_kafkas_file() {
     for main in ["kafkaServer.out", "server.log"] {
         let dir = tempfile::tempdir().unwrap();
-        let files = Some(LogFiles { dir: dir.path().to_owned(), max_bytes: 1 << 20 });
+        let files = Some(LogFiles { dir: dir.path().to_owned(), max_bytes: 1 << 20, keeps_audit_log: true });
         run(&LogSettings { files, ..settings(&dir.path().join(main), "debug,kafka.request.logger=debug") }, |_| {
             info!(target: "kafka.authorizer.logger", "denied");
             debug!(target: "kafka.authorizer.logger", "allowed");
@@ -132,5 +132,38 @@ fn each_line_goes_to_kafkas_file() {
         assert_eq!(read("state-change.log"), ["elected"]);
         assert_eq!(read("log-cleaner.log"), ["cleaned"]);
         assert!(main == "server.log" || read("server.log") == ["started"]);
+    }
+}
+
+#[test]
+fn repeated_denials_are_counted_and_no_other_line_is_withheld() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = Some(LogFiles { dir: dir.path().to_owned(), max_bytes: 1 << 20, keeps_audit_log: true });
+    run(&LogSettings { files, ..settings(&dir.path().join("main"), "debug") }, |_| {
+        for _ in 0..25 {
+            info!(target: "kafka.authorizer.logger", "alice");
+            debug!(target: "kafka.authorizer.logger", "allowed");
+        }
+        info!(target: "kafka.authorizer.logger", "bob");
+    });
+    let log = fs::read_to_string(dir.path().join("kafka-authorizer.log")).unwrap();
+    let counts = ["alice (", "allowed (", "bob (", "INFO alice repeats=15 ("].map(|text| log.matches(text).count());
+    assert_eq!(counts, [10, 25, 1, 1], "{log}");
+}
+
+#[test]
+fn the_audit_log_is_deleted_only_on_request() {
+    for keeps_audit_log in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let logs = ["kafka-authorizer.log", "server.log"];
+        let oldest = logs.map(|name| dir.path().join(format!("{name}.2020-01-01-00.1")));
+        oldest.iter().for_each(|path| fs::write(path, [0; 800]).unwrap());
+        logs.iter().for_each(|name| fs::write(dir.path().join(name), [0; 100]).unwrap());
+        let files = Some(LogFiles { dir: dir.path().to_owned(), max_bytes: 800, keeps_audit_log });
+        run(&LogSettings { files, ..settings(&dir.path().join("main"), "info") }, |_| {
+            info!(target: "kafka.authorizer.logger", "denied");
+            info!(target: "kedge_server", "started");
+        });
+        assert_eq!(oldest.map(|path| path.exists()), [keeps_audit_log, false]);
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct LogArgs {
     #[arg(long, value_name = "DIR")]
     log_files_dir: Option<PathBuf>,
     /// Disk space in MiB for each log in --log-files-dir, at least 64. Beyond it, the log's oldest rotated files are
-    /// deleted [env: KEDGE_LOG_FILES_MAX_MB] [default: 512].
+    /// deleted. kafka-authorizer.log has a limit only if one is given [env: KEDGE_LOG_FILES_MAX_MB] [default: 512].
     #[arg(long, value_name = "MIB", value_parser = parse_max_mb)]
     log_files_max_mb: Option<u32>,
     /// Format of the log lines.
@@ -91,15 +91,16 @@ impl LogArgs {
 
     fn files(&self) -> Result<Option<LogFiles>, ToolError> {
         let max_mb = match (self.log_files_max_mb, env::var(MAX_MB_VARIABLE)) {
-            (Some(max_mb), _) => max_mb,
+            (Some(max_mb), _) => Some(max_mb),
             (None, Ok(text)) => {
-                parse_max_mb(&text).map_err(|error| ToolError(format!("{MAX_MB_VARIABLE}: {error}")))?
+                Some(parse_max_mb(&text).map_err(|error| ToolError(format!("{MAX_MB_VARIABLE}: {error}")))?)
             }
-            (None, Err(_)) => DEFAULT_MAX_MB,
+            (None, Err(_)) => None,
         };
         let from_variable = || env::var_os(FILES_DIR_VARIABLE).filter(|dir| !dir.is_empty()).map(PathBuf::from);
         let dir = self.log_files_dir.clone().or_else(from_variable);
-        Ok(dir.map(|dir| LogFiles { dir, max_bytes: u64::from(max_mb) << 20 }))
+        let max_bytes = u64::from(max_mb.unwrap_or(DEFAULT_MAX_MB)) << 20;
+        Ok(dir.map(|dir| LogFiles { dir, max_bytes, keeps_audit_log: max_mb.is_none() }))
     }
 }
 

@@ -14,6 +14,11 @@ pub const JVM_VARIABLES: [&str; 8] = [
     "_JAVA_OPTIONS",
 ];
 
+/// The access policy that Jolokia applies without any option, if it is on the class path.
+pub const JOLOKIA_POLICY_FILE: &str = "jolokia-access.xml";
+/// Names the entry of the original broker's class path that has, or may have, [`JOLOKIA_POLICY_FILE`].
+pub const JOLOKIA_POLICY_VARIABLE: &str = "KEDGE_JOLOKIA_POLICY";
+
 /// The options in all of [`JVM_VARIABLES`], as the JVM would get them.
 pub fn all_jvm_options(variable: impl Fn(&str) -> Option<String>) -> String {
     JVM_VARIABLES.into_iter().filter_map(variable).collect::<Vec<String>>().join(" ")

@@ -9,12 +9,14 @@
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
 //! [`kraft`] derives KRaft properties from those of a ZooKeeper-mode broker, for Kedge and for Apache Kafka 4.
-//! [`jvm_monitoring`] names the [`java_agents`], reporters and JMX ports that stop working on Kedge.
+//! [`jvm_monitoring`] names the [`java_agents`], reporters and JMX ports that stop working on Kedge. [`class_path`] searches a JVM's
+//! class path for their files.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
 mod addresses;
 mod check;
+pub mod class_path;
 mod descriptions;
 mod directories;
 mod effective;

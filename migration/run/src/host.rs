@@ -6,6 +6,7 @@
 
 pub mod files;
 mod hook;
+mod jolokia_policy;
 mod node;
 mod pod;
 mod process;

@@ -166,6 +166,22 @@ fn settings_that_cannot_be_applied_give_a_warning_and_no_port() {
 }
 
 #[test]
+fn a_policy_that_only_the_original_broker_could_see_keeps_jolokias_port_closed() {
+    let clock: SharedClock = Arc::new(SystemClock);
+    let load = |policy: &str| {
+        let variable = |name: &str| match name {
+            "KAFKA_OPTS" => Some("-javaagent:/none/jolokia.jar=port=0".to_owned()),
+            "KEDGE_JOLOKIA_POLICY" => Some(policy.to_owned()),
+            _ => None,
+        };
+        Agents::load(variable, None, &registry(), &clock)
+    };
+    let closed = load("/gone/site.jar");
+    assert!(closed.endpoints.is_empty() && closed.warnings[0].contains("/gone/site.jar"), "{closed:?}");
+    assert_eq!(load("").endpoints.len(), 1);
+}
+
+#[test]
 fn a_rule_that_names_a_missing_group_gives_a_warning_at_startup() {
     let agents =
         load(EXPORTER, "rules: [{pattern: (a), name: $1}, {pattern: (b), name: b, labels: {c: $9}}]", None).agents;

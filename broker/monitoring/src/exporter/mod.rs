@@ -20,7 +20,7 @@ use hyper::{
     StatusCode,
     header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue},
 };
-use kedge_config::java_agents::JavaAgent;
+use kedge_config::{class_path::jar_lists, java_agents::JavaAgent};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -28,7 +28,6 @@ use tracing::{info, warn};
 use self::{output::Naming, rules::Rules, scrape::Scraper, yaml::Document};
 use crate::{
     Registry,
-    class_path::jar_lists,
     error::AgentError,
     http::{Protection, Request, Response, Service, blocking, query_values, text, typed},
     jvm::{Jvm, read_file, version_of},

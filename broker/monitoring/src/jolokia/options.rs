@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
-use kedge_config::{Properties, java_agents::JavaAgent};
+use kedge_config::{
+    Properties,
+    java_agents::{JOLOKIA_POLICY_FILE, JOLOKIA_POLICY_VARIABLE, JavaAgent},
+};
 
 use super::split_escaped;
 use crate::{
@@ -28,8 +31,6 @@ const RESTRICTING: &str =
     "authClass clientPrincipal clientPrincipal.1 extendedClientCheck policyLocation restrictorClass";
 /// From this version on, any option can come from `-Djolokia.optionName` or `JOLOKIA_OPTION_NAME`.
 const FIRST_VERSION_WITH_ENVIRONMENT: (u32, u32) = (2, 2);
-/// The access policy that applies without any option, if it is on the class path.
-const DEFAULT_POLICY: &str = "jolokia-access.xml";
 
 /// The options that Kedge applies, by name. Some are passwords.
 pub(crate) struct Options(BTreeMap<String, String>);
@@ -41,9 +42,14 @@ fn is_in(list: &str, option: &str) -> bool {
 
 impl Options {
     pub(crate) fn read(agent: &JavaAgent, jvm: Jvm<'_>) -> Result<Options, AgentError> {
-        if has_resource(DEFAULT_POLICY, agent, jvm)? {
+        if let Some(entry) = jvm.variable(JOLOKIA_POLICY_VARIABLE).filter(|entry| !entry.is_empty()) {
             return Err(AgentError::UnsupportedProtection(format!(
-                "the access policy {DEFAULT_POLICY} on the class path"
+                "the access policy in {entry}, which {JOLOKIA_POLICY_VARIABLE} names,"
+            )));
+        }
+        if has_resource(JOLOKIA_POLICY_FILE, agent, jvm)? {
+            return Err(AgentError::UnsupportedProtection(format!(
+                "the access policy {JOLOKIA_POLICY_FILE} on the class path"
             )));
         }
         let mut values: BTreeMap<String, String> = BTreeMap::new();

@@ -7,11 +7,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_config::{java_agents::JVM_VARIABLES, jvm_monitoring::has_monitoring};
+use kedge_config::{
+    java_agents::{JOLOKIA_POLICY_VARIABLE, JVM_VARIABLES, all_jvm_options},
+    jvm_monitoring::has_monitoring,
+};
 use kedge_plan::state::ProcessId;
 use rustix::io::Errno;
 
-use super::{HostError, refuse, script::has_broker_jar};
+use super::{HostError, jolokia_policy, refuse, script::has_broker_jar};
 use crate::protocol::Launch;
 
 const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.SupportedKafka"];
@@ -19,6 +22,7 @@ const MAIN_CLASSES: [&str; 2] = ["kafka.Kafka", "io.confluent.support.metrics.Su
 const OPTIONS_WITH_VALUE: [&str; 5] = ["--log-file", "--log-files-max-mb", "--log-format", "--log-level", "-name"];
 /// Kedge reads these system properties from `KAFKA_OPTS` alone, wherever the JVM had them from.
 const LOGIN_OPTIONS: [&str; 2] = ["-Djava.security.", "-Dzookeeper."];
+const CLASS_PATH_OPTIONS: [&str; 3] = ["-cp", "-classpath", "--class-path"];
 /// The position of the start time in `/proc/PID/stat`, counted from the state.
 const START_TIME_FIELD: usize = 19;
 
@@ -29,7 +33,8 @@ pub(super) struct CommandLine {
     pub file: Option<PathBuf>,
     overrides: BTreeMap<String, String>,
     login_options: Vec<String>,
-    monitoring_options: Vec<String>,
+    /// What comes before the properties file.
+    jvm_options: Vec<String>,
     class_path: Option<String>,
     /// Where Apache Kafka writes `server.log`, `kafka-authorizer.log` and its other log files.
     log_files_dir: Option<String>,
@@ -49,18 +54,14 @@ impl CommandLine {
         };
         let is_login_option = |word: &&String| LOGIN_OPTIONS.iter().any(|start| word.starts_with(start));
         let login_options = words.iter().filter(is_login_option).cloned().collect();
-        let class_path = words.iter().skip_while(|word| !matches!(word.as_str(), "-cp" | "-classpath")).nth(1).cloned();
-        let monitoring_options =
-            words.iter().take(first_argument).filter(|word| has_monitoring(word)).cloned().collect();
+        let jvm_options: Vec<String> = words.iter().take(first_argument).cloned().collect();
+        let class_path = jvm_options
+            .windows(2)
+            .rfind(|pair| CLASS_PATH_OPTIONS.contains(&pair[0].as_str()))
+            .map(|pair| pair[1].clone());
         let log_files_dir = words.iter().rev().find_map(|it| it.strip_prefix("-Dkafka.logs.dir=")).map(str::to_owned);
-        let mut line = CommandLine {
-            is_java,
-            login_options,
-            monitoring_options,
-            class_path,
-            log_files_dir,
-            ..CommandLine::default()
-        };
+        let mut line =
+            CommandLine { is_java, login_options, jvm_options, class_path, log_files_dir, ..CommandLine::default() };
         let mut arguments = words.iter().skip(first_argument).map(String::as_str);
         while let Some(word) = arguments.next() {
             let setting = if word == "--override" { arguments.next() } else { word.strip_prefix("--override=") };
@@ -78,11 +79,25 @@ impl CommandLine {
     /// Adds the agents and the JMX port that no variable has. They go into `EXTRA_ARGS`, which only Kedge gets: an edited start script
     /// of Apache Kafka would add them a second time.
     fn add_monitoring_options(&self, environment: &mut BTreeMap<String, String>) {
-        for option in &self.monitoring_options {
+        for option in self.jvm_options.iter().filter(|word| has_monitoring(word)) {
             let mut values = JVM_VARIABLES.iter().filter_map(|name| environment.get(*name));
             if !values.any(|value| value.contains(option)) {
                 environment.entry("EXTRA_ARGS".to_owned()).or_default().extend([" ", option]);
             }
+        }
+    }
+
+    /// Tells Kedge of an access policy that this JVM's Jolokia agent applies.
+    fn add_jolokia_policy(&self, environment: &mut BTreeMap<String, String>, working_dir: &Path) {
+        if !self.is_java {
+            return;
+        }
+        let in_variables = all_jvm_options(|name| environment.get(name).cloned());
+        let options: Vec<&str> =
+            self.jvm_options.iter().map(String::as_str).chain(in_variables.split_whitespace()).collect();
+        let class_path = self.class_path.as_ref().or(environment.get("CLASSPATH"));
+        if let Some(entry) = jolokia_policy::find(&options, class_path.map(String::as_str), working_dir) {
+            environment.insert(JOLOKIA_POLICY_VARIABLE.to_owned(), entry.display().to_string());
         }
     }
 }
@@ -182,6 +197,7 @@ impl NodeProcess {
         line.add_monitoring_options(&mut environment);
         let link = PathBuf::from(format!("/proc/{pid}/cwd"));
         let working_dir = PathBuf::from(fs::read_link(&link).map_err(HostError::at(&link))?.to_string_lossy().as_ref());
+        line.add_jolokia_policy(&mut environment, &working_dir);
         let class_path = line.class_path.as_ref().or(environment.get("CLASSPATH")).filter(|_| line.is_java);
         let libraries_dir = class_path
             .into_iter()
@@ -229,6 +245,17 @@ mod tests {
         {
             assert_eq!(parse(line).unwrap().log_files_dir.as_deref(), Some("/b"), "{line}");
         }
+    }
+
+    #[test]
+    fn a_jolokia_policy_on_the_last_class_path_is_named_to_kedge() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("jolokia-access.xml"), "").unwrap();
+        let path = dir.path().display().to_string();
+        let line = parse(&format!("java -javaagent:/jolokia.jar -cp a --class-path b:{path} kafka.Kafka s")).unwrap();
+        let mut environment = BTreeMap::new();
+        line.add_jolokia_policy(&mut environment, Path::new("/none"));
+        assert_eq!(environment, [(JOLOKIA_POLICY_VARIABLE.to_owned(), path)].into());
     }
 
     #[test]

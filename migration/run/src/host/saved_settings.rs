@@ -9,7 +9,7 @@ use std::{
 
 use kedge_config::{
     Properties,
-    java_agents::JVM_VARIABLES,
+    java_agents::{JOLOKIA_POLICY_VARIABLE, JVM_VARIABLES},
     jvm_monitoring::has_monitoring,
     kraft::{NodeFile, property_line},
 };
@@ -90,6 +90,10 @@ fn save_environment(
         };
         let current = value.split(' ').filter(|word| !is_outdated(word)).collect::<Vec<_>>().join(" ");
         *value = saved.redirect(&with_absolute_agent_paths(&current, &launch.working_dir))?;
+    }
+    // Kedge does not read the policy, so its file is not saved.
+    if let Some(entry) = launch.environment.get(JOLOKIA_POLICY_VARIABLE) {
+        variables.insert(JOLOKIA_POLICY_VARIABLE.to_owned(), entry.clone());
     }
     variables.insert("LOG_DIR".to_owned(), POD_LOG_DIR.to_owned());
     // Java 17 does not start with Java 8's options for the GC log.

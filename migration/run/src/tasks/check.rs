@@ -7,7 +7,9 @@ use std::{
 
 use kedge_admin::{kraft_properties, places::TREE_TIMEOUT};
 use kedge_client::tool::{ToolError, block_on, in_file, jvm_options, read_properties};
-use kedge_config::{Found, client_keys, host_and_port, jvm_monitoring, kraft::NodeFile};
+use kedge_config::{
+    Found, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring, kraft::NodeFile,
+};
 use kedge_inspect::{converted_file, tree};
 use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
@@ -102,6 +104,12 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
         let of_process = jvm_monitoring::in_environment(|name| job.launch.environment.get(name).cloned());
         let of_file = jvm_monitoring::in_settings(|key| properties.get(key));
         output.warnings.extend(of_process.union(&of_file).map(ToString::to_string));
+        if let Some(entry) = job.launch.environment.get(JOLOKIA_POLICY_VARIABLE) {
+            output.warnings.push(format!(
+                "Kedge will not serve Jolokia's port, because the class path entry {entry} has an access policy or cannot be \
+                 read. To keep the port, replace the policy with the agent's host or password, and restart the broker."
+            ));
+        }
     }
     // A broker that ran Kedge from the start is still untouched when ZooKeeper has been retired.
     if assignment.node.is_broker() && assignment.node.apache_release.is_none() {

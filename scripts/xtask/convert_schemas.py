@@ -157,6 +157,10 @@ def write(name, definitions):
         text = text.replace("versions=0 ", "versions=0-1 ")
         text = text.replace("listeners=broker\n", "listeners=broker\n  ResourceTypes []int8 1+\n")
         text += "    ResourceType int8 1+ default=16 ignorable\n"
+    if name == "group_records.schema":
+        # Kafka 4.1 added this field.
+        last = "  expireTimestamp int64 1 default=-1 ignorable\n"
+        text = text.replace(last, last + "  topicId uuid 4+ tag=0 ignorable\n")
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {KAFKA}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 

@@ -25,11 +25,23 @@ pub struct KeyedRecord {
     pub key: Bytes,
     /// Version, then the fields; none is a tombstone.
     pub value: Option<Bytes>,
+    /// The name and the value of a record header. Apache Kafka's coordinators do not read headers.
+    pub header: Option<(&'static str, Bytes)>,
 }
 
 impl KeyedRecord {
+    pub(crate) fn new(key: Bytes, value: Option<Bytes>) -> KeyedRecord {
+        KeyedRecord { key, value, header: None }
+    }
+
     pub(crate) fn size_bytes(&self) -> usize {
-        self.key.len() + self.value.as_ref().map_or(0, Bytes::len)
+        let header_bytes = self.header.as_ref().map_or(0, |(name, value)| name.len() + value.len());
+        self.key.len() + self.value.as_ref().map_or(0, Bytes::len) + header_bytes
+    }
+
+    pub(crate) fn append_to(&self, batch: &mut BatchBuilder, wall_ms: i64) {
+        let header = self.header.as_ref().map(|(name, value)| (*name, Some(&value[..])));
+        batch.append(wall_ms, Some(&self.key), self.value.as_deref(), header.as_slice());
     }
 }
 

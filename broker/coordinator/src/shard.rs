@@ -447,7 +447,7 @@ fn batch_of<Then>(writes: &[Write<Then>], wall_ms: i64) -> Guarded {
         Framing::Marker(marker) => return (marker.batch(wall_ms), None),
     };
     for record in writes.iter().flat_map(|write| &write.records) {
-        batch.append(wall_ms, Some(&record.key), record.value.as_deref(), &[]);
+        record.append_to(&mut batch, wall_ms);
     }
     (batch.build(), guard)
 }

@@ -50,6 +50,8 @@ pub struct StoredTopicId {
     pub topic_id: TopicId,
     /// The transaction that created the znode.
     pub czxid: i64,
+    /// When the znode was created, by ZooKeeper's clock.
+    pub created_ms: i64,
     /// When `/brokers/topics` was created. It changes if the tree is copied or restored znode by znode, and so does every czxid.
     pub tree_created_ms: i64,
     /// The znode was created with this ID, and has not been written since.

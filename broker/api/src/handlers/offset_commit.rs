@@ -6,7 +6,8 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use kedge_coordinator::groups::{core::CommitRequest, group::CommittedOffset};
+use kedge_coordinator::groups::{core::CommitRequest, group::CommittedOffset, topic_ids::id_to_store};
+use kedge_metadata_state::TopicId;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -57,6 +58,7 @@ pub(crate) async fn handle(
     let mut places = Vec::new();
     for topic in request.topics {
         let known = image.topics.get(&topic.name);
+        let topic_id = known.and_then(|known| id_to_store(&image, known.topic_id));
         let is_topic_allowed = is_group_allowed && context.authorize(Operation::Read, Resource::Topic(&topic.name));
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
@@ -69,7 +71,7 @@ pub(crate) async fn handle(
                 ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
             } else {
                 places.push((response.topics.len(), partitions.len()));
-                let offset = to_committed(partition, request.retention_time_ms, now_ms);
+                let offset = to_committed(topic_id, partition, request.retention_time_ms, now_ms);
                 commit.offsets.push(((topic.name.clone(), index), offset));
                 ErrorCode::NONE
             };
@@ -84,9 +86,15 @@ pub(crate) async fn handle(
     response.into()
 }
 
-fn to_committed(partition: OffsetCommitRequestPartition, retention_time_ms: i64, now_ms: i64) -> CommittedOffset {
+fn to_committed(
+    topic_id: Option<TopicId>,
+    partition: OffsetCommitRequestPartition,
+    retention_time_ms: i64,
+    now_ms: i64,
+) -> CommittedOffset {
     let has_own_time = partition.commit_timestamp != DEFAULT_TIME;
     CommittedOffset {
+        topic_id,
         committed_offset: partition.committed_offset,
         committed_leader_epoch: partition.committed_leader_epoch,
         metadata: partition.committed_metadata.unwrap_or_default(),
@@ -103,9 +111,9 @@ mod tests {
     #[test]
     fn times_of_old_versions_are_kept() {
         let partition = |commit_timestamp| OffsetCommitRequestPartition { commit_timestamp, ..Default::default() };
-        let own_time = to_committed(partition(70), DEFAULT_TIME, 100);
+        let own_time = to_committed(None, partition(70), DEFAULT_TIME, 100);
         assert_eq!((own_time.commit_timestamp_ms, own_time.expire_timestamp_ms), (70, None));
-        let retained = to_committed(partition(DEFAULT_TIME), 50, 100);
+        let retained = to_committed(None, partition(DEFAULT_TIME), 50, 100);
         assert_eq!((retained.commit_timestamp_ms, retained.expire_timestamp_ms), (100, Some(150)));
     }
 }

@@ -4,10 +4,16 @@
 //! - v2: null topics mean all, and a top-level error; v1 has the error in each partition. v8: several groups at once.
 //! - v7: RequireStable. While a commit has no outcome, what was committed before would have records processed twice: 88.
 //! - v9: member id and epoch count in a group of the consumer protocol; a classic group ignores them, as in Kafka.
+//!
+//! In every version, an offset of a deleted topic counts as none. Kafka checks that only in v10, with the topic ID that the client sends.
 
 use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc};
 
-use kedge_coordinator::groups::group::{Group, TopicPartition};
+use kedge_coordinator::groups::{
+    group::{Group, TopicPartition},
+    topic_ids::{Validity, validity},
+};
+use kedge_metadata_state::Image;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -84,67 +90,83 @@ fn fetch(
         if let Some((consumer, (member_id, epoch))) = group.and_then(|group| group.consumer.as_ref()).zip(member) {
             consumer.check_epoch(member_id, epoch)?;
         }
-        Ok(match asked {
-            Some(asked) => some_offsets(group, asked, require_stable, |topic| !refused.contains(topic)),
-            None => all_offsets(group, require_stable, |topic| {
-                context.would_authorize(Operation::Describe, Resource::Topic(topic))
-            }),
+        // Loaded under the group's lock, so that it is not older than any of its offsets.
+        let offsets = Offsets { group, image: &broker.image.load().image, require_stable };
+        let found = match asked {
+            Some(asked) => offsets.some(asked, |topic| !refused.contains(topic)),
+            None => offsets.all(|topic| context.would_authorize(Operation::Describe, Resource::Topic(topic))),
+        };
+        found.map_err(|Doubtful| {
+            broker.groups.look_for_doubts();
+            ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
         })
     })?
 }
 
-fn some_offsets(
-    group: Option<&Group>,
-    asked: &[(String, Vec<i32>)],
+/// It is not known yet whether one of the offsets belongs to a deleted topic. Either answer could make the client skip records.
+#[derive(Debug)]
+struct Doubtful;
+
+/// A group's offsets, as one request sees them.
+struct Offsets<'a> {
+    group: Option<&'a Group>,
+    image: &'a Image,
     require_stable: bool,
-    is_allowed: impl Fn(&str) -> bool,
-) -> Vec<OffsetFetchResponseTopics> {
-    let topic = |(name, partitions): &(String, Vec<i32>)| {
-        let is_allowed = is_allowed(name);
-        let partition = |partition_index: &i32| {
-            if !is_allowed {
-                return no_offset(*partition_index, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
-            }
-            offset_of(group, &(name.clone(), *partition_index), require_stable)
+}
+
+impl Offsets<'_> {
+    fn some(
+        &self,
+        asked: &[(String, Vec<i32>)],
+        is_allowed: impl Fn(&str) -> bool,
+    ) -> Result<Vec<OffsetFetchResponseTopics>, Doubtful> {
+        let topic = |(name, partitions): &(String, Vec<i32>)| {
+            let is_allowed = is_allowed(name);
+            let partition = |&index: &i32| {
+                if !is_allowed {
+                    return Ok(no_offset(index, ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+                }
+                Ok(self.of(&(name.clone(), index))?.unwrap_or_else(|| no_offset(index, ErrorCode::NONE)))
+            };
+            let partitions = partitions.iter().map(partition).collect::<Result<_, Doubtful>>()?;
+            Ok(OffsetFetchResponseTopics { name: name.clone(), partitions })
         };
-        OffsetFetchResponseTopics { name: name.clone(), partitions: partitions.iter().map(partition).collect() }
-    };
-    asked.iter().map(topic).collect()
-}
+        asked.iter().map(topic).collect()
+    }
 
-/// Topics the client may not see are left out, not refused: it did not name them.
-fn all_offsets(
-    group: Option<&Group>,
-    require_stable: bool,
-    is_allowed: impl Fn(&str) -> bool,
-) -> Vec<OffsetFetchResponseTopics> {
-    let mut topics: Vec<OffsetFetchResponseTopics> = Vec::new();
-    for partition @ (name, _) in group.into_iter().flat_map(|group| group.offsets.keys()) {
-        if topics.last().is_none_or(|topic| topic.name != *name) {
-            if !is_allowed(name) {
-                continue;
+    /// Topics the client may not see are left out, not refused: it did not name them.
+    fn all(&self, is_allowed: impl Fn(&str) -> bool) -> Result<Vec<OffsetFetchResponseTopics>, Doubtful> {
+        let mut topics: Vec<OffsetFetchResponseTopics> = Vec::new();
+        for partition @ (name, _) in self.group.into_iter().flat_map(|group| group.offsets.keys()) {
+            if topics.last().is_none_or(|topic| topic.name != *name) {
+                if !is_allowed(name) {
+                    continue;
+                }
+                topics.push(OffsetFetchResponseTopics { name: name.clone(), partitions: Vec::new() });
             }
-            topics.push(OffsetFetchResponseTopics { name: name.clone(), partitions: Vec::new() });
+            let topic = topics.last_mut().expect("one has just been made sure of");
+            topic.partitions.extend(self.of(partition)?);
         }
-        let topic = topics.last_mut().expect("one has just been made sure of");
-        topic.partitions.push(offset_of(group, partition, require_stable));
+        topics.retain(|topic| !topic.partitions.is_empty());
+        Ok(topics)
     }
-    topics
-}
 
-fn offset_of(group: Option<&Group>, partition: &TopicPartition, require_stable: bool) -> OffsetFetchResponsePartitions {
-    if require_stable && group.is_some_and(|group| group.has_pending_commit(partition)) {
-        return no_offset(partition.1, ErrorCode::UNSTABLE_OFFSET_COMMIT);
-    }
-    let Some(offset) = group.and_then(|group| group.offsets.get(partition)) else {
-        return no_offset(partition.1, ErrorCode::NONE);
-    };
-    OffsetFetchResponsePartitions {
-        partition_index: partition.1,
-        committed_offset: offset.committed_offset,
-        committed_leader_epoch: offset.committed_leader_epoch,
-        metadata: Some(offset.metadata.clone()),
-        error_code: ErrorCode::NONE.0,
+    fn of(&self, partition: &TopicPartition) -> Result<Option<OffsetFetchResponsePartitions>, Doubtful> {
+        if self.require_stable && self.group.is_some_and(|group| group.has_pending_commit(partition)) {
+            return Ok(Some(no_offset(partition.1, ErrorCode::UNSTABLE_OFFSET_COMMIT)));
+        }
+        let Some(offset) = self.group.and_then(|group| group.offsets.get(partition)) else { return Ok(None) };
+        match validity(self.image, &partition.0, offset) {
+            Validity::Valid => Ok(Some(OffsetFetchResponsePartitions {
+                partition_index: partition.1,
+                committed_offset: offset.committed_offset,
+                committed_leader_epoch: offset.committed_leader_epoch,
+                metadata: Some(offset.metadata.clone()),
+                error_code: ErrorCode::NONE.0,
+            })),
+            Validity::Stale => Ok(None),
+            Validity::Doubtful => Err(Doubtful),
+        }
     }
 }
 
@@ -182,9 +204,11 @@ fn single_group_topic(topic: OffsetFetchResponseTopics) -> OffsetFetchResponseTo
 mod tests {
     use super::*;
     use kedge_coordinator::groups::group::CommittedOffset;
+    use kedge_metadata_state::Dialect;
 
     fn group() -> Group {
         let offset = |committed_offset| CommittedOffset {
+            topic_id: None,
             committed_offset,
             committed_leader_epoch: 2,
             metadata: "m".to_owned(),
@@ -211,7 +235,8 @@ mod tests {
 
     #[test]
     fn all_offsets_leave_hidden_topics_out() {
-        let all = all_offsets(Some(&group()), true, |topic| topic != "hidden");
+        let offsets = Offsets { group: Some(&group()), image: &Image::empty(Dialect::ZOOKEEPER), require_stable: true };
+        let all = offsets.all(|topic| topic != "hidden").unwrap();
         let expected = [("a".to_owned(), vec![(0, 10, 0), (1, 11, 0)]), ("z".to_owned(), vec![(0, 13, 0)])];
         assert_eq!(shown(all), expected);
     }
@@ -219,9 +244,13 @@ mod tests {
     #[test]
     fn every_asked_partition_is_answered() {
         let asked = [("a".to_owned(), vec![1, 7]), ("hidden".to_owned(), vec![0])];
-        let some = some_offsets(Some(&group()), &asked, true, |topic| topic != "hidden");
+        let offsets = Offsets { group: Some(&group()), image: &Image::empty(Dialect::ZOOKEEPER), require_stable: true };
+        let some = offsets.some(&asked, |topic| topic != "hidden").unwrap();
         let expected = [("a".to_owned(), vec![(1, 11, 0), (7, -1, 0)]), ("hidden".to_owned(), vec![(0, -1, 29)])];
         assert_eq!(shown(some), expected);
-        assert_eq!(shown(some_offsets(None, &asked[..1], true, |_| true))[0].1, [(1, -1, 0), (7, -1, 0)]);
+        assert_eq!(
+            shown(Offsets { group: None, ..offsets }.some(&asked[..1], |_| true).unwrap())[0].1,
+            [(1, -1, 0), (7, -1, 0)]
+        );
     }
 }

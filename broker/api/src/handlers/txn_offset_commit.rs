@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use kedge_coordinator::{
-    groups::{core::CommitRequest, group::CommittedOffset},
+    groups::{core::CommitRequest, group::CommittedOffset, topic_ids::id_to_store},
     internal_topics::GROUP_METADATA_TOPIC,
     transactions::Offered,
 };
@@ -53,6 +53,7 @@ pub(crate) async fn handle(
             let refusal = refusal.or(is_unknown.then_some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
             if refusal.is_none() {
                 let offset = CommittedOffset {
+                    topic_id: known.and_then(|known| id_to_store(&image, known.topic_id)),
                     committed_offset: partition.committed_offset,
                     committed_leader_epoch: partition.committed_leader_epoch,
                     metadata: partition.committed_metadata.clone().unwrap_or_default(),

@@ -106,6 +106,13 @@ pub enum Then {
         /// A code for each offset of the request; NONE for those in `offsets`.
         codes: Vec<ErrorCode>,
     },
+    /// Offsets have their topic's present ID.
+    Relabel {
+        /// The group.
+        group_id: String,
+        /// One for each record, in order.
+        offsets: Vec<(TopicPartition, CommittedOffset)>,
+    },
     /// A group is gone.
     Delete {
         /// The group.
@@ -517,6 +524,9 @@ impl Machine for Core {
                     self.transactions.entry(producer_id).or_default().insert(group_id);
                 }
                 self.answer(waiter, Reply::Commit(codes));
+            }
+            Then::Relabel { group_id, offsets } => {
+                self.turn(&group_id, now_ms, |group, turn| group.relabelled(offsets, result.ok(), turn));
             }
             Then::Delete { group_id, waiter } => {
                 let code = match result {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use kedge_metadata_state::TopicId;
 use kedge_protocol::{
     ErrorCode,
     consumer_protocol::{ConsumerProtocolSubscription, decode_prefixed},
@@ -58,6 +59,8 @@ impl GroupState {
 /// A committed offset (`OffsetCommitValue`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
+    /// The topic that it belongs to, if that had a permanent ID. See [`super::topic_ids`].
+    pub topic_id: Option<TopicId>,
     /// The offset to resume from.
     pub committed_offset: i64,
     /// Leader epoch of the record before it; −1 if unknown.

@@ -8,6 +8,7 @@
 mod calls;
 pub mod consumer;
 pub mod core;
+mod doubts;
 mod expiry;
 pub mod group;
 mod join;
@@ -18,6 +19,7 @@ mod static_members;
 mod sync;
 #[cfg(test)]
 mod tests;
+pub mod topic_ids;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -28,7 +30,10 @@ use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
 use parking_lot::Mutex;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::{
+    sync::{Notify, Semaphore},
+    time::Instant,
+};
 
 use self::{
     consumer::{Beat, BeatReply, ConsumerSettings, Refusal},
@@ -54,6 +59,8 @@ pub struct GroupCoordinator {
     default_partitions_count: i32,
     /// One permit, held while a regular expression is compiled or matched.
     pattern_work: Semaphore,
+    /// Wakes [`GroupCoordinator::resolve_doubts`].
+    may_have_doubts: Arc<Notify>,
 }
 
 /// What ListGroups shows.
@@ -109,6 +116,7 @@ impl GroupCoordinator {
             shards: Shards::new(context),
             default_partitions_count: config.offsets_topic_num_partitions,
             pattern_work: Semaphore::new(1),
+            may_have_doubts: Arc::default(),
         })
     }
 
@@ -136,6 +144,7 @@ impl GroupCoordinator {
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
         self.delete_offsets_of(deleted_topic_names(touched).filter(|name| image.topics.get(name).is_none()));
+        self.look_for_doubts_after(image, touched);
     }
 
     /// Deletes the offsets of topics that one change of the image both deletes and creates again.

@@ -9,7 +9,7 @@ use super::{
     group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, TopicPartition},
     records,
 };
-use crate::machine::{Framing, WaiterId};
+use crate::machine::{Framing, KeyedRecord, WaiterId};
 
 /// Each record of a commit repeats the group's id, which the request names once: the most that this may come to.
 const REPEATED_ID_BYTES_MAX: usize = 16 << 20;
@@ -59,17 +59,26 @@ impl Group {
         if offsets.is_empty() {
             return turn.reply(waiter, Reply::Commit(codes));
         }
-        for (partition, _) in &offsets {
+        let (group_id, records) = (self.group_id.clone(), self.begin_commit(&offsets, turn));
+        let framing =
+            request.transaction.map_or(Framing::Plain, |(producer, guard)| Framing::Transactional(producer, guard));
+        let producer_id = request.transaction.map(|((producer_id, _), _)| producer_id);
+        turn.write_in(framing, records, Then::Commit { group_id, producer_id, waiter, offsets, codes });
+    }
+
+    /// The records of these offsets, which are pending until [`Group::committed`].
+    pub(super) fn begin_commit(
+        &mut self,
+        offsets: &[(TopicPartition, CommittedOffset)],
+        turn: &Turn<'_>,
+    ) -> Vec<KeyedRecord> {
+        for (partition, _) in offsets {
             self.pending_commits.entry(partition.clone()).or_default().count += 1;
         }
         let stored = offsets.iter().map(|(partition, offset)| {
             records::offset_record(&self.group_id, partition, offset, turn.settings.oldest_peer_version)
         });
-        let (group_id, records) = (self.group_id.clone(), stored.collect());
-        let framing =
-            request.transaction.map_or(Framing::Plain, |(producer, guard)| Framing::Transactional(producer, guard));
-        let producer_id = request.transaction.map(|((producer_id, _), _)| producer_id);
-        turn.write_in(framing, records, Then::Commit { group_id, producer_id, waiter, offsets, codes });
+        stored.collect()
     }
 
     fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
@@ -237,7 +246,7 @@ impl Group {
         self.forget_offsets(&deleted, turn);
     }
 
-    fn forget_offsets(&mut self, dropped: &BTreeSet<TopicPartition>, turn: &mut Turn<'_>) {
+    pub(super) fn forget_offsets(&mut self, dropped: &BTreeSet<TopicPartition>, turn: &mut Turn<'_>) {
         if dropped.is_empty() {
             return;
         }

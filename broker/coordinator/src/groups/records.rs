@@ -4,11 +4,14 @@
 //! version 2, values version 3. For an older peer version, values as that release writes them: at one of a later version it drops
 //! all groups of the partition, and serves on. Read: every version Kafka ever wrote. Those of the consumer protocol are in
 //! `consumer/records.rs`. Keys of other kinds (share groups) are skipped and left alone.
+//!
+//! An offset's topic ID is written as a record header. Kafka 4.1 and later have it in version 4 of the value, which is only read here:
+//! Kafka 3.3 and older would drop the groups, and that version has no expiry.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use kedge_metadata_state::oldest_peer_version::Release;
+use kedge_metadata_state::{TopicId, oldest_peer_version::Release};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::{
     batch::{BatchHeader, ControlKey, ControlType, RecordView},
@@ -26,6 +29,8 @@ const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 const OFFSET_VALUE_VERSION: i16 = 3;
 const OFFSET_VALUE_VERSION_WITH_EXPIRY: i16 = 1;
+/// Its value is the 16 bytes of the ID.
+const TOPIC_ID_HEADER: &str = "kedge.topic.id";
 
 fn offset_key(group_id: &str, (topic, partition): &TopicPartition) -> Bytes {
     let key = OffsetCommitKey { group: group_id.to_owned(), topic: topic.clone(), partition: *partition };
@@ -53,13 +58,15 @@ pub fn offset_record(
         metadata: offset.metadata.clone(),
         commit_timestamp: offset.commit_timestamp_ms,
         expire_timestamp: offset.expire_timestamp_ms.unwrap_or(-1),
+        topic_id: TopicId::ZERO,
     };
-    KeyedRecord { key: offset_key(group_id, partition), value: Some(versioned(version, &value)) }
+    let header = offset.topic_id.map(|topic_id| (TOPIC_ID_HEADER, Bytes::copy_from_slice(topic_id.as_bytes())));
+    KeyedRecord { key: offset_key(group_id, partition), value: Some(versioned(version, &value)), header }
 }
 
 /// The record that removes a committed offset.
 pub fn offset_tombstone(group_id: &str, partition: &TopicPartition) -> KeyedRecord {
-    KeyedRecord { key: offset_key(group_id, partition), value: None }
+    KeyedRecord::new(offset_key(group_id, partition), None)
 }
 
 /// The record of a group's generation, with the assignments about to become valid.
@@ -85,12 +92,12 @@ pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>, oldest
         current_state_timestamp: group.state_timestamp_ms,
         members: group.members.values().map(member).collect(),
     };
-    KeyedRecord { key: group_key(&group.group_id), value: Some(versioned(version, &value)) }
+    KeyedRecord::new(group_key(&group.group_id), Some(versioned(version, &value)))
 }
 
 /// The record that removes a group.
 pub fn group_tombstone(group_id: &str) -> KeyedRecord {
-    KeyedRecord { key: group_key(group_id), value: None }
+    KeyedRecord::new(group_key(group_id), None)
 }
 
 /// One record, understood.
@@ -119,7 +126,7 @@ impl Loaded for LoadedGroups {
             self.end_transaction(batch.producer_id, key);
             return Ok(());
         }
-        match parse(key, record.value, record.record_offset)? {
+        match parse(key, record)? {
             None => {}
             Some(Entry::Offset(group_id, partition, offset)) if batch.is_transactional() => {
                 let offsets = self.undecided.entry(batch.producer_id).or_default().entry(group_id).or_default();
@@ -200,15 +207,15 @@ impl Loader {
 }
 
 /// Reads a record; none for keys of other kinds.
-fn parse(key: &[u8], value: Option<&[u8]>, record_offset: i64) -> Result<Option<Entry>, DecodeError> {
+fn parse(key: &[u8], record: &RecordView<'_>) -> Result<Option<Entry>, DecodeError> {
     let mut key = Decoder::new(Bytes::copy_from_slice(key));
     let key_version = key.i16();
     key.check()?;
-    let value = value.map(Bytes::copy_from_slice);
+    let value = record.value.map(Bytes::copy_from_slice);
     match key_version {
         0 | 1 => {
             let key = OffsetCommitKey::decode(key_version, &mut key)?;
-            let offset = value.map(|value| parse_offset(value, record_offset)).transpose()?;
+            let offset = value.map(|value| parse_offset(value, record)).transpose()?;
             Ok(Some(Entry::Offset(key.group, (key.topic, key.partition), offset)))
         }
         GROUP_KEY_VERSION => {
@@ -224,15 +231,18 @@ fn parse(key: &[u8], value: Option<&[u8]>, record_offset: i64) -> Result<Option<
     }
 }
 
-fn parse_offset(value: Bytes, record_offset: i64) -> Result<CommittedOffset, DecodeError> {
+fn parse_offset(value: Bytes, record: &RecordView<'_>) -> Result<CommittedOffset, DecodeError> {
     let value: OffsetCommitValue = parse_versioned(value)?;
+    let header = record.headers().find(|(name, _)| *name == TOPIC_ID_HEADER.as_bytes());
+    let topic_id = header.and_then(|(_, id)| id?.try_into().ok()).map_or(value.topic_id, TopicId::from_bytes);
     Ok(CommittedOffset {
+        topic_id: (topic_id != TopicId::ZERO).then_some(topic_id),
         committed_offset: value.offset,
         committed_leader_epoch: value.leader_epoch,
         metadata: value.metadata,
         commit_timestamp_ms: value.commit_timestamp,
         expire_timestamp_ms: (value.expire_timestamp >= 0).then_some(value.expire_timestamp),
-        record_offset,
+        record_offset: record.record_offset,
     })
 }
 

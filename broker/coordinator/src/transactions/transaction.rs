@@ -104,7 +104,7 @@ pub(super) fn record(transactional_id: &str, transaction: Option<&Transaction>) 
         transaction_start_timestamp_ms: transaction.start_ms,
     });
     let key = TransactionLogKey { transactional_id: transactional_id.to_owned() };
-    KeyedRecord { key: versioned(0, &key), value: value.map(|value| versioned(0, &value)) }
+    KeyedRecord::new(versioned(0, &key), value.map(|value| versioned(0, &value)))
 }
 
 /// The ids so far: the latest value of each counts.

@@ -413,6 +413,16 @@ impl Found {
         Following { inlet, progress, publisher, peers, loaded: ready }
     }
 
+    /// Starts the task that reads the znodes of topics whose committed offsets have another topic ID.
+    fn resolve_doubtful_offsets(&self, services: &Broker) -> JoinHandle<()> {
+        let member = self.member.clone();
+        let read_znodes = move |topic_names| {
+            let member = member.clone();
+            async move { member.topic_ids(topic_names).await }
+        };
+        tokio::spawn(services.groups.clone().resolve_doubts(self.image.clone(), read_znodes))
+    }
+
     /// Starts the tasks that register this process with ZooKeeper and the quorum. Each acts when its [`Membership`] allows it.
     fn stay_registered(
         &self,
@@ -576,6 +586,7 @@ pub(crate) async fn start(
     }
     let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);
+    tasks.push(found.resolve_doubtful_offsets(&services));
     admission.run().await?;
     let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
     let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };

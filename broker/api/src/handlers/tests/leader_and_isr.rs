@@ -37,7 +37,7 @@ impl Tree {
 
 /// A znode that is unchanged since its creation.
 fn original(topic_id: Uuid, czxid: i64) -> StoredTopicId {
-    StoredTopicId { topic_id, czxid, tree_created_ms: 1, is_original: true }
+    StoredTopicId { topic_id, czxid, created_ms: 1, tree_created_ms: 1, is_original: true }
 }
 
 /// A znode that was written after its creation, by a reassignment or by a change of the ID.

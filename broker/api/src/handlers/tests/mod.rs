@@ -10,6 +10,7 @@ mod leader_and_isr;
 mod log_dirs;
 mod metadata;
 mod offset_delete;
+mod offset_topic_ids;
 mod pipelining;
 mod requests;
 mod security;

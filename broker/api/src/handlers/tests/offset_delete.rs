@@ -139,6 +139,7 @@ async fn an_offset_with_an_open_transaction_is_not_stable() {
     node.coordinate_groups().await;
     let topic_id = node.image().topics.get(GROUP_METADATA_TOPIC).unwrap().topic_id;
     let offset = CommittedOffset {
+        topic_id: None,
         committed_offset: 5,
         committed_leader_epoch: -1,
         metadata: String::new(),

@@ -407,7 +407,7 @@ impl TopicsInTree for FakeTree {
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
         let stored = match *self.orders.lock() {
             (_, Stored::Unreachable) => return Err(MemberError::Unavailable("test".to_owned())),
-            (topic_id, _) => StoredTopicId { topic_id, czxid: 1, tree_created_ms: 1, is_original: true },
+            (topic_id, _) => StoredTopicId { topic_id, czxid: 1, created_ms: 1, tree_created_ms: 1, is_original: true },
         };
         Ok(topic_names.into_iter().zip([stored]).collect())
     }

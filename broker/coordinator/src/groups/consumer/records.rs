@@ -123,7 +123,7 @@ impl ConsumerGroup {
                 versioned(0, &value)
             }),
         };
-        KeyedRecord { key: key.encode(&self.group_id), value }
+        KeyedRecord::new(key.encode(&self.group_id), value)
     }
 
     /// Apache's coordinator wants tombstones in the reverse of this order.
@@ -140,7 +140,7 @@ impl ConsumerGroup {
     }
 
     pub(in super::super) fn tombstones(&self) -> Vec<KeyedRecord> {
-        let own = self.keys().rev().map(|key| KeyedRecord { key: key.encode(&self.group_id), value: None });
+        let own = self.keys().rev().map(|key| KeyedRecord::new(key.encode(&self.group_id), None));
         self.lost.iter().flatten().cloned().chain(own).collect()
     }
 

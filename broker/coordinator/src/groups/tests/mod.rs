@@ -4,6 +4,7 @@ mod consumer_protocol;
 mod properties;
 mod records;
 mod runtime;
+mod topic_ids;
 mod transcripts;
 
 use bytes::Bytes;
@@ -38,6 +39,7 @@ fn settings() -> Settings {
 
 fn offset(committed_offset: i64, commit_timestamp_ms: i64) -> CommittedOffset {
     CommittedOffset {
+        topic_id: None,
         committed_offset,
         committed_leader_epoch: 3,
         metadata: "note".to_owned(),

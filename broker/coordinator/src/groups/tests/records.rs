@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use kedge_metadata_state::oldest_peer_version::Release;
+use kedge_metadata_state::{TopicId, oldest_peer_version::Release};
 use kedge_protocol::batch::{BatchBuilder, ControlType};
 
 use super::{
     super::{
         core::Core,
-        group::{Group, GroupState, Member},
+        group::{CommittedOffset, Group, GroupState, Member},
         partition_of,
         records::{self, Loader},
     },
@@ -83,7 +83,7 @@ fn group_records() {
 fn batch(base_offset: i64, records: &[KeyedRecord]) -> Bytes {
     let mut builder = BatchBuilder::new(base_offset);
     for record in records {
-        builder.append(0, Some(&record.key), record.value.as_deref(), &[]);
+        record.append_to(&mut builder, 0);
     }
     builder.build()
 }
@@ -101,8 +101,36 @@ fn what_is_written_is_loaded() {
     assert_eq!(loader.next_offset(), 4);
     let groups = loader.finish();
     let mut expected = group();
-    expected.offsets.insert(place(), super::super::group::CommittedOffset { record_offset: 0, ..committed });
+    expected.offsets.insert(place(), CommittedOffset { record_offset: 0, ..committed });
     assert_eq!(groups, BTreeMap::from([("g".to_owned(), expected)]));
+}
+
+fn loaded_topic_id(record: KeyedRecord) -> Option<TopicId> {
+    let mut loader = Loader::default();
+    assert!(loader.load(&batch(0, &[record])).is_empty());
+    loader.finish()["g"].offsets[&place()].topic_id
+}
+
+#[test]
+fn a_topic_id_changes_neither_key_nor_value_and_is_loaded() {
+    let topic_id = Some(TopicId::from_u128(9));
+    for (release, expire_timestamp_ms) in
+        [(Release::OLDEST, None), (Release::CURRENT, None), (Release::CURRENT, Some(5))]
+    {
+        let plain = CommittedOffset { expire_timestamp_ms, ..offset(1, 0) };
+        let [labelled, plain] = [CommittedOffset { topic_id, ..plain.clone() }, plain]
+            .map(|offset| records::offset_record("g", &place(), &offset, release));
+        assert_eq!(hex(&labelled), hex(&plain));
+        assert_eq!([loaded_topic_id(labelled), loaded_topic_id(plain)], [topic_id, None]);
+    }
+}
+
+/// Value 4: offset, leader epoch, empty metadata, commit timestamp, and one tagged field with tag 0 and 16 bytes.
+#[test]
+fn the_topic_id_of_apache_kafka_4_is_loaded() {
+    let value = [&[0, 4][..], &[0; 12], &[1], &[0; 8], &[1, 0, 16], &[7; 16]].concat();
+    let record = KeyedRecord { value: Some(value.into()), ..records::offset_tombstone("g", &place()) };
+    assert_eq!(loaded_topic_id(record), Some(TopicId::from_bytes([7; 16])));
 }
 
 #[test]
@@ -179,7 +207,7 @@ fn offsets_of_an_open_transaction_are_pending_and_keep_their_group() {
 #[test]
 fn other_keys_are_skipped_and_damage_is_named() {
     let mut loader = Loader::default();
-    let other = KeyedRecord { key: Bytes::from_static(b"\0\x09\0\x01g"), value: Some(Bytes::from_static(b"\0\0")) };
+    let other = KeyedRecord::new(Bytes::from_static(b"\0\x09\0\x01g"), Some(Bytes::from_static(b"\0\0")));
     let damaged =
         KeyedRecord { value: Some(Bytes::from_static(b"\0\x09")), ..records::offset_tombstone("g", &place()) };
     let good = records::offset_record("g", &place(), &offset(1, 0), Release::CURRENT);

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
 /// `OffsetCommitValue` of `OffsetCommitValue`, versions 0–4.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,6 +17,8 @@ pub struct OffsetCommitValue {
     pub commit_timestamp: i64,
     /// expireTimestamp: `int64 1 default=-1 ignorable`.
     pub expire_timestamp: i64,
+    /// topicId: `uuid 4+ tag=0 ignorable`.
+    pub topic_id: Uuid,
 }
 impl Default for OffsetCommitValue {
     fn default() -> Self {
@@ -25,6 +28,7 @@ impl Default for OffsetCommitValue {
             metadata: Default::default(),
             commit_timestamp: 0,
             expire_timestamp: -1,
+            topic_id: Default::default(),
         }
     }
 }
@@ -40,22 +44,36 @@ impl Body for OffsetCommitValue {
         if version == 1 {
             out.i64(self.expire_timestamp);
         }
+        let has_topic_id = self.topic_id != Uuid::ZERO;
         if flexible {
-            out.uvarint(0);
+            out.uvarint(u32::from(has_topic_id));
+            if has_topic_id {
+                let start = out.tag(0);
+                out.uuid(self.topic_id);
+                out.tag_end(start);
+            }
         }
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("OffsetCommitValue");
         let flexible = version >= 4;
-        let this = OffsetCommitValue {
+        let mut this = OffsetCommitValue {
             offset: input.i64(),
             leader_epoch: if version >= 3 { input.i32() } else { -1 },
             metadata: input.string(flexible, "metadata"),
             commit_timestamp: input.i64(),
             expire_timestamp: if version == 1 { input.i64() } else { -1 },
+            topic_id: Default::default(),
         };
         if flexible {
-            input.skip_tags();
+            for _ in 0..input.tag_count() {
+                let (tag, end) = input.tag();
+                match tag {
+                    0 => this.topic_id = input.uuid(),
+                    _ => input.tag_skip(end),
+                }
+                input.tag_end(end);
+            }
         }
         input.enter(outer);
         this
@@ -73,6 +91,9 @@ impl Sample for OffsetCommitValue {
         this.commit_timestamp = sample::bits(random) as i64;
         if version == 1 {
             this.expire_timestamp = sample::bits(random) as i64;
+        }
+        if version >= 4 {
+            this.topic_id = sample::uuid(random);
         }
         this
     }

@@ -178,6 +178,7 @@ pub async fn start_in(
         metadata_fault: watch::Sender::new(None),
         caught_up_at: watch::Sender::new(Instant::now()),
         secret_changes: Default::default(),
+        lineage: Default::default(),
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.clone(),
         environment,

@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use kedge_files::names::APPLIED;
 use kedge_metadata_state::{
-    Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord,
+    Delta, Dialect, Era, Image, MetadataVersion, Record, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
     undo,
     voters::VoterSet,
@@ -280,9 +280,11 @@ impl Core {
         if own {
             self.own_end_offsets.insert(entry.leader_epoch, header.next_offset());
         }
+        let era = Era::of(&self.image, self.applied.leader_epoch);
         for complete in self.transaction.feed(batch).map_err(invalid)? {
             self.take(complete, own)?;
         }
+        self.applied.lineage.note(era, self.applied.end_offset, Era::of(&self.image, entry.leader_epoch));
         self.applied.end_offset = header.next_offset();
         self.applied.leader_epoch = entry.leader_epoch;
         self.applied.timestamp_ms = header.max_timestamp;

@@ -3,7 +3,7 @@
 //! The checkpoint is what observers fetch: a SnapshotHeader control batch, data batches, a SnapshotFooter control batch, offsets
 //! from 0. The `.kedge` file holds what Kafka has no place for: the Raft log id and membership that the snapshot stands for, the
 //! sidecar, and the previous ISRs. A snapshot exists once its `.kedge` file does. Both are cut at a stable batch end only,
-//! never inside a metadata transaction, and are the same on every node.
+//! never inside a metadata transaction. They are the same on every node, except that a node may know less of the lineage.
 
 use std::{
     fs, io,
@@ -13,7 +13,7 @@ use std::{
 use bytes::{BufMut, Bytes};
 use kedge_files::names::{SNAPSHOT_COMPANION, SNAPSHOT_COMPANION_EXTENSION};
 use kedge_metadata_state::{
-    Dialect, Image, MetadataVersion, Record, SidecarRecord, image::StoredPreviousIsr, voters::VoterSet,
+    Dialect, Image, Lineage, MetadataVersion, Record, SidecarRecord, image::StoredPreviousIsr, voters::VoterSet,
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchBuilder, ControlType};
@@ -47,6 +47,9 @@ pub(crate) struct Point {
     /// The last VotersRecord. None in a static quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) voters: Option<VoterSet>,
+    /// Older versions and passive voters drop it.
+    #[serde(default, skip_serializing_if = "Lineage::is_empty")]
+    pub(crate) lineage: Lineage,
 }
 
 /// The formats of the files that contain a [`Point`]. Versions without dynamic quorums refuse the second.
@@ -335,6 +338,13 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
     }
     companion.point.validate().map_err(io_error)?;
     Ok(companion)
+}
+
+/// The lineage up to a `.checkpoint`. It is empty unless an intact companion has it.
+pub(crate) fn read_lineage(checkpoint: &Path) -> Lineage {
+    read_companion(&checkpoint.with_extension(SNAPSHOT_COMPANION_EXTENSION))
+        .map(|it| it.point.lineage)
+        .unwrap_or_default()
 }
 
 pub(crate) fn read_sidecar(snapshot: &StoredSnapshot) -> io::Result<Vec<SidecarRecord>> {

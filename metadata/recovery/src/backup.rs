@@ -10,8 +10,9 @@
 //! The first line ends with 2 if any metadata lacks its [secrets](crate::secrets). A reader that knows nothing of this rejects that format.
 
 use bytes::Bytes;
-use kedge_metadata_state::Fingerprint;
-use kedge_metadata_state::{BrokerId, Image, MetadataLogId, PartitionId, Record, SidecarRecord, TimestampMs, TopicId};
+use kedge_metadata_state::{
+    BrokerId, Era, Fingerprint, Image, Lineage, MetadataLogId, PartitionId, Record, SidecarRecord, TimestampMs, TopicId,
+};
 use kedge_raft::{CodecError, initial_log, recovery::StoredMetadata};
 use serde::{Deserialize, Serialize};
 
@@ -39,8 +40,13 @@ pub struct Metadata {
     pub log_id: Option<MetadataLogId>,
     pub end_offset: i64,
     pub leader_epoch: i32,
-    /// See [`StoredMetadata::leader_epochs`].
-    pub leader_epochs: Vec<(i32, i64)>,
+    /// See [`StoredMetadata::leader_epochs`]. Only Kedge 0.2.0 reads them.
+    leader_epochs: Vec<(i32, i64)>,
+    /// Kedge 0.2.0 writes neither this nor the lineage.
+    #[serde(default)]
+    era: Option<Era>,
+    #[serde(default)]
+    pub lineage: Lineage,
     pub is_dynamic: bool,
     pub topics_count: usize,
     pub fingerprint: Fingerprint,
@@ -114,6 +120,8 @@ impl Metadata {
             end_offset: stored.end.end_offset,
             leader_epoch: stored.end.leader_epoch,
             leader_epochs: stored.leader_epochs.clone(),
+            era: Some(Era::of(&stored.image, stored.end.leader_epoch)),
+            lineage: stored.lineage.clone(),
             is_dynamic: stored.is_dynamic,
             topics_count: stored.image.topics.by_id.len(),
             fingerprint: Fingerprint::of(&stored.image),
@@ -148,14 +156,9 @@ impl Metadata {
         self.log_id.as_ref().is_some_and(|id| id.is_just_recovered(self.end_offset))
     }
 
-    /// False if this is known to lack records of `earlier`.
-    pub fn may_include(&self, earlier: &Metadata) -> bool {
-        let recovery = self.log_id.as_ref().filter(|_| self.log_id != earlier.log_id).and_then(MetadataLogId::recovery);
-        let shared_end = recovery.map_or(self.end_offset, |recovery| recovery.recovered_offset);
-        let epoch_there = self.leader_epochs.iter().rfind(|(_, start_offset)| *start_offset < earlier.end_offset);
-        shared_end >= earlier.end_offset
-            && epoch_there.is_none_or(|(epoch, _)| *epoch == earlier.leader_epoch)
-            && self.fingerprint.may_follow(&earlier.fingerprint)
+    /// The era in which it ends.
+    pub(crate) fn era(&self) -> Result<Era, BackupError> {
+        self.era.map_or_else(|| Ok(Era::of(&self.image()?, self.leader_epoch)), Ok)
     }
 }
 

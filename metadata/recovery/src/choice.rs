@@ -1,51 +1,26 @@
 //! Decides whether a recovery may go ahead, and from which metadata. No I/O.
 //!
-//! All copies of the metadata are prefixes of one log. If the newest is chosen, and every broker was asked, no broker has acted on a
-//! record that the recovered log lacks.
+//! If the chosen copy continues all others, and every broker was asked, no broker has acted on a record that the recovered log lacks. If no
+//! copy is known to do that, only the operator can choose.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt, ptr,
+};
 
 use kedge_metadata_state::{
-    BrokerId, Image, SidecarRecord, TimestampMs, TopicId,
-    image::{TopicImage, ZkMigrationState},
-    sidecar::MigrationFacts,
+    BrokerId, Image, SidecarRecord, TimestampMs, image::ZkMigrationState, sidecar::MigrationFacts,
 };
 
 use super::{
-    backup::{Backup, BackupError, BrokerState, Metadata},
+    backup::{BackupError, BrokerState, Metadata},
+    branches::{Branch, MetadataCopy, branches},
     secrets::Withheld,
+    source::{Place, Source},
 };
 
 /// An older file does not say what its broker has now.
 const BROKER_FILE_AGE_MS_MAX: i64 = 3_600_000;
-
-/// How a backup was obtained.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
-    File,
-    ThisNode,
-    RunningNode,
-}
-
-#[derive(Clone, Debug)]
-pub struct Source {
-    /// For messages.
-    pub name: String,
-    pub place: Place,
-    /// False for the file of a running broker that does not answer. It may be waiting for the quorum, or have crashed since.
-    pub is_current: bool,
-    pub backup: Backup,
-}
-
-impl Source {
-    fn metadata(&self) -> Option<&Metadata> {
-        self.backup.metadata.as_ref()
-    }
-
-    fn has_replicas(&self) -> bool {
-        self.backup.broker.as_ref().is_some_and(|broker| !broker.replicas.is_empty())
-    }
-}
 
 /// Why a recovery is refused.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,6 +36,16 @@ pub enum Refusal {
          --without-broker. See \"Controllers have different metadata logs\" in docs/troubleshooting.md"
     )]
     DifferentLogs(String, String),
+    #[error(
+        "It is not known which of these has the newest metadata:\n{}\n\
+         Either their histories differ, because controllers were started on old copies of their directories or a leader had changes \
+         that were never committed, or one is too old to be compared. Name one with --source, and read the preview. Choose the one that \
+         the brokers have used last. See \"If recover cannot tell which metadata is newer\" in docs/recovery.md",
+        .0.iter().map(Candidate::to_string).collect::<Vec<_>>().join("\n")
+    )]
+    UnknownOrder(Vec<Candidate>),
+    #[error("--source {label} names no source with metadata of this log. The choices are: {}", .choices.join(", "))]
+    UnknownSource { label: String, choices: Vec<String> },
     #[error(
         "The quorum has a leader, according to {0}. If only this controller's log is damaged or outdated, run \
          reset-controller. If that leader has lost metadata, stop the controllers first"
@@ -114,11 +99,34 @@ pub enum Refusal {
     Damaged(#[from] BackupError),
 }
 
+/// A source that may have the newest metadata.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Candidate {
+    pub label: String,
+    name: String,
+    position: (i32, i64),
+    /// The brokers whose metadata it continues.
+    brokers: BTreeSet<BrokerId>,
+}
+
+impl fmt::Display for Candidate {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Candidate { label, name, position: (leader_epoch, end_offset), brokers } = self;
+        write!(formatter, "  --source {label}: {name}, at offset {end_offset}, epoch {leader_epoch}. ")?;
+        match brokers.is_empty() {
+            true => write!(formatter, "It is not known to have all changes of any broker."),
+            false => write!(formatter, "It has all changes of the brokers {:?}.", Vec::from_iter(brokers)),
+        }
+    }
+}
+
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
     pub cluster_id: String,
     pub without_brokers: BTreeSet<BrokerId>,
+    /// The [label](Source::label) of a source that the recovered metadata has to continue.
+    pub source: Option<String>,
     pub keeps_retention: bool,
     /// The `zookeeper.connect` of the controller.
     pub zookeeper_connect: Option<String>,
@@ -133,18 +141,24 @@ pub struct Choice<'a> {
     /// It lacks what [`Metadata::withheld`] names.
     pub image: Image,
     /// All sources with metadata of this log, or of one that it was recovered from.
-    pub(crate) copies: Vec<(&'a Source, &'a Metadata)>,
-    /// These are newer, but lack something that the brokers have.
-    pub passed_over: Vec<&'a Source>,
+    pub(crate) copies: Vec<MetadataCopy<'a>>,
+    /// The chosen branch is the first. If there are more, the order is not known.
+    pub(crate) branches: Vec<Branch<'a>>,
+    /// The sources that it is not known to continue.
+    pub rejected: Vec<&'a Source>,
+    /// The sources with metadata of a log that formatted controllers have begun.
+    pub of_other_logs: Vec<&'a Source>,
     /// From the newest source that has them. A broker has none.
     pub migration: Option<&'a MigrationFacts>,
     /// The brokers that were heard from.
     pub brokers: BTreeMap<BrokerId, &'a BrokerState>,
+    /// Those of them whose metadata is rejected.
+    pub rejected_brokers: BTreeSet<BrokerId>,
     /// The brokers' own copies show that they have not had newer metadata for long.
     pub is_confirmed: bool,
 }
 
-/// Chooses the newest metadata. [`Choice::check_brokers`] has to follow.
+/// Chooses the newest metadata. [`Choice::check`] has to follow, once all brokers have been asked.
 pub fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>, Refusal> {
     if let Some(other) = sources.iter().find(|source| source.backup.cluster_id != request.cluster_id) {
         return Err(Refusal::OtherCluster {
@@ -157,60 +171,44 @@ pub fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>
     let copies = copies_of_the_log(sources, &brokers)?;
     check_running_nodes(&copies, request)?;
 
-    // A controller that was started on an old copy of its directory can have a later epoch, and still lack what brokers have applied.
-    let of_brokers = copies.iter().filter(|(source, _)| source.backup.broker.is_some()).map(|(_, metadata)| *metadata);
-    let applied = of_brokers.max_by_key(|metadata| metadata.position());
-    let mut candidates = copies.clone();
-    candidates.sort_by_key(|(source, it)| (it.position(), source.backup.broker.is_none(), it.sidecar.len()));
-    let mut passed_over: Vec<&Source> = Vec::new();
-    let (source, metadata, image) = loop {
-        let (source, metadata) = candidates.pop().ok_or(Refusal::NoMetadata)?;
-        if applied.is_none_or(|applied| metadata.may_include(applied)) {
-            let image = metadata.image()?;
-            if applied.map_or(Ok(true), |applied| has_applied_topics(metadata, &image, applied, &brokers, request))? {
-                break (source, metadata, image);
-            }
-        }
-        passed_over.push(source);
-    };
-
+    let mut branches = branches(&copies)?;
+    // A source that is named may not have been asked yet.
+    if copies.iter().any(|copy| request.names(copy)) {
+        branches.retain(|branch| branch.copies.iter().any(|copy| request.names(copy)));
+    }
+    let branch = branches.first().ok_or(Refusal::NoMetadata)?;
+    let (source, metadata) = branch.newest();
+    let is_of_this_log = |source: &Source| copies.iter().any(|(own, _)| ptr::eq(*own, source));
+    let is_rejected = |source: &Source| is_of_this_log(source) && !branch.has(source);
+    let rejected_brokers = BTreeSet::from_iter(brokers.iter().filter(|(_, it)| is_rejected(it)).map(|(id, _)| *id));
     let with_facts = copies.iter().filter_map(|(_, metadata)| Some((metadata.position(), migration_facts(metadata)?)));
-    let with_replicas = || brokers.values().filter(|broker| broker.has_replicas());
     Ok(Choice {
         source,
         metadata,
-        image,
-        passed_over,
+        image: metadata.image()?,
+        rejected: sources.iter().filter(|it| is_rejected(it)).collect(),
+        of_other_logs: sources.iter().filter(|it| it.metadata().is_some() && !is_of_this_log(it)).collect(),
         migration: with_facts.max_by_key(|(position, _)| *position).map(|(_, facts)| facts),
-        is_confirmed: with_replicas().any(|broker| broker.metadata().is_some())
-            && (with_replicas().all(|broker| broker.metadata().is_some())
-                || with_replicas().any(|broker| broker.place == Place::RunningNode)),
+        is_confirmed: rejected_brokers.is_empty() && is_confirmed(&brokers, request),
+        rejected_brokers,
         brokers: brokers.iter().filter_map(|(id, source)| Some((*id, source.backup.broker.as_ref()?))).collect(),
         copies,
+        branches,
     })
 }
 
-/// Whether `later` has every topic that the brokers have applied. It may lack one only if they have deleted that topic's replicas,
-/// which they can do before they have updated their copies of the metadata.
-fn has_applied_topics(
-    later: &Metadata,
-    later_image: &Image,
-    applied: &Metadata,
-    brokers: &BTreeMap<BrokerId, &Source>,
-    request: &Request,
-) -> Result<bool, Refusal> {
-    if later.fingerprint.has_topics_of(&applied.fingerprint) {
-        return Ok(true);
+impl Request {
+    fn names(&self, (source, _): &MetadataCopy<'_>) -> bool {
+        self.source.as_ref() == Some(&source.label)
     }
-    let replicas = brokers.values().flat_map(|source| &source.backup.broker).flat_map(|broker| &broker.replicas);
-    let stored: BTreeSet<(&str, Option<TopicId>)> = replicas.map(|it| (it.topic.as_str(), it.topic_id())).collect();
-    let is_accounted_for = |id: &BrokerId| brokers.contains_key(id) || request.without_brokers.contains(id);
-    let is_deleted = |topic: &TopicImage| {
-        [Some(topic.topic_id), None].iter().all(|id| !stored.contains(&(&*topic.name, *id)))
-            && topic.partitions.values().flat_map(|partition| &partition.replicas).all(is_accounted_for)
-    };
-    let kept = &later_image.topics;
-    Ok(applied.image()?.topics.by_id.iter().all(|(id, topic)| kept.by_id.contains_key(id) || is_deleted(topic)))
+}
+
+/// A running broker has followed the quorum to its end. Among stopped brokers, the one that is lost or has no copy may have been the last.
+fn is_confirmed(brokers: &BTreeMap<BrokerId, &Source>, request: &Request) -> bool {
+    let with_replicas = || brokers.values().filter(|broker| broker.has_replicas());
+    let all_have_copies = request.without_brokers.is_empty() && with_replicas().all(|it| it.metadata().is_some());
+    with_replicas().any(|broker| broker.metadata().is_some())
+        && (all_have_copies || with_replicas().any(|broker| broker.place == Place::RunningNode))
 }
 
 fn migration_facts(metadata: &Metadata) -> Option<&MigrationFacts> {
@@ -237,7 +235,7 @@ fn current_brokers<'a>(sources: &'a [Source], request: &Request) -> BTreeMap<Bro
 fn copies_of_the_log<'a>(
     sources: &'a [Source],
     brokers: &BTreeMap<BrokerId, &'a Source>,
-) -> Result<Vec<(&'a Source, &'a Metadata)>, Refusal> {
+) -> Result<Vec<MetadataCopy<'a>>, Refusal> {
     let mut copies = Vec::from_iter(sources.iter().filter_map(|source| Some((source, source.metadata()?))));
     let weight = |(source, metadata): &(&Source, &Metadata)| {
         (source.has_replicas() && brokers.contains_key(&source.backup.node_id), metadata.topics_count > 0)
@@ -288,12 +286,14 @@ impl Choice<'_> {
         self.image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
 
-    /// Fails unless every broker is accounted for, and agrees on whether ZooKeeper has the metadata.
-    pub fn check_brokers(&self, request: &Request) -> Result<(), Refusal> {
+    /// Fails unless every broker is accounted for, the newest metadata is known or named, and the brokers agree on whether ZooKeeper
+    /// has it.
+    pub fn check(&self, request: &Request) -> Result<(), Refusal> {
         let missing = self.missing_brokers(request);
         if !missing.is_empty() {
             return Err(Refusal::MissingBrokers(missing));
         }
+        self.check_order(request)?;
         let mut with_replicas = self.brokers.iter().filter(|(_, broker)| !broker.replicas.is_empty());
         if self.is_authoritative() {
             let on_zookeeper = with_replicas.find(|(_, broker)| broker.is_on_zookeeper);
@@ -301,5 +301,32 @@ impl Choice<'_> {
         }
         let may_have_migrated = !self.is_confirmed && with_replicas.any(|(_, broker)| !broker.is_on_zookeeper);
         if may_have_migrated || self.source.backup.broker.is_some() { Err(Refusal::NotAuthoritative) } else { Ok(()) }
+    }
+
+    fn check_order(&self, request: &Request) -> Result<(), Refusal> {
+        if let Some(label) = request.source.clone().filter(|_| !self.copies.iter().any(|copy| request.names(copy))) {
+            let choices = BTreeSet::from_iter(self.copies.iter().map(|(source, _)| source.label.clone()));
+            return Err(Refusal::UnknownSource { label, choices: choices.into_iter().collect() });
+        }
+        if self.branches.len() == 1 {
+            return Ok(());
+        }
+        let candidate = |branch: &Branch<'_>| {
+            let (source, metadata) = branch.newest();
+            let of_brokers = branch.copies.iter().map(|(source, _)| *source).filter(|it| self.stands_for_broker(it));
+            Candidate {
+                label: source.label.clone(),
+                name: source.name.clone(),
+                position: metadata.position(),
+                brokers: of_brokers.map(|source| source.backup.node_id).collect(),
+            }
+        };
+        Err(Refusal::UnknownOrder(self.branches.iter().map(candidate).collect()))
+    }
+
+    /// Whether this is what a broker has now, and not an earlier file of it.
+    pub(crate) fn stands_for_broker(&self, source: &Source) -> bool {
+        let current = self.brokers.get(&source.backup.node_id);
+        source.backup.broker.as_ref().zip(current).is_some_and(|(own, current)| ptr::eq(own, *current))
     }
 }

@@ -3,13 +3,17 @@
 //! `kedge_server::cli::metadata_quorum`.
 //!
 //! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.
+//! - [`source`]: a backup, and where it comes from.
+//! - `branches`: which copies of the metadata continue which.
 //! - [`choice`]: whether a recovery may go ahead, and from which backup.
 //! - [`secrets`]: what a broker leaves out of its answer, and where a recovery gets it.
 //! - [`rebuild`]: the metadata with which the recovered quorum starts.
 
 pub mod backup;
+mod branches;
 pub mod choice;
 pub mod rebuild;
 pub mod secrets;
+pub mod source;
 #[cfg(test)]
 mod tests;

@@ -51,19 +51,23 @@ pub struct Rebuilt {
 
 /// `random` becomes part of the log's ID.
 pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<Rebuilt, Refusal> {
-    choice.check_brokers(request)?;
+    choice.check(request)?;
     let (mut image, source_of_secrets) = secrets::restore(choice)?;
     let source_of_secrets = source_of_secrets.map(|source| source.name.clone());
     let metadata = choice.metadata;
-    // The time keeps these numbers rising even if the same backup is used twice.
+    // A rejected copy may have gone further. The time keeps these numbers rising even if the same backup is used twice.
+    let last_epoch = choice.copies.iter().map(|(_, it)| it.leader_epoch).fold(metadata.leader_epoch, i32::max);
+    let last_offset = choice.copies.iter().map(|(_, it)| it.end_offset).fold(metadata.end_offset, i64::max);
     let lowest_epoch = i32::try_from(request.now_ms / MS_PER_QUORUM_EPOCH).unwrap_or(0);
-    let leader_epoch = metadata.leader_epoch.checked_add(QUORUM_EPOCHS_SKIPPED).map(|epoch| epoch.max(lowest_epoch));
+    let leader_epoch = last_epoch.checked_add(QUORUM_EPOCHS_SKIPPED).map(|epoch| epoch.max(lowest_epoch));
     let leader_epoch = leader_epoch.ok_or_else(|| Refusal::Invalid("the quorum's epoch cannot rise".to_owned()))?;
-    let end_offset = metadata.end_offset.saturating_add(OFFSETS_SKIPPED).max(request.now_ms);
+    let end_offset = last_offset.saturating_add(OFFSETS_SKIPPED).max(request.now_ms);
     let lowest_producer_id = request.now_ms * PRODUCER_ID_BLOCK_SIZE;
 
+    // A broker follows the recovered log only if this offset covers what it has applied.
+    let of_brokers = choice.copies.iter().filter(|(source, _)| choice.stands_for_broker(source));
     let recovery = Recovery {
-        recovered_offset: metadata.end_offset,
+        recovered_offset: of_brokers.map(|(_, it)| it.end_offset).fold(metadata.end_offset, i64::max),
         start_offset: end_offset,
         without_brokers: request.without_brokers.clone(),
     };
@@ -87,7 +91,7 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
             Arc::make_mut(&mut image.cluster.brokers[broker_id]).fenced = true;
         }
     }
-    let findings = partitions::rebuild(&mut image, &choice.brokers)?;
+    let findings = partitions::rebuild(&mut image, &choice.brokers, &choice.rejected_brokers)?;
 
     let may_be_outdated = findings.has_newer_logs() || !choice.is_confirmed;
     let mut topics_without_retention = match may_be_outdated && !request.keeps_retention {

@@ -1,10 +1,8 @@
 //! The secrets that a broker leaves out of its answer, and the source from which a recovery may take them. No I/O.
 //!
 //! The answer has nothing that was computed from a secret, because a client could test guessed passwords against it. It says instead since
-//! which offset no secret has changed. Any prefix of the broker's log that ends at or after that offset has the same secrets.
-//!
-//! Offsets alone do not show that a source is such a prefix. A controller's log may end with records that were never committed, and
-//! controllers that start on old directories use the same offsets and epochs again. `is_prefix` excludes both.
+//! which offset no secret has changed. Any prefix of the broker's log that ends at or after that offset has the same secrets. The
+//! history shows which sources are such prefixes.
 
 use std::fmt;
 
@@ -17,7 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     backup::Metadata,
-    choice::{Choice, Refusal, Source},
+    choice::{Choice, Refusal},
+    source::Source,
 };
 
 /// Whether the value of the dynamic config with this name is a secret.
@@ -107,17 +106,13 @@ fn counts(image: &Image) -> (usize, usize) {
 /// The chosen image with its secrets, and their source if that is another one.
 pub(crate) fn restore<'a>(choice: &Choice<'a>) -> Result<(Image, Option<&'a Source>), Refusal> {
     let Some(withheld) = &choice.metadata.withheld else { return Ok((choice.image.clone(), None)) };
-    let of_this_log = || choice.copies.iter().copied().filter(|(_, it)| it.log_id == choice.metadata.log_id);
+    let of_this_log =
+        || choice.branches[0].copies.iter().copied().filter(|(_, it)| it.log_id == choice.metadata.log_id);
     // Brokers at the same position have the same secrets, so any of them can vouch for a source.
     let answers = Vec::from_iter(of_this_log().filter(|(_, it)| it.position() == choice.metadata.position()));
     for (source, metadata) in of_this_log().filter(|(_, it)| it.withheld.is_none()) {
-        let vouching = Vec::from_iter(answers.iter().filter(|(_, answer)| has_no_change_since(answer, metadata)));
-        if vouching.is_empty() {
-            continue;
-        }
-        let image = metadata.image()?;
-        if vouching.iter().any(|(broker, _)| is_prefix((source, metadata, &image), broker, choice))
-            && let Some(complete) = with_secrets_of(&image, withheld, &choice.image)
+        if answers.iter().any(|(_, answer)| has_no_change_since(answer, metadata))
+            && let Some(complete) = with_secrets_of(&metadata.image()?, withheld, &choice.image)
         {
             return Ok((complete, Some(source)));
         }
@@ -134,20 +129,8 @@ fn has_no_change_since(answer: &Metadata, earlier: &Metadata) -> bool {
     answer.withheld.as_ref().is_some_and(|withheld| {
         // The broker may have fetched a change that its answer does not have yet.
         let since_offset = withheld.unchanged_since_offset.min(answer.end_offset);
-        (since_offset..=answer.end_offset).contains(&earlier.end_offset) && earlier.leader_epoch <= answer.leader_epoch
+        (since_offset..=answer.end_offset).contains(&earlier.end_offset)
     })
-}
-
-/// Whether a source that ends no later than the chosen metadata is known to be a prefix of the log that `broker` has applied.
-///
-/// A broker stores only what it has applied. Any other source must be committed, or have its last record from the same leader. In addition,
-/// every controller process registers with a random ID, so a log that was continued from old directories has other IDs.
-fn is_prefix((source, metadata, image): (&Source, &Metadata, &Image), broker: &Source, choice: &Choice<'_>) -> bool {
-    let processes = |image: &Image| Vec::from_iter(image.cluster.controllers.values().map(|it| it.incarnation_id));
-    let is_own_copy = source.backup.broker.is_some() && source.backup.node_id == broker.backup.node_id;
-    let is_committed = source.backup.has_leader || metadata.leader_epoch == choice.metadata.leader_epoch;
-    processes(image) == processes(&choice.image)
-        && (is_own_copy || (is_committed && !image.cluster.controllers.is_empty()))
 }
 
 /// None unless `source` has exactly what was withheld. Its other configs are ignored, because their topics may have been deleted.

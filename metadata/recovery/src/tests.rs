@@ -1,10 +1,13 @@
 //! The choice of the metadata, and the leaders that a recovery elects.
 
+mod history;
 mod secrets;
 
+use std::sync::Arc;
+
 use kedge_metadata_state::{
-    BrokerId, Dialect, Image, MetadataVersion, Record, Uuid,
-    image::{BrokerRegistration, PartitionImage, ZkMigrationState},
+    BrokerId, Dialect, Era, Image, MetadataVersion, Record, Uuid,
+    image::{BrokerRegistration, ControllerRegistration, PartitionImage, ZkMigrationState},
     records::{MetadataRecord, PartitionRecord, TopicRecord},
     sidecar::MigrationPhase,
 };
@@ -13,8 +16,9 @@ use kedge_raft::recovery::StoredMetadata;
 
 use super::{
     backup::{self, Backup, BrokerState, Metadata, Replica},
-    choice::{Place, Refusal, Request, Source, choose},
+    choice::{Refusal, Request, choose},
     rebuild::{Rebuilt, rebuild},
+    source::{Place, Source},
 };
 
 const NOW_MS: i64 = 1_800_000_000_000;
@@ -43,6 +47,27 @@ fn image(isr: &[BrokerId]) -> Image {
     image
 }
 
+fn with_controller(mut image: Image, incarnation_id: Uuid) -> Image {
+    let registration = ControllerRegistration {
+        controller_id: 9,
+        incarnation_id,
+        zk_migration_ready: false,
+        listeners: Default::default(),
+        features: Default::default(),
+    };
+    image.cluster.controllers.insert(9, Arc::new(registration));
+    image
+}
+
+/// Adds eras that have ended, each as an image of it, its leader epoch and its end offset.
+fn with_eras(mut source: Source, eras: &[(&Image, i32, i64)]) -> Source {
+    let lineage = &mut source.backup.metadata.as_mut().unwrap().lineage;
+    for (image, leader_epoch, end_offset) in eras {
+        lineage.note(Era::of(image, *leader_epoch), *end_offset, Era::new(i32::MAX, []));
+    }
+    source
+}
+
 fn controller(image: &Image, leader_epoch: i32, end_offset: i64) -> Source {
     let metadata = Metadata::new(&StoredMetadata::of_image(image, OffsetAndEpoch { end_offset, leader_epoch })).ok();
     let backup = Backup {
@@ -53,7 +78,13 @@ fn controller(image: &Image, leader_epoch: i32, end_offset: i64) -> Source {
         broker: None,
         has_leader: false,
     };
-    Source { name: "controller".to_owned(), place: Place::RunningNode, is_current: true, backup }
+    Source {
+        name: "controller".to_owned(),
+        label: "controller-9".to_owned(),
+        place: Place::RunningNode,
+        is_current: true,
+        backup,
+    }
 }
 
 fn replica(topic: &str, topic_id: Uuid, (last_epoch, end_offset): (i32, i64)) -> Replica {
@@ -71,7 +102,13 @@ fn replica(topic: &str, topic_id: Uuid, (last_epoch, end_offset): (i32, i64)) ->
 fn broker(image: &Image, node_id: BrokerId, log_end: (i32, i64)) -> Source {
     let state = BrokerState { replicas: vec![replica("orders", ORDERS, log_end)], ..Default::default() };
     let backup = Backup { node_id, broker: Some(state), ..controller(image, 2, 100).backup };
-    Source { name: "broker".to_owned(), place: Place::File, is_current: true, backup }
+    Source {
+        name: "broker".to_owned(),
+        label: format!("broker-{node_id}"),
+        place: Place::File,
+        is_current: true,
+        backup,
+    }
 }
 
 fn brokers(image: &Image) -> Vec<Source> {
@@ -144,51 +181,14 @@ fn a_running_leader_stays_although_it_has_answered_first() {
 }
 
 #[test]
-fn a_later_log_is_chosen_only_if_it_has_what_the_brokers_have_applied() {
-    let image = image(&[1]);
-    for (end_offset, start_of_epoch_3, chosen) in [(200, 100, "controller"), (200, 99, "broker"), (50, 40, "broker")] {
-        let mut later = controller(&image, 3, end_offset);
-        later.backup.metadata.as_mut().unwrap().leader_epochs = vec![(2, 0), (3, start_of_epoch_3)];
-        let sources = [brokers(&image), vec![later]].concat();
-        assert_eq!(choose(&sources, &request(&[])).unwrap().source.name, chosen);
-    }
-}
-
-#[test]
-fn a_later_log_may_lack_a_topic_only_if_its_brokers_have_deleted_it() {
-    let image = image(&[1]);
-    let without_topic = Image { topics: Default::default(), ..image.clone() };
-    let own = replica("orders", ORDERS, (5, 10));
-    for (case, of_broker_3, lost, chosen) in [
-        ("deleted", Some(vec![]), &[][..], "controller"),
-        ("created again", Some(vec![replica("orders", Uuid::ONE, (0, 0))]), &[], "controller"),
-        ("lost with its broker", None, &[3], "controller"),
-        ("still stored", Some(vec![own.clone()]), &[], "broker"),
-        ("stored without an ID", Some(vec![Replica { topic_id: None, ..own }]), &[], "broker"),
-        ("unknown", None, &[], "broker"),
-    ] {
-        let mut sources = vec![controller(&without_topic, 2, 200)];
-        for (mut source, replicas) in brokers(&image).into_iter().zip([vec![], vec![]].into_iter().chain(of_broker_3)) {
-            state(&mut source).replicas = replicas;
-            sources.push(source);
-        }
-        let choice = choose(&sources, &request(lost)).unwrap();
-        assert_eq!(
-            (&*choice.source.name, choice.passed_over.len()),
-            (chosen, usize::from(chosen == "broker")),
-            "{case}"
-        );
-    }
-}
-
-#[test]
 fn a_new_quorum_of_formatted_controllers_is_passed_over() {
     let mut other = image(&[1]);
     other.features.metadata_log_id = Some("2-formatted".into());
     let mut formatted = controller(&other, 9, 900);
     formatted.backup.has_leader = true;
     let mut sources = [brokers(&image(&[1])), vec![formatted]].concat();
-    assert_eq!(choose(&sources, &request(&[])).unwrap().source.name, "broker");
+    let choice = choose(&sources, &request(&[])).unwrap();
+    assert_eq!((&*choice.source.name, choice.of_other_logs.len(), choice.rejected.len()), ("broker", 1, 0));
     sources[3].place = Place::File;
     assert!(matches!(recover(&sources, &[]), Err(Refusal::DifferentLogs(..))));
 }

@@ -36,8 +36,4 @@ impl Fingerprint {
     pub fn may_follow(&self, earlier: &Fingerprint) -> bool {
         earlier.leader_epochs.iter().all(|(id, before)| self.leader_epochs.get(id).is_none_or(|now| now >= before))
     }
-
-    pub fn has_topics_of(&self, earlier: &Fingerprint) -> bool {
-        earlier.leader_epochs.keys().all(|id| self.leader_epochs.contains_key(id))
-    }
 }

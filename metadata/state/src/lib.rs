@@ -12,6 +12,7 @@
 //! - [`producer_ids`]: the size of a block of producer IDs, and how many a migration skips.
 //! - [`undo`]: what the metadata says about the undo of a finalized migration.
 //! - [`MetadataLogId`]: tells two metadata logs of one cluster apart.
+//! - [`Lineage`]: shows whether one copy of a metadata log continues another.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
 //! - [`voters`]: the voters of a dynamic quorum. They are in control records, and not in the image.
 //!
@@ -27,6 +28,7 @@ mod fingerprint;
 pub mod history;
 pub mod hosts;
 pub mod image;
+mod lineage;
 pub mod loader;
 mod metadata_log_id;
 pub mod metadata_version;
@@ -41,6 +43,7 @@ pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};
 pub use fingerprint::Fingerprint;
 pub use image::Image;
+pub use lineage::{Era, Lineage};
 pub use metadata_log_id::{MetadataLogId, Recovery};
 pub use metadata_version::MetadataVersion;
 pub use record::Record;

@@ -20,7 +20,7 @@ pub struct MetadataLogId(String);
 /// Where a log comes from that `kedge metadata-quorum recover` has written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The end of the metadata that it has taken from its predecessor.
+    /// It replaces its predecessor up to here: the end of the metadata that it has taken, or of a broker's that the operator has rejected.
     pub recovered_offset: i64,
     /// Its own first offset.
     pub start_offset: i64,

@@ -38,6 +38,7 @@ use tracing::{debug, error, info, warn};
 use super::{
     AppliedLog, MetadataSource, QuorumLeader, SnapshotId, SourceEvent, SourceFault,
     controllers::Controllers,
+    lineage::{LineageTracker, SharedLineage},
     log_check::{LogCheck, OtherLog},
     log_id_files::LogIdFiles,
     metrics::MetadataMetrics,
@@ -86,6 +87,8 @@ pub struct ObserverConfig {
     pub connector: SharedConnector,
     /// Which log this broker follows.
     pub log_id_files: Arc<LogIdFiles>,
+    /// Where the observer keeps the history of that log.
+    pub lineage: SharedLineage,
     /// Where the observer records its measurements.
     pub metrics: Arc<MetadataMetrics>,
 }
@@ -135,6 +138,7 @@ impl LogSource {
         let task = tokio::spawn(async move {
             let mut follower = Follower {
                 check: config.new_check(),
+                lineage: LineageTracker::default(),
                 other_logs: BTreeSet::new(),
                 config,
                 observer,
@@ -212,6 +216,7 @@ struct Follower {
     config: ObserverConfig,
     observer: Observer,
     check: LogCheck,
+    lineage: LineageTracker,
     /// The controllers that have been reported to have another log.
     other_logs: BTreeSet<BrokerId>,
     leader: Arc<watch::Sender<QuorumLeader>>,
@@ -363,6 +368,7 @@ impl Follower {
 
     /// Passes events on if they come from this broker's log.
     async fn deliver(&mut self, events: Vec<SourceEvent>, voter_id: BrokerId) -> Result<(), ObserverFault> {
+        events.iter().for_each(|event| self.lineage.note(event));
         let was_accepted = self.check.is_accepted();
         let filter = || self.check.filter(events);
         let events = match if was_accepted { filter() } else { may_block(filter) } {
@@ -381,6 +387,9 @@ impl Follower {
         if let Some(update) = self.check.accepted_id().and_then(|id| self.config.log_id_files.update_for(id)) {
             // The write goes on after the timeout, and reports its own failure.
             let _ = timeout(STORE_TIMEOUT, elsewhere(update)).await;
+        }
+        if self.check.is_accepted() {
+            self.config.lineage.set(&self.lineage);
         }
         self.behind = VotersBehind::default();
         for event in events {
@@ -504,6 +513,7 @@ impl Follower {
             // Nothing was passed on yet, and the next controller may have another log, with lower epochs.
             self.observer = self.config.new_observer();
             self.check = self.config.new_check();
+            self.lineage = LineageTracker::default();
             self.config.voters.forget();
         }
         self.observer.forget_leader();

@@ -9,7 +9,7 @@ pub(crate) mod threads;
 use std::sync::Arc;
 
 use kedge_api::settings;
-use kedge_cluster::metadata_source::{SourceFault, metrics::MetadataMetrics};
+use kedge_cluster::metadata_source::{SharedLineage, SourceFault, metrics::MetadataMetrics};
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{push::PushConfig, runtime::ControllerMetrics};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
@@ -56,6 +56,7 @@ pub(crate) struct Common {
     /// When the broker has last reached the end of its metadata source.
     pub(crate) caught_up_at: watch::Sender<Instant>,
     pub(crate) secret_changes: SecretChanges,
+    pub(crate) lineage: SharedLineage,
     pub(crate) zookeeper: ZooKeeperKeys,
     pub(crate) controller_threads: ControllerThreads,
 }

@@ -8,6 +8,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use kedge_api::{handlers::describe_configs::is_secret, services::Broker};
+use kedge_cluster::metadata_source::SharedLineage;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::Authority;
 use kedge_net::{
@@ -99,8 +100,9 @@ async fn has_leader(raft: &RaftNode) -> bool {
 
 pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, common: &Common) {
     let (caught_up_at, secret_changes) = (common.caught_up_at.clone(), common.secret_changes.clone());
+    let lineage = common.lineage.clone();
     serve(apis, move |context| {
-        let (broker, secret_changes) = (broker.clone(), secret_changes.clone());
+        let (broker, secret_changes, lineage) = (broker.clone(), secret_changes.clone(), lineage.clone());
         let listener_name = Some(context.listener_name.to_string());
         let mut fetches = caught_up_at.subscribe();
         let deadline = *fetches.borrow() + LEADER_TIMEOUT;
@@ -113,7 +115,7 @@ pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, common: 
                 Ok(Backup {
                     broker: Some(BrokerState { is_running: true, is_on_zookeeper, listener_name, replicas }),
                     has_leader: has_fetched && !is_on_zookeeper,
-                    ..take_without_secrets(&broker, &published, &secret_changes)?
+                    ..take_without_secrets(&broker, &published, &secret_changes, &lineage)?
                 })
             })
         }
@@ -121,12 +123,17 @@ pub(crate) fn serve_on_broker(apis: &mut ApiTable, broker: Arc<Broker>, common: 
 }
 
 /// The secrets are removed before anything is computed from the image, because the fingerprint has a checksum of configs.
-fn take_without_secrets(broker: &Broker, published: &Published, changes: &SecretChanges) -> Result<Backup, CodecError> {
+fn take_without_secrets(
+    broker: &Broker,
+    published: &Published,
+    changes: &SecretChanges,
+    lineage: &SharedLineage,
+) -> Result<Backup, CodecError> {
     let Some((image, withheld)) = secrets::withhold(&published.image, is_secret, changes.unchanged_since_offset())
     else {
-        return broker_copy::take(broker, published);
+        return broker_copy::take(broker, published, lineage);
     };
-    let mut backup = broker_copy::take(broker, &Published { image: Arc::new(image), stamp: published.stamp })?;
+    let mut backup = broker_copy::take(broker, &Published { image: Arc::new(image), stamp: published.stamp }, lineage)?;
     if let Some(metadata) = &mut backup.metadata {
         metadata.withheld = Some(withheld);
     }

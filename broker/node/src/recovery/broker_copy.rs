@@ -8,7 +8,7 @@ use std::{
 };
 
 use kedge_api::services::Broker;
-use kedge_cluster::metadata_source::{AppliedLog, StoredPosition};
+use kedge_cluster::metadata_source::{AppliedLog, SharedLineage, StoredPosition};
 use kedge_files::{Access, Temporary, names::METADATA_COPY};
 use kedge_metadata_state::Authority;
 use kedge_metadata_store::OffsetAndEpoch;
@@ -39,9 +39,9 @@ pub(crate) struct CopyWriter {
 }
 
 impl CopyWriter {
-    pub(crate) fn start(broker: Arc<Broker>) -> CopyWriter {
+    pub(crate) fn start(broker: Arc<Broker>, lineage: SharedLineage) -> CopyWriter {
         let (stop, stopping) = watch::channel(false);
-        CopyWriter { stop, task: tokio::spawn(keep_written(broker, stopping)) }
+        CopyWriter { stop, task: tokio::spawn(keep_written(broker, lineage, stopping)) }
     }
 
     /// Writes the last changes.
@@ -59,7 +59,7 @@ impl Drop for CopyWriter {
     }
 }
 
-async fn keep_written(broker: Arc<Broker>, mut stopping: watch::Receiver<bool>) {
+async fn keep_written(broker: Arc<Broker>, lineage: SharedLineage, mut stopping: watch::Receiver<bool>) {
     let mut images = broker.image.subscribe();
     // None once the file has been deleted.
     let mut written = Some(Weak::new());
@@ -82,7 +82,7 @@ async fn keep_written(broker: Arc<Broker>, mut stopping: watch::Receiver<bool>) 
         }
         let content = (published.stamp.authority == Authority::KRaft).then(|| Arc::downgrade(&published.image));
         let started = Instant::now();
-        match write_in_background(broker.clone(), published).await {
+        match write_in_background(broker.clone(), published, lineage.clone()).await {
             Ok(()) => {
                 written = content;
                 delay = DELAY_MIN.max(started.elapsed() * DELAY_PER_WRITE_TIME);
@@ -95,31 +95,33 @@ async fn keep_written(broker: Arc<Broker>, mut stopping: watch::Receiver<bool>) 
     }
 }
 
-async fn write_in_background(broker: Arc<Broker>, published: Published) -> io::Result<()> {
-    timeout(WRITE_TIMEOUT, elsewhere(move || write(&broker, &published))).await??
+async fn write_in_background(broker: Arc<Broker>, published: Published, lineage: SharedLineage) -> io::Result<()> {
+    timeout(WRITE_TIMEOUT, elsewhere(move || write(&broker, &published, &lineage))).await??
 }
 
 /// The backup has no metadata unless the broker follows a metadata log.
-pub(super) fn take(broker: &Broker, published: &Published) -> Result<Backup, CodecError> {
+pub(super) fn take(broker: &Broker, published: &Published, lineage: &SharedLineage) -> Result<Backup, CodecError> {
     let SourceStamp { authority, controller_epoch, metadata_offset } = published.stamp;
     let end = OffsetAndEpoch { end_offset: metadata_offset + 1, leader_epoch: controller_epoch };
     let has_metadata = authority == Authority::KRaft && published.image.features.metadata_version.is_some();
+    let stored =
+        StoredMetadata { lineage: lineage.until(end.end_offset), ..StoredMetadata::of_image(&published.image, end) };
     Ok(Backup {
         cluster_id: broker.cluster_id.clone(),
         node_id: broker.broker_id,
         created_ms: broker.clock.now_ms(),
-        metadata: has_metadata.then(|| Metadata::new(&StoredMetadata::of_image(&published.image, end))).transpose()?,
+        metadata: has_metadata.then(|| Metadata::new(&stored)).transpose()?,
         broker: None,
         has_leader: false,
     })
 }
 
 /// Writes the file to the first log directory that takes it, and deletes it from the others. On ZooKeeper, it deletes all.
-fn write(broker: &Broker, published: &Published) -> io::Result<()> {
+fn write(broker: &Broker, published: &Published, lineage: &SharedLineage) -> io::Result<()> {
     let dirs = broker.replicas.logs().dirs().into_iter().filter(|dir| dir.online);
     let mut dirs = Vec::from_iter(dirs.map(|dir| dir.path));
     if published.stamp.authority == Authority::KRaft {
-        let content = backup::encode(&[take(broker, published).map_err(io::Error::other)?]);
+        let content = backup::encode(&[take(broker, published, lineage).map_err(io::Error::other)?]);
         let mut written = Err(io::Error::other("all log directories are offline"));
         for (index, dir) in dirs.iter().enumerate() {
             written = written.or_else(|_| replace(dir, &content).map(|()| index));

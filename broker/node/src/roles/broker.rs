@@ -101,6 +101,7 @@ pub(crate) async fn start(
         directory_id: directory_id(config)?,
         voters: controllers.clone(),
         log_id_files: Arc::new(log_id_files(config).with_topics_of(&logs)),
+        lineage: common.lineage.clone(),
         metrics: common.metadata_metrics.clone(),
         connector: common.security.to_controllers.clone(),
     });
@@ -125,7 +126,7 @@ pub(crate) async fn start(
     let (is_loaded, mut loaded) = watch::channel(false);
     let membership = SharedMembership::new(Membership::in_kraft_mode(config.node_id, common.incarnation_id));
     let publisher = follow(&services, common, Box::new(source), membership, is_loaded);
-    let copy_writer = CopyWriter::start(services.clone());
+    let copy_writer = CopyWriter::start(services.clone(), common.lineage.clone());
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let own = registration(config, common, &sockets, services.replicas.logs());

@@ -9,7 +9,7 @@ use kedge_api::settings;
 use kedge_cluster::{
     controller_link::kraft::KRaftLink,
     metadata_source::{
-        MetadataSource,
+        MetadataSource, SharedLineage,
         controllers::Controllers,
         log::{LogSource, NO_LEADER, ObserverConfig},
         log_id_files::LogIdFiles,
@@ -34,6 +34,7 @@ pub(super) struct Arming {
     pub(super) directory_id: Uuid,
     pub(super) files: Arc<SourceFiles>,
     pub(super) log_id_files: Arc<LogIdFiles>,
+    pub(super) lineage: SharedLineage,
     pub(super) metrics: Arc<MetadataMetrics>,
     /// None while the broker knows no voters.
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
@@ -102,6 +103,7 @@ impl Arming {
             voters,
             log_id_files: self.log_id_files.clone(),
             connector: self.connector(),
+            lineage: self.lineage.clone(),
             metrics: self.metrics.clone(),
         };
         let files = self.files.clone();

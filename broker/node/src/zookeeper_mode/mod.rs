@@ -216,6 +216,7 @@ impl Found {
                 directory_id,
                 files: files.clone(),
                 log_id_files: log_id_files.clone(),
+                lineage: common.lineage.clone(),
                 metrics: common.metadata_metrics.clone(),
                 quorum: watch::Sender::new(None),
             };
@@ -525,7 +526,7 @@ pub(crate) async fn start(
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
     let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
-    let copy_writer = CopyWriter::start(services.clone());
+    let copy_writer = CopyWriter::start(services.clone(), common.lineage.clone());
     // The znode of a killed predecessor of this process remains until its session expires.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
         .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);

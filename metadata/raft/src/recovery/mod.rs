@@ -117,7 +117,8 @@ fn create(config: &RaftNodeConfig, recovered: RecoveredLog<'_>, timestamp_ms: Ti
 
     let membership =
         StoredMembership::new(last_entry, Membership::new(vec![members.keys().copied().collect()], members));
-    let point = Point { log_id: last_entry, membership, end_offset, leader_epoch, timestamp_ms, voters };
+    let point =
+        Point { log_id: last_entry, membership, end_offset, leader_epoch, timestamp_ms, voters, ..Point::default() };
     snapshot::write(&dir, image, &point, &config.crash_points)?;
     let mut log = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, start)?;
     log.mend()?;

@@ -5,7 +5,8 @@ use std::{fs, io, path::Path};
 
 use bytes::Bytes;
 use kedge_metadata_state::{
-    Dialect, Image, MetadataVersion, SidecarRecord, loader::TransactionBuffer, metadata_version::KRAFT_VERSION_FEATURE,
+    Dialect, Era, Image, Lineage, MetadataVersion, SidecarRecord, loader::TransactionBuffer,
+    metadata_version::KRAFT_VERSION_FEATURE, records::MetadataRecord,
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use openraft::EntryPayload;
@@ -14,7 +15,7 @@ use crate::{
     config::RaftNodeConfig,
     core::{invalid, read_applied, replay_batch, with_sidecar},
     derived::DerivedLog,
-    entry::{Effect, MetadataEntry},
+    entry::{BatchContent, Effect, MetadataEntry, read_batch},
     epochs::EpochTable,
     files,
     mode_files::PassiveFile,
@@ -32,6 +33,8 @@ pub struct StoredMetadata {
     pub end: OffsetAndEpoch,
     /// The leader epochs that led there, each with its first offset, as far back as they are known.
     pub leader_epochs: Vec<(i32, i64)>,
+    /// The eras before the one in which it ends.
+    pub lineage: Lineage,
     /// Whether `kraft.version` is 1.
     pub is_dynamic: bool,
 }
@@ -41,12 +44,13 @@ impl StoredMetadata {
     pub fn of_image(image: &Image, end: OffsetAndEpoch) -> StoredMetadata {
         let mut image = image.clone();
         let is_dynamic = image.features.finalized_levels.remove(KRAFT_VERSION_FEATURE).is_some();
-        StoredMetadata { image, end, leader_epochs: Vec::new(), is_dynamic }
+        StoredMetadata { image, end, leader_epochs: Vec::new(), lineage: Lineage::default(), is_dynamic }
     }
 
     pub(crate) fn new(image: &Image, point: &Point, leader_epochs: &[(i32, i64)]) -> StoredMetadata {
         StoredMetadata {
             leader_epochs: leader_epochs.to_vec(),
+            lineage: point.lineage.clone(),
             is_dynamic: point.voters.is_some(),
             ..StoredMetadata::of_image(image, point.snapshot_id())
         }
@@ -78,6 +82,8 @@ impl Replay {
         let (point, image) = &mut self.stable;
         point.voters = voters.or(point.voters.take());
         if !self.transaction.is_in_transaction() {
+            let next = Era::of(&self.image, header.partition_leader_epoch);
+            point.lineage.note(Era::of(image, point.leader_epoch), point.end_offset, next);
             point.end_offset = header.next_offset();
             point.leader_epoch = header.partition_leader_epoch;
             image.clone_from(&self.image);
@@ -105,7 +111,11 @@ pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Opt
     }
 
     // The metadata log is not synced after each entry.
-    let entries = raft_entries(config, damage);
+    let mut entries = raft_entries(config, damage);
+    // An idle leader often ends with one that was never committed. That must not make its log differ from the others.
+    while entries.last().is_some_and(is_no_op) {
+        entries.pop();
+    }
     for entry in &entries {
         if entry.base_offset == replay.transaction.next_offset() && entry.leader_epoch >= replay.stable.0.leader_epoch {
             replay.apply(&entry.batch)?;
@@ -124,6 +134,11 @@ pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Opt
     Ok(has_records.then_some(metadata))
 }
 
+fn is_no_op(entry: &MetadataEntry) -> bool {
+    let Ok((_, BatchContent::Data(records))) = read_batch(&entry.batch) else { return false };
+    entry.sidecar.is_empty() && records.iter().all(|record| matches!(record, MetadataRecord::NoOp(_)))
+}
+
 fn from_newest_snapshot(dir: &Path, damage: &mut Vec<String>) -> io::Result<Replay> {
     let empty = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
     for path in files::with_extensions(dir, &["checkpoint"])?.iter().rev() {
@@ -133,7 +148,13 @@ fn from_newest_snapshot(dir: &Path, damage: &mut Vec<String>) -> io::Result<Repl
         };
         match fs::read(path).and_then(|bytes| snapshot::read_records(&bytes.into()).map_err(invalid)) {
             Ok((records, voters)) => {
-                let point = Point { end_offset, leader_epoch, voters, ..Point::default() };
+                let point = Point {
+                    end_offset,
+                    leader_epoch,
+                    voters,
+                    lineage: snapshot::read_lineage(path),
+                    ..Point::default()
+                };
                 return Ok(Replay::new(empty.with_records(records).map_err(invalid)?, point));
             }
             Err(error) if snapshot::is_damage(&error) => damage.push(format!("{}: {error}", path.display())),

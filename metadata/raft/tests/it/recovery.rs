@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, fs, io};
 
-use kedge_metadata_state::{MetadataLogId, Recovery, Uuid, records::MetadataRecord};
+use kedge_metadata_state::{
+    Era, MetadataLogId, Recovery, Uuid,
+    records::{MetadataRecord, NoOpRecord, RegisterControllerRecord},
+};
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_raft::{
     crash_points::RECOVERY_NAMES,
@@ -56,6 +59,44 @@ async fn records_that_only_the_raft_log_has_are_found() {
     let end = read(&cluster, survivor).end;
     fs::write(cluster.node_dir(survivor).join("__cluster_metadata-0/00000000000000000000.log"), "").unwrap();
     assert_eq!(read(&cluster, survivor).end, end);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_lineage_outlasts_snapshots_and_restarts_and_a_last_no_op_is_left_out() {
+    let cluster = Cluster::start(&[1]).await;
+    let mut ends = Vec::new();
+    for start in 1..=3 {
+        let (_, store, term) = cluster.crown().await;
+        let registration =
+            RegisterControllerRecord { incarnation_id: Uuid::from_bytes([start; 16]), ..Default::default() };
+        commit(&store, &term, vec![unit(vec![MetadataRecord::RegisterController(registration).into()])]).await;
+        if start == 1 {
+            let id = MetadataRecord::Config(MetadataLogId::from("1-first").to_record());
+            commit(&store, &term, vec![unit(vec![id.into()]), topic_unit(0)]).await;
+        }
+        if start == 2 {
+            cluster.take_snapshot(1).await;
+        }
+        let StoredMetadata { image, end, .. } = cluster.node(1).metadata_log().committed();
+        ends.push((Era::of(&image, end.leader_epoch), end.end_offset));
+        match start {
+            3 => {
+                drop(commit(&store, &term, vec![unit(vec![MetadataRecord::NoOp(NoOpRecord::default()).into()])]).await)
+            }
+            _ => drop(cluster.restart(1).await),
+        }
+    }
+    let running = cluster.node(1).metadata_log().committed();
+    for (era, end_offset) in &ends[..2] {
+        assert_eq!(running.lineage.end_of(*era), Some(*end_offset));
+    }
+    cluster.kill(1).await;
+    assert_eq!(read(&cluster, 1).lineage, running.lineage);
+
+    let segment = format!("__cluster_metadata-0/{:020}.log", ends[1].1);
+    fs::write(cluster.node_dir(1).join(segment), "").unwrap();
+    let of_raft_log = read(&cluster, 1);
+    assert_eq!((of_raft_log.lineage, of_raft_log.end.end_offset), (running.lineage, ends[2].1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -45,11 +45,16 @@ impl Findings {
     }
 }
 
-/// The brokers that are not running must be fenced in `image`.
-pub(super) fn rebuild(image: &mut Image, brokers: &BTreeMap<BrokerId, &BrokerState>) -> Result<Findings, Refusal> {
+/// The brokers that are not running must be fenced in `image`. The metadata of `rejected_brokers` may have topics that `image`
+/// has never had.
+pub(super) fn rebuild(
+    image: &mut Image,
+    brokers: &BTreeMap<BrokerId, &BrokerState>,
+    rejected_brokers: &BTreeSet<BrokerId>,
+) -> Result<Findings, Refusal> {
     let mut findings = Findings::default();
     let mut logs_by_topic = BTreeMap::new();
-    for (name, (topic_id, logs)) in find_logs(image, brokers)? {
+    for (name, (topic_id, logs)) in find_logs(image, brokers, rejected_brokers)? {
         if !image.topics.by_id.contains_key(&topic_id) {
             add_topic(image, name, topic_id);
             findings.created_topics.insert(name.to_owned());
@@ -79,6 +84,7 @@ pub(super) fn rebuild(image: &mut Image, brokers: &BTreeMap<BrokerId, &BrokerSta
 fn find_logs<'a>(
     image: &Image,
     brokers: &BTreeMap<BrokerId, &'a BrokerState>,
+    rejected_brokers: &BTreeSet<BrokerId>,
 ) -> Result<BTreeMap<&'a str, (TopicId, TopicLogs<'a>)>, Refusal> {
     let mut found: BTreeMap<&str, (TopicId, TopicLogs<'_>)> = BTreeMap::new();
     for (broker_id, broker) in brokers {
@@ -89,7 +95,8 @@ fn find_logs<'a>(
                 image.topics.partition(id, replica.partition).is_some_and(|it| it.replicas.contains(broker_id))
             };
             let topic_id = replica.topic_id().or(known_id.filter(is_assigned));
-            let Some(topic_id) = topic_id.filter(|id| Some(*id) == known_id || replica.may_be_new) else { continue };
+            let may_be_new = replica.may_be_new || rejected_brokers.contains(broker_id);
+            let Some(topic_id) = topic_id.filter(|id| Some(*id) == known_id || may_be_new) else { continue };
             let (found_id, logs) = found.entry(&replica.topic).or_insert((topic_id, TopicLogs::new()));
             if *found_id != topic_id {
                 let first = *logs.values().flat_map(Logs::keys).next().expect("the other ID was found in a log");

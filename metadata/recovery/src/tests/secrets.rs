@@ -1,10 +1,8 @@
 //! What a broker withholds, and the sources from which a recovery takes it.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use kedge_metadata_state::{
-    image::{ConfigResourceType, ControllerRegistration},
+    image::ConfigResourceType,
     records::{
         ConfigRecord, DelegationTokenRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
         UserScramCredentialRecord,
@@ -45,18 +43,6 @@ fn secrets(password: &str) -> [Record; 4] {
     ]
 }
 
-fn with_controller(mut image: Image, incarnation_id: Uuid) -> Image {
-    let registration = ControllerRegistration {
-        controller_id: 9,
-        incarnation_id,
-        zk_migration_ready: false,
-        listeners: Default::default(),
-        features: Default::default(),
-    };
-    image.cluster.controllers.insert(9, Arc::new(registration));
-    image
-}
-
 fn secured(password: &str) -> Image {
     let public = config(ConfigResourceType::Broker, "1", "num.io.threads", "9");
     with_controller(image(&[1]), Uuid::ONE).with_records(secrets(password).into_iter().chain([public])).unwrap()
@@ -64,7 +50,7 @@ fn secured(password: &str) -> Image {
 
 fn answers(image: &Image, unchanged_since_offset: i64) -> Vec<Source> {
     let (public, withheld) = withhold(image, is_secret, unchanged_since_offset).unwrap();
-    let mut sources = brokers(&public);
+    let mut sources = Vec::from_iter(brokers(&public).into_iter().map(|it| with_eras(it, &[(image, 1, 80)])));
     for source in &mut sources {
         source.place = Place::RunningNode;
         source.backup.metadata.as_mut().unwrap().withheld = Some(withheld.clone());
@@ -84,13 +70,14 @@ fn backup_of_quorum(image: &Image, leader_epoch: i32, end_offset: i64) -> Source
 
 /// What `backup --config` takes from a running broker.
 fn copy(image: &Image, node_id: BrokerId, leader_epoch: i32, end_offset: i64) -> Source {
-    let mut source = Source { is_current: false, ..broker(image, node_id, (5, 10)) };
+    let mut source = Source { is_current: false, label: "file".to_owned(), ..broker(image, node_id, (5, 10)) };
     source.backup.metadata = controller(image, leader_epoch, end_offset).backup.metadata;
     source
 }
 
 fn assert_asks_for_a_copy(sources: &[Source], case: &str) {
-    let refusal = recover(sources, &[]).expect_err(case);
+    let request = Request { source: Some("broker-3".to_owned()), ..request(&[]) };
+    let refusal = rebuild(&choose(sources, &request).unwrap(), &request, Uuid::ONE).expect_err(case);
     assert!(matches!(refusal, Refusal::BrokerWithoutSecrets { broker_id: 3, .. }), "{case}: {refusal}");
 }
 
@@ -172,13 +159,13 @@ fn a_source_that_may_have_other_secrets_is_refused() {
 }
 
 #[test]
-fn without_registered_controllers_only_a_brokers_own_copy_counts() {
-    let mut image = secured("tiger");
-    image.cluster.controllers.clear();
-    let mut sources = [vec![log(&image, 2, 90)], answers(&image, UNCHANGED_SINCE)].concat();
-    assert_asks_for_a_copy(&sources, "a controller's log");
-    sources.push(copy(&image, 3, 2, 90));
-    assert_eq!(recover(&sources, &[]).unwrap().image.security, image.security);
+fn a_source_from_before_a_restart_of_the_controllers_counts_if_the_history_has_it() {
+    let before = secured("tiger");
+    let after = with_controller(before.clone(), Uuid::from_bytes([7; 16]));
+    let sources = [vec![log(&before, 1, 70)], answers(&after, UNCHANGED_SINCE)].concat();
+    assert_asks_for_a_copy(&sources, "an unknown era");
+    let sources = Vec::from_iter(sources.into_iter().map(|it| with_eras(it, &[(&before, 1, 70)])));
+    assert_eq!(recover(&sources, &[]).unwrap().image.security, before.security);
 }
 
 #[test]

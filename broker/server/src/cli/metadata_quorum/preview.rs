@@ -8,6 +8,7 @@ use kedge_recovery::{
     backup::Backup,
     choice::{Choice, Request},
     rebuild::{KEEP_ALL_RECORDS, Rebuilt},
+    source::Source,
 };
 use kedge_report::view::quoted;
 
@@ -37,26 +38,18 @@ pub(super) fn print_plan(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let findings = &rebuilt.findings;
-    writeln!(
-        out,
-        "\nThe newest metadata is that of {}, at offset {}.",
-        choice.source.name, choice.metadata.end_offset
-    )?;
+    print_choice(choice, out)?;
     if let Some(name) = &rebuilt.source_of_secrets {
         writeln!(out, "Its secrets are taken from {name}. They have not changed since.")?;
-    }
-    for source in &choice.passed_over {
-        writeln!(
-            out,
-            "That of {} is not used, because it lacks changes or topics that the brokers have.",
-            source.name
-        )?;
     }
     if !choice.is_authoritative() {
         return writeln!(out, "ZooKeeper has the cluster's metadata, so only the state of the migration is recovered.");
     }
     writeln!(out, "Any later changes to topics, configs, ACLs, users and quotas are lost.")?;
-    if findings.has_newer_logs() {
+    if !choice.rejected_brokers.is_empty() {
+        let title = "Brokers that may have applied other changes. Their topics are kept, even those that were deleted";
+        print_list(title, &choice.rejected_brokers, out)?;
+    } else if findings.has_newer_logs() {
         writeln!(out, "The brokers' logs show that there were later changes.")?;
     } else if !choice.is_confirmed {
         writeln!(out, "Not all brokers have a copy of the metadata, so it is unknown whether there were any.")?;
@@ -80,6 +73,21 @@ pub(super) fn print_plan(
         out,
     )?;
     print_list("Topics whose retention and compaction are turned off", &rebuilt.topics_without_retention, out)
+}
+
+fn print_choice(choice: &Choice<'_>, out: &mut impl Write) -> io::Result<()> {
+    let chosen = format!("{}, at offset {}", choice.source.name, choice.metadata.end_offset);
+    match choice.rejected.is_empty() {
+        true => writeln!(out, "\nThe newest metadata is that of {chosen}.")?,
+        false => writeln!(out, "\nBecause of --source, the metadata is that of {chosen}.")?,
+    }
+    for Source { name, .. } in &choice.rejected {
+        writeln!(out, "That of {name} is not used, although it may be newer. Changes that only it has are lost.")?;
+    }
+    for Source { name, .. } in &choice.of_other_logs {
+        writeln!(out, "That of {name} is not used, because it belongs to another metadata log.")?;
+    }
+    Ok(())
 }
 
 fn print_list<T: ToString>(

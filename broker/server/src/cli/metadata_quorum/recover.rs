@@ -23,8 +23,9 @@ use kedge_node::{
 use kedge_raft::recovery::{self, RecoveredLog};
 use kedge_recovery::{
     backup::{self, Backup},
-    choice::{Choice, Place, Request, Source, choose},
+    choice::{Choice, Request, choose},
     rebuild::rebuild,
+    source::{Place, Source},
 };
 use kedge_report::format::date_and_time;
 use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
@@ -41,6 +42,10 @@ pub(super) struct RecoverArgs {
     /// A file that backup has written. It is used only if nothing newer is found, or for the secrets that a broker does not send. Can be repeated.
     #[arg(long, value_name = "FILE")]
     from: Vec<PathBuf>,
+    /// Decides which metadata to keep if recover cannot tell which is newer: controller-ID, broker-ID, or a file of --from.
+    /// A source that is known to continue it is used instead. Changes that only the other sources have are lost.
+    #[arg(long, value_name = "NAME")]
+    source: Option<String>,
     /// Continues without a broker whose disks are lost. Records that only it has are lost. Can be repeated.
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     without_broker: Vec<BrokerId>,
@@ -62,6 +67,7 @@ pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut i
     let request = Request {
         cluster_id: node.cluster_id.clone(),
         without_brokers: args.without_broker.iter().copied().collect(),
+        source: args.source.clone(),
         keeps_retention: args.keep_retention,
         zookeeper_connect: node.config.zookeeper_connect.clone(),
         now_ms: node.now_ms,
@@ -74,16 +80,10 @@ pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut i
     writeln!(out, "Metadata of cluster {}:", node.cluster_id)?;
     let mut search = Search { sources: Vec::new(), out };
     for backup in own_log.clone().into_iter().chain(own_broker) {
-        search.add(Place::ThisNode, "on this host", backup)?;
+        search.add_node(Place::ThisNode, "on this host", backup)?;
     }
     for path in &args.from {
-        for backup in read_file(path).map_err(refused)? {
-            search.add(
-                Place::File,
-                &format!("in {} of {}", path.display(), date_and_time(backup.created_ms)),
-                backup,
-            )?;
-        }
+        search.add_file(path, read_file(path).map_err(refused)?)?;
     }
     let chosen = ChosenConnectors::read(connection)?;
     block_on(async {
@@ -165,6 +165,10 @@ fn dynamic_voters(node: &LocalNode, choice: &Choice<'_>) -> Result<Option<VoterS
     Ok(Some(VoterSet::from_iter([Voter { id: config.node_id, directory_id, endpoint }])))
 }
 
+fn role(backup: &Backup) -> &'static str {
+    if backup.broker.is_some() { "broker" } else { "controller" }
+}
+
 /// Collects backups, and prints a line for each.
 struct Search<'a, W> {
     sources: Vec<Source>,
@@ -172,23 +176,32 @@ struct Search<'a, W> {
 }
 
 impl<W: Write> Search<'_, W> {
-    fn add(&mut self, place: Place, location: &str, backup: Backup) -> Result<(), ToolError> {
-        let role = match (&backup.broker, place) {
-            (Some(_), _) => "broker",
-            (None, Place::File) => "node",
-            (None, _) => "controller",
-        };
+    fn add_node(&mut self, place: Place, location: &str, backup: Backup) -> Result<(), ToolError> {
+        self.add(place, location, format!("{}-{}", role(&backup), backup.node_id), backup)
+    }
+
+    fn add_file(&mut self, path: &Path, backups: Vec<Backup>) -> Result<(), ToolError> {
+        let (path, has_both_roles) = (path.display(), backups.len() > 1);
+        backups.into_iter().try_for_each(|backup| {
+            let label = if has_both_roles { format!("{path}:{}", role(&backup)) } else { path.to_string() };
+            self.add(Place::File, &format!("in {path} of {}", date_and_time(backup.created_ms)), label, backup)
+        })
+    }
+
+    fn add(&mut self, place: Place, location: &str, label: String, backup: Backup) -> Result<(), ToolError> {
+        // A backup of the quorum may have been taken from a broker.
+        let role = if place == Place::File && backup.broker.is_none() { "node" } else { role(&backup) };
         let name = format!("{role} {} {location}", backup.node_id);
         writeln!(self.out, "  {name}: {}", preview::summary(&backup))?;
         let is_current = place != Place::File || !backup.broker.as_ref().is_some_and(|broker| broker.is_running);
-        self.sources.push(Source { name, place, is_current, backup });
+        self.sources.push(Source { name, label, place, is_current, backup });
         Ok(self.out.flush()?)
     }
 
     async fn ask_controllers(&mut self, connectors: &Connectors, addresses: Vec<String>) -> Result<(), ToolError> {
         for (address, answer) in api::ask_all(&connectors.to_controllers, addresses).await {
             match answer {
-                Ok(backup) => self.add(Place::RunningNode, &format!("at {address}"), backup)?,
+                Ok(backup) => self.add_node(Place::RunningNode, &format!("at {address}"), backup)?,
                 Err(error @ NoBackup::Unreachable(_)) => writeln!(self.out, "  the controller at {address}: {error}")?,
                 Err(error) => {
                     return Err(refused(format!(
@@ -218,7 +231,7 @@ impl<W: Write> Search<'_, W> {
                     of_other_programs.insert(address.clone());
                 }
                 match answer {
-                    Ok(backup) => self.add(Place::RunningNode, &format!("at {address}"), backup)?,
+                    Ok(backup) => self.add_node(Place::RunningNode, &format!("at {address}"), backup)?,
                     Err(error) => writeln!(self.out, "  the broker at {address}: {error}")?,
                 }
                 asked.insert(address);

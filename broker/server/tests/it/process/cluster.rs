@@ -17,6 +17,7 @@ pub(super) const BACKUP: &str = "--out metadata.backup";
 pub(super) const BACKUP_OF_NODE: &str = "--out node.backup";
 pub(super) const PREVIEW: &str = "recover --config $CONFIG";
 pub(super) const PREVIEW_FROM_FILES: &str = "--from node.backup";
+pub(super) const PREVIEW_OF_SOURCE: &str = "--source node.backup";
 pub(super) const RECOVER_FROM_FILES: &str = "--from node.backup --execute --cluster $CLUSTER";
 pub(super) const DESCRIBE: &str = "describe --status";
 pub(super) const RESET: &str = "reset-controller --config $CONFIG --execute --cluster $CLUSTER";

@@ -6,7 +6,8 @@ use rustix::process::Signal;
 
 use super::{
     cluster::{
-        BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, RECOVER_FROM_FILES, RESET,
+        BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, PREVIEW_OF_SOURCE,
+        RECOVER_FROM_FILES, RESET,
     },
     copy_dir, create_topic, kedge, produce, text, wait_for_metadata, wait_for_text,
 };
@@ -195,18 +196,44 @@ fn a_broker_refuses_restored_directories_and_its_copy_replaces_them() {
     }
     cluster.spawn(BROKER);
     cluster.wait_for(BROKER, "lacks metadata that this broker has applied");
+    // Until then, their log has nothing that the broker's lacks.
+    (1..BROKER).for_each(|node_id| cluster.wait_for(node_id, "registered with the active controller"));
 
     cluster.kill(&[1, 2, 3, BROKER]);
     assert_refused(&cluster, 1, PREVIEW, "have not been heard from: [4]");
     cluster.documented(BROKER, BACKUP_OF_NODE);
-    let output = cluster.documented(1, RECOVER_FROM_FILES);
-    assert!(output.contains("The newest metadata is that of broker 4") && !output.contains("retention"), "{output}");
+    assert_refused(&cluster, 1, RECOVER_FROM_FILES, "--source node.backup: broker 4 in node.backup");
+    let output = cluster.try_documented(1, PREVIEW_OF_SOURCE, "--execute --cluster $CLUSTER").unwrap();
+    assert!(output.contains("--source, the metadata is that of broker 4") && !output.contains("retention"), "{output}");
+    assert!(output.contains("That of controller 1 on this host is not used"), "{output}");
     cluster.start_node(1);
     cluster.documented(2, RESET);
     cluster.start_node(2);
     cluster.start_node(BROKER);
     cluster.assert_has_all_records();
     assert_eq!(cluster.run(&["get-offsets", "--topic", "newer"]).lines().count(), 50);
+}
+
+#[test]
+fn the_copy_of_a_broker_that_was_down_does_not_bring_back_what_was_deleted() {
+    let mut cluster = Cluster::start(false);
+    create_topic(&cluster.address(BROKER), "deleted", 1);
+    add_user(&cluster, "former-user");
+    cluster.nodes.remove(&BROKER).unwrap().stop();
+    cluster.documented(BROKER, BACKUP_OF_NODE);
+    cluster.kill(&[1, 2, 3]);
+    (1..=BROKER).for_each(|node_id| cluster.start_node(node_id));
+    cluster.run(&["topics", "--delete", "--topic", "deleted"]);
+    cluster.run(&["configs", "--alter", "--user", "former-user", "--delete-config", "SCRAM-SHA-512"]);
+    set_password(&cluster, "current-password");
+    cluster.documented(1, BACKUP);
+    // The broker's file is from before these changes, as if it had been down since.
+    cluster.kill(&[BROKER, 1, 2, 3]);
+
+    let output = cluster.documented(1, PREVIEW_FROM_FILES);
+    let choice = output.lines().find(|line| line.starts_with("The newest metadata is that of")).unwrap_or_default();
+    assert!(choice.contains("controller 1") || choice.contains("metadata.backup"), "{output}");
+    assert!(!output.contains("is not used") && !output.contains("deleted"), "{output}");
 }
 
 #[test]

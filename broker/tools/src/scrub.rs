@@ -16,9 +16,10 @@ use kedge_net::{
     connector::SharedConnector,
     scrub_api::{Action, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
 };
+use kedge_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep};
 
-use self::report::Outcome;
+use self::report::{Outcome, Work};
 use super::{Connection, ToolError, block_on, check};
 
 const TOOL: &str = "scrub";
@@ -44,17 +45,28 @@ pub struct ScrubArgs {
     /// Starts no scrub, and shows the known damage and the progress of a scrub that is under way.
     #[arg(long)]
     describe: bool,
-    /// Removes the damaged records of one partition if every replica answers that it has no intact copy. These records are lost.
+    /// Shows the damaged records of one partition that cannot be repaired. With --execute, removes them if every replica answers that it has no intact copy. These records are lost.
     /// A replica whose recovery waits for an absent broker stops waiting, and removes all its records from the damage on.
     #[arg(long, requires = "partition", conflicts_with = "describe")]
     accept_loss: bool,
+    /// Removes the records. Without this flag, --accept-loss only shows what it would remove.
+    #[arg(long, requires_all = ["accept_loss", "cluster"])]
+    execute: bool,
+    /// The cluster ID, as a confirmation.
+    #[arg(long, value_name = "ID", requires = "accept_loss", allow_hyphen_values = true)]
+    cluster: Option<String>,
 }
 
 /// Scrubs, and prints the result. It is an error if damage is left, or if a replica was not checked.
 pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let mut client = args.connection.required_client(TOOL)?;
     block_on(async {
-        let broker_ids = args.brokers(&mut client).await?;
+        let metadata = client.metadata(args.topic.as_ref().map(std::slice::from_ref)).await?;
+        let cluster_id = metadata.cluster_id.clone().unwrap_or_default();
+        if let Some(other) = args.cluster.as_ref().filter(|other| **other != cluster_id) {
+            return Err(ToolError(format!("--cluster is {other}, but this is cluster {cluster_id}.")));
+        }
+        let broker_ids = args.brokers(&metadata, &client)?;
         let selection = args.topic.clone().map(|topic| Selection { topic, partition: args.partition });
         let mut brokers: Vec<Broker> =
             broker_ids.into_iter().map(|id| Broker::new(id, &client, selection.clone())).collect();
@@ -69,8 +81,12 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
         if args.accept_loss {
             let damage_of = |broker: &Broker| report::damaged_ranges(broker.id, &broker.outcome);
             let before: Vec<String> = brokers.iter().flat_map(damage_of).collect();
-            repair(&mut brokers, Action::AcceptLoss, out).await?;
-            report::write_removed(&before, &brokers.iter().flat_map(damage_of).collect::<Vec<_>>(), out)?;
+            if args.execute {
+                repair(&mut brokers, Action::AcceptLoss, out).await?;
+                report::write_removed(&before, &brokers.iter().flat_map(damage_of).collect::<Vec<_>>(), out)?;
+            } else {
+                report::write_preview(&before, &cluster_id, out)?;
+            }
         }
         let outcomes: BTreeMap<i32, Outcome> = brokers.into_iter().map(|broker| (broker.id, broker.outcome)).collect();
         report::write(&outcomes, args, out)
@@ -79,8 +95,7 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
 
 impl ScrubArgs {
     /// The brokers to ask, whether or not they are running.
-    async fn brokers(&self, client: &mut AdminClient) -> Result<BTreeSet<i32>, ToolError> {
-        let metadata = client.metadata(self.topic.as_ref().map(std::slice::from_ref)).await?;
+    fn brokers(&self, metadata: &MetadataResponse, client: &AdminClient) -> Result<BTreeSet<i32>, ToolError> {
         let mut with_replicas = BTreeSet::new();
         for topic in &metadata.topics {
             if let Some(name) = &self.topic {
@@ -161,7 +176,7 @@ impl Broker {
             connection: None,
             scrubbing: None,
             outcome: match address {
-                Some(_) => Outcome::Answered { replicas: Vec::new(), repairs_before: 0, corrections_before: 0 },
+                Some(_) => Outcome::Answered { replicas: Vec::new(), before: BTreeMap::new() },
                 None => Outcome::NotChecked("it is not running".to_owned()),
             },
         }
@@ -195,12 +210,11 @@ impl Broker {
     }
 
     fn take(&mut self, action: Action, response: ScrubResponse) {
-        let Outcome::Answered { replicas, repairs_before, corrections_before } = &mut self.outcome else { return };
+        let Outcome::Answered { replicas, before } = &mut self.outcome else { return };
         *replicas = response.replicas;
         if action == Action::Start {
             self.scrubbing = Some(response.process_id);
-            *repairs_before = replicas.iter().map(|replica| replica.repairs).sum();
-            *corrections_before = replicas.iter().map(|replica| replica.corrections).sum();
+            *before = replicas.iter().map(|it| ((it.topic.clone(), it.partition), Work::of(it))).collect();
         }
     }
 

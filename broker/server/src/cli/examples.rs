@@ -135,6 +135,8 @@ pub(super) const SCRUB: &str = r"Examples:
   kedge scrub --bootstrap-server localhost:9092
   # Show the known damage of one topic
   kedge scrub --bootstrap-server localhost:9092 --topic orders --describe
+  # Show which damaged records of a partition would have to be given up
+  kedge scrub --bootstrap-server localhost:9092 --topic orders --partition 0 --accept-loss
 
 The exit code is 1 if damage is left, or if a replica was not checked. The brokers go on if the command is interrupted.";
 

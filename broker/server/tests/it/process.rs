@@ -6,6 +6,7 @@ mod directory_ids;
 mod formatted_again;
 mod listeners;
 mod recovery;
+mod scrub;
 
 use std::{
     collections::BTreeSet,

@@ -11,15 +11,39 @@ use crate::ToolError;
 pub(super) enum Outcome {
     Answered {
         replicas: Vec<ReplicaStatus>,
-        /// The sums of the broker's counters when the scrub began.
-        repairs_before: i64,
-        corrections_before: i64,
+        /// Each replica's counters when the scrub began, by topic and partition.
+        before: BTreeMap<(String, i32), Work>,
     },
     /// With the reason.
     NotChecked(String),
 }
 
+/// What a broker has done to a replica.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Work {
+    pub(super) repairs: i64,
+    corrections: i64,
+}
+
+impl Work {
+    /// Since the broker started.
+    pub(super) fn of(replica: &ReplicaStatus) -> Work {
+        Work { repairs: replica.repairs, corrections: replica.corrections }
+    }
+}
+
 impl Outcome {
+    /// Since the scrub began, or since the broker started if no scrub was asked for.
+    pub(super) fn work_on(&self, replica: &ReplicaStatus) -> Work {
+        let Outcome::Answered { before, .. } = self else { return Work::default() };
+        let before = before.get(&(replica.topic.clone(), replica.partition)).copied().unwrap_or_default();
+        // A replica that was stopped and started again counts from 0.
+        Work {
+            repairs: (replica.repairs - before.repairs).max(0),
+            corrections: (replica.corrections - before.corrections).max(0),
+        }
+    }
+
     pub(super) fn replicas(&self) -> &[ReplicaStatus] {
         match self {
             Outcome::Answered { replicas, .. } => replicas,
@@ -61,7 +85,7 @@ pub(super) fn write(
             is_complete = false;
         }
         for replica in outcome.replicas() {
-            write_problems(*broker_id, replica, out)?;
+            write_replica(*broker_id, replica, outcome.work_on(replica), out)?;
             is_damaged |= !replica.damage.is_empty();
             is_complete &= !replica.is_offline;
         }
@@ -81,26 +105,31 @@ pub(super) fn write(
 fn write_table(outcomes: &BTreeMap<i32, Outcome>, out: &mut impl Write) -> std::io::Result<()> {
     writeln!(out, "BROKER  REPLICAS  SIZE        REPAIRED-SEGMENTS  CORRECTED-INDEXES  DAMAGED-REPLICAS")?;
     for (broker_id, outcome) in outcomes {
-        let Outcome::Answered { replicas, repairs_before, corrections_before } = outcome else { continue };
-        let sum = |value: fn(&ReplicaStatus) -> i64| replicas.iter().map(value).sum::<i64>();
+        let Outcome::Answered { replicas, .. } = outcome else { continue };
+        let sum = |value: &dyn Fn(&ReplicaStatus) -> i64| replicas.iter().map(value).sum::<i64>();
         writeln!(
             out,
             "{broker_id:<7} {:<9} {:<11} {:<18} {:<18} {}",
             replicas.len(),
-            size(sum(|replica| replica.size_bytes)),
-            // A replica that has left the broker meanwhile has taken its counts along.
-            (sum(|replica| replica.repairs) - repairs_before).max(0),
-            (sum(|replica| replica.corrections) - corrections_before).max(0),
-            sum(|replica| i64::from(!replica.damage.is_empty()))
+            size(sum(&|replica| replica.size_bytes)),
+            sum(&|replica| outcome.work_on(replica).repairs),
+            sum(&|replica| outcome.work_on(replica).corrections),
+            sum(&|replica| i64::from(!replica.damage.is_empty()))
         )?;
     }
     Ok(())
 }
 
-fn write_problems(broker_id: i32, replica: &ReplicaStatus, out: &mut impl Write) -> std::io::Result<()> {
+fn write_replica(broker_id: i32, replica: &ReplicaStatus, work: Work, out: &mut impl Write) -> std::io::Result<()> {
     let name = format!("{}-{} on broker {broker_id}", replica.topic, replica.partition);
     if replica.is_offline {
         return writeln!(out, "{name} was not checked: the replica is offline.");
+    }
+    if work.repairs > 0 {
+        writeln!(out, "{name} was repaired (segments: {}).", work.repairs)?;
+    }
+    if work.corrections > 0 {
+        writeln!(out, "{name} was corrected (indexes and leader epochs: {}).", work.corrections)?;
     }
     if replica.damage.is_empty() {
         return Ok(());
@@ -121,6 +150,18 @@ pub(super) fn damaged_ranges(broker_id: i32, outcome: &Outcome) -> Vec<String> {
     ranges
         .map(|(it, range)| format!("{}-{} on broker {broker_id}, {}", it.topic, it.partition, offsets(range)))
         .collect()
+}
+
+/// What `--accept-loss` would do, from the [`damaged_ranges`] that a repair has left.
+pub(super) fn write_preview(ranges: &[String], cluster_id: &str, out: &mut impl Write) -> std::io::Result<()> {
+    if ranges.is_empty() {
+        return writeln!(out, "No records would be removed.");
+    }
+    writeln!(out, "These damaged records would be lost, if every other replica answers that it lacks them:")?;
+    ranges.iter().try_for_each(|range| writeln!(out, "  {range}"))?;
+    writeln!(out, "If the recovery of a log is waiting for their repair, that log would end before them,")?;
+    writeln!(out, "and lose all later records too, even if an absent broker has them.")?;
+    writeln!(out, "No records were removed. To remove them, add: --execute --cluster {cluster_id}")
 }
 
 /// What `--accept-loss` has done, from the [`damaged_ranges`] before it and after it.
@@ -164,7 +205,8 @@ mod tests {
 
     fn answered(replica: ReplicaStatus) -> Outcome {
         let replica = ReplicaStatus { topic: "orders".to_owned(), size_bytes: 3 << 29, repairs: 3, ..replica };
-        Outcome::Answered { replicas: vec![replica], repairs_before: 1, corrections_before: 0 }
+        let before = BTreeMap::from([(("orders".to_owned(), 0), Work { repairs: 1, corrections: 0 })]);
+        Outcome::Answered { replicas: vec![replica], before }
     }
 
     #[test]
@@ -173,7 +215,7 @@ mod tests {
         let range = DamagedRange { start_offset: 10, end_offset: 20, problem: "the CRC is wrong".to_owned() };
         let repair_failure = Some("no other replica has sent offset 10".to_owned());
         let texts = [
-            text([intact(), intact()]),
+            text([intact(), answered(ReplicaStatus { corrections: 1, ..Default::default() })]),
             text([intact(), Outcome::NotChecked("it is not running".to_owned())]),
             text([answered(ReplicaStatus { is_offline: true, ..Default::default() })]),
             text([answered(ReplicaStatus { damage: vec![range], repair_failure, ..Default::default() })]),

@@ -7,7 +7,7 @@ use std::{
 
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{CHROOT, short_sessions, with_all},
+    cluster::{CHROOT, cluster_id, short_sessions, with_all},
     disk_faults::flip,
     load::client_source,
     recovery::segment,
@@ -63,7 +63,8 @@ fn apache_kafka_is_a_source_for_repairs_and_starts_on_their_results() {
         }
     }
     assert!(try_tool(&site, &bootstrap, "scrub --topic payments").success().is_err());
-    run_tool(&site, &bootstrap, "scrub --topic payments --partition 0 --accept-loss");
+    let confirmation = format!("--execute --cluster {}", cluster_id(&zookeeper));
+    run_tool(&site, &bootstrap, &format!("scrub --topic payments --partition 0 --accept-loss {confirmation}"));
     assert_eq!(transactions("read"), "c1\nc2\n");
 
     let single = filled("single", &[KEDGE]);

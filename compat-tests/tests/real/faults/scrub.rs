@@ -28,6 +28,15 @@ fn scrub(cluster: &Cluster, flags: &[&str]) -> ToolOutput {
     KedgeProcess::run(&cluster.site, [&["scrub", "--bootstrap-server", &bootstrap], flags].concat(), SOON).unwrap()
 }
 
+/// Previews the loss in partition 0, which must leave the damage, and then accepts it with the flags that the preview names.
+fn accept_loss(cluster: &Cluster, topic: &str) -> String {
+    let flags = ["--topic", topic, "--partition", "0", "--accept-loss"];
+    let preview = scrub(cluster, &flags);
+    assert!(preview.exit_code() == Some(1) && preview.stdout.contains(" is damaged:\n"), "{preview:?}");
+    let confirmation = preview.stdout.lines().find_map(|line| line.split_once("To remove them, add: ")).unwrap().1;
+    scrub(cluster, &Vec::from_iter(flags.into_iter().chain(confirmation.split(' ')))).success().unwrap()
+}
+
 /// Every replica is damaged in another batch, under load.
 fn every_replica_is_repaired(cluster: &mut Cluster) {
     let load = start_load(cluster);
@@ -47,6 +56,7 @@ fn every_replica_is_repaired(cluster: &mut Cluster) {
         .map(|line| line.split_whitespace().nth(4).unwrap())
         .collect();
     assert_eq!((repaired, report.lines().last()), (vec!["3"; 3], Some("No damage is left.")), "{report}");
+    assert!(report.contains(&format!("{TOPIC}-0 on broker 1 was repaired (segments: 1).")), "{report}");
     for broker in &cluster.brokers {
         assert_eq!(broker.metric("kedge_log_repaired_segments_total"), 3.0);
         wait_for("no damaged replica", || broker.metric("kedge_log_damaged_replicas") == 0.0);
@@ -137,7 +147,7 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
     let broker = &cluster.brokers[2];
     wait_for("the error", || fetch(broker, "single", 4) == ErrorCode::CORRUPT_MESSAGE);
     assert_eq!([3, 5].map(|offset| fetch(broker, "single", offset)), [ErrorCode::NONE; 2]);
-    let report = scrub(cluster, &["--topic", "single", "--partition", "0", "--accept-loss"]).success().unwrap();
+    let report = accept_loss(cluster, "single");
     assert!(report.contains("another replica had:\n  single-0 on broker 3, offset 4\n"), "{report}");
     let left = fs::read(segment(&broker.config, "single", 0).unwrap()).unwrap();
     let offsets: Vec<i64> = BatchIter::new(&left).map(|batch| batch.unwrap().header.base_offset).collect();
@@ -185,7 +195,7 @@ fn a_drained_broker_is_not_safe_to_remove_while_it_keeps_a_log() {
             status.contains("still keeps 1 log")
         });
         assert!(scrub(&cluster, &[]).success().is_err());
-        scrub(&cluster, &["--topic", "shrinking", "--partition", "0", "--accept-loss"]).success().unwrap();
+        accept_loss(&cluster, "shrinking");
         wait_for("its deletion", || balance("status").contains("empty: safe to remove"));
     }
 }

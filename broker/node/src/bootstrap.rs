@@ -4,7 +4,7 @@
 use std::{io, path::Path};
 
 use bytes::Bytes;
-use kedge_metadata_state::{MetadataVersion, TimestampMs, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_metadata_state::{Image, MetadataVersion, TimestampMs, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_protocol::{
     Message,
     batch::{BatchBuilder, BatchIter, ControlType},
@@ -28,7 +28,10 @@ pub enum BootstrapError {
         source: io::Error,
     },
     /// It is no snapshot, or not a whole one.
-    #[error("{path}: {problem}; format the directory again")]
+    #[error(
+        "{path}: {problem}. Only a new cluster needs this file. If the cluster has run before, delete the file, and nothing else. \
+         Otherwise empty the directory, and format it again"
+    )]
     Damaged {
         /// The file.
         path: String,
@@ -69,6 +72,19 @@ impl Bootstrap {
             Ok(snapshot) => decode(&snapshot, &path),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Bootstrap::default()),
             Err(source) => Err(BootstrapError::Io { path, source }),
+        }
+    }
+
+    /// The same for a controller whose metadata log has this image. The file is not used once the log has a `metadata.version`.
+    pub fn read_if_needed(metadata_log_dir: &Path, image: &Image) -> Result<Bootstrap, BootstrapError> {
+        match (Bootstrap::read(metadata_log_dir), image.features.metadata_version) {
+            (Err(BootstrapError::Damaged { path, problem }), Some(metadata_version)) => {
+                tracing::warn!(
+                    "ignoring {path}: {problem}. The metadata log exists already, so you can delete this file"
+                );
+                Ok(Bootstrap { metadata_version, scram_users: Vec::new() })
+            }
+            (read, _) => read,
         }
     }
 
@@ -235,11 +251,21 @@ mod tests {
         assert!(decode(&file(&[ours(), level("kraft.version", 0)]), "FILE").is_ok());
         let topic = MetadataRecord::Topic(Default::default());
         assert_eq!(problem(&file(&[ours(), topic])), "FILE: TopicRecord is not supported in the bootstrap metadata");
-        assert_eq!(problem(&[]), "FILE: the file does not set metadata.version; format the directory again");
+        assert!(problem(&[]).starts_with("FILE: the file does not set metadata.version. Only a new cluster needs"));
         let mut torn = Bootstrap::default().encode(5);
         torn[100] ^= 1;
-        assert!(problem(&torn).ends_with("; format the directory again"), "{}", problem(&torn));
+        assert!(problem(&torn).contains("delete the file, and nothing else"), "{}", problem(&torn));
         torn.truncate(90);
-        assert!(problem(&torn).ends_with("; format the directory again"), "{}", problem(&torn));
+        assert!(problem(&torn).contains("delete the file, and nothing else"), "{}", problem(&torn));
+    }
+
+    #[test]
+    fn a_damaged_file_stops_only_a_controller_without_metadata() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), "").unwrap();
+        let mut image = Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::LATEST));
+        assert!(matches!(Bootstrap::read_if_needed(dir.path(), &image), Err(BootstrapError::Damaged { .. })));
+        image.features.metadata_version = Some(MetadataVersion::MIN);
+        assert_eq!(Bootstrap::read_if_needed(dir.path(), &image).unwrap().metadata_version, MetadataVersion::MIN);
     }
 }

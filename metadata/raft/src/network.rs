@@ -125,7 +125,8 @@ impl Network {
     }
 
     /// Notes how a call ended, and logs what is new about it.
-    fn note_outcome(&self, target: i32, error: Option<&TransportError>) {
+    fn note_outcome(&self, peer: &Peer, error: Option<&TransportError>) {
+        let target = peer.node_id;
         let mut apache_voters = self.apache_voters.lock();
         if let Some(TransportError::ApacheKafka { .. }) = error {
             if apache_voters.insert(target) {
@@ -137,7 +138,16 @@ impl Network {
         match error {
             _ if !self.is_news(target, error.is_none()) => {}
             None => tracing::info!("controller {target} is reachable again"),
-            Some(error) => tracing::warn!("{error}; further failures are not logged until it is reachable again"),
+            Some(error) => {
+                let advice = peer.address.as_ref().map(|address| format!(
+                    ". The metadata log has the address {address} for it. If most voters have new addresses, see \"All voters have new \
+                     addresses\" in docs/controllers.md"
+                ));
+                tracing::warn!(
+                    "{error}; further failures are not logged until it is reachable again{}",
+                    advice.unwrap_or_default()
+                );
+            }
         }
     }
 
@@ -230,7 +240,7 @@ impl Connection {
         E: std::error::Error,
     {
         let answer = self.network.transport.call(&self.target.peer, rpc, request, timeout).await;
-        self.network.note_outcome(self.node_id, answer.as_ref().err());
+        self.network.note_outcome(&self.target.peer, answer.as_ref().err());
         let answer = answer.map_err(|error| match &error {
             TransportError::Unreachable { .. } | TransportError::ApacheKafka { .. } => {
                 RPCError::Unreachable(Unreachable::new(&error))

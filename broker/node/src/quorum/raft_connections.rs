@@ -84,9 +84,11 @@ impl RaftConnections {
         let address = peer.address.as_ref().or_else(|| self.voters.get(&peer.node_id));
         let address = address.ok_or_else(|| unreachable("not in controller.quorum.voters".to_owned()))?;
         let client_id = format!("raft-{}", self.sender.node_id);
-        NodeConnection::connect(&self.connector, address, &client_id, timeout)
-            .await
-            .map_err(|error| unreachable(error.to_string()))
+        let connected = NodeConnection::connect(&self.connector, address, &client_id, timeout).await;
+        // The caller does not know the address of a static voter.
+        connected.map_err(|error| {
+            unreachable(if peer.address.is_some() { error.to_string() } else { format!("{address}: {error}") })
+        })
     }
 
     fn keep(&self, peer: &Peer, purpose: Purpose, connection: NodeConnection) {

@@ -137,7 +137,7 @@ pub(crate) async fn start(
     let zookeeper = ControllerZooKeeper::new(config.clone(), common.zookeeper.clone(), move || log.image());
     let mut tasks = follow_security(common, cluster_id, &raft, &zookeeper);
     let commits = Arc::new(MigrationCommits::new(config, common));
-    let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
+    let bootstrap = Bootstrap::read_if_needed(&config.metadata_log_dir, &raft.metadata_log().image())?;
     let handle = controller_runtime::start(ControllerConfig {
         store: Arc::new(raft.store()),
         node_id: config.node_id,

@@ -147,7 +147,7 @@ impl AdminClient {
     }
 
     /// Refreshes the node addresses and the controller ID.
-    async fn look_around(&mut self) -> Result<(), Error> {
+    pub async fn look_around(&mut self) -> Result<(), Error> {
         if !self.is_of_controllers {
             return self.metadata(Some(&[])).await.map(drop);
         }

@@ -1,6 +1,8 @@
 //! Scrub, a private API of a Kedge broker: starts scrubs and repairs of its replicas, and reports their state.
 //!
 //! `kedge scrub` sends it. So does a broker that needs to know whether another replica is intact. Every request is answered at once.
+//!
+//! A controller serves it too, and reports its metadata files as one replica.
 
 use kedge_protocol::{
     private_api,

@@ -75,12 +75,20 @@ impl Connection {
 
     /// As [`Self::client`], where an older flag may name the servers.
     fn client_or(&self, broker_list: Option<&str>, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
+        self.client_of(self.bootstrap_server.as_deref().or(broker_list), |servers| AdminClient::new(servers, client_id))
+    }
+
+    /// Gives the client that `create` makes for these servers the settings of `--command-config`.
+    fn client_of(
+        &self,
+        servers: Option<&str>,
+        create: impl FnOnce(&str) -> Result<AdminClient, kedge_client::Error>,
+    ) -> Result<Option<AdminClient>, ToolError> {
         let file = self.command_config.as_deref();
         let values = client_properties::read(file, &[])?;
         let connector = client_properties::connector(&values).map_err(in_optional_file(file))?;
-        let servers = self.bootstrap_server.as_deref().or(broker_list);
         let Some(servers) = servers else { return Ok(None) };
-        let client = AdminClient::new(servers, client_id)?.by(connector);
+        let client = create(servers)?.by(connector);
         Ok(Some(match values.number("default.api.timeout.ms")? {
             Some(timeout_ms) => client.with_timeout(std::time::Duration::from_millis(timeout_ms)),
             None => client,

@@ -1,5 +1,7 @@
-//! `kedge scrub`: has the brokers check their logs and repair the damage, and reports the result. Apache Kafka has no such tool.
+//! `kedge scrub`: has the brokers or the controllers check their logs and repair the damage, and reports the result.
+//! Apache Kafka has no such tool.
 
+mod controllers;
 mod report;
 
 use std::{
@@ -33,6 +35,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub struct ScrubArgs {
     #[command(flatten)]
     connection: Connection,
+    /// Scrubs the metadata files of all controllers instead of the brokers' logs: HOST:PORT pairs, separated by commas.
+    #[arg(long, value_name = "SERVERS", conflicts_with_all = ["bootstrap_server", "topic", "broker_list"])]
+    bootstrap_controller: Option<String>,
     /// The topic to scrub [default: all topics].
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Option<String>,
@@ -45,7 +50,8 @@ pub struct ScrubArgs {
     /// Starts no scrub, and shows the known damage and the progress of a scrub that is under way.
     #[arg(long)]
     describe: bool,
-    /// Shows the damaged records of one partition that cannot be repaired. With --execute, removes them if every replica answers that it has no intact copy. These records are lost.
+    /// Shows the damaged records of one partition that cannot be repaired. With --execute, removes them if every replica answers
+    /// that it has no intact copy. These records are lost.
     /// A replica whose recovery waits for an absent broker stops waiting, and removes all its records from the damage on.
     #[arg(long, requires = "partition", conflicts_with = "describe")]
     accept_loss: bool,
@@ -59,6 +65,12 @@ pub struct ScrubArgs {
 
 /// Scrubs, and prints the result. It is an error if damage is left, or if a replica was not checked.
 pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
+    if let Some(servers) = args.bootstrap_controller.as_deref()
+        && let Some(client) =
+            args.connection.client_of(Some(servers), |it| AdminClient::of_controllers(it, "kedge-scrub"))?
+    {
+        return block_on(scrub_controllers(client, args, out));
+    }
     let mut client = args.connection.required_client(TOOL)?;
     block_on(async {
         let metadata = client.metadata(args.topic.as_ref().map(std::slice::from_ref)).await?;
@@ -91,6 +103,23 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
         let outcomes: BTreeMap<i32, Outcome> = brokers.into_iter().map(|broker| (broker.id, broker.outcome)).collect();
         report::write(&outcomes, args, out)
     })
+}
+
+async fn scrub_controllers(mut client: AdminClient, args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
+    client.look_around().await?;
+    let other_program = "it runs Apache Kafka or Kedge 0.2.0";
+    let mut nodes =
+        Vec::from_iter(client.brokers().keys().map(|id| Broker { other_program, ..Broker::new(*id, &client, None) }));
+    if nodes.is_empty() {
+        return Err(ToolError::new("No controller is registered yet."));
+    }
+    if args.describe {
+        ask_all(&mut nodes, Action::Describe).await?;
+    } else {
+        ask_all(&mut nodes, Action::Start).await?;
+        wait(&mut nodes, out, |files| files.pending_bytes.is_some()).await?;
+    }
+    controllers::write(&nodes.into_iter().map(|node| (node.id, node.outcome)).collect(), args.describe, out)
 }
 
 impl ScrubArgs {
@@ -150,7 +179,7 @@ async fn wait(
     Ok(())
 }
 
-/// One broker, and what it has last answered.
+/// One broker or controller, and what it has last answered.
 struct Broker {
     id: i32,
     address: String,
@@ -158,6 +187,8 @@ struct Broker {
     /// For how long it may not answer, as during a restart.
     timeout: Duration,
     selection: Option<Selection>,
+    /// Why such a node would not serve the request.
+    other_program: &'static str,
     connection: Option<NodeConnection>,
     /// The process that was asked for a scrub.
     scrubbing: Option<i64>,
@@ -173,6 +204,7 @@ impl Broker {
             connector: client.connector.clone(),
             timeout: client.timeout,
             selection,
+            other_program: "it runs Apache Kafka",
             connection: None,
             scrubbing: None,
             outcome: match address {
@@ -197,7 +229,7 @@ impl Broker {
                     action = Action::Start;
                 }
                 Err(ClientError::NotServed { .. }) => {
-                    self.outcome = Outcome::NotChecked("it runs Apache Kafka".to_owned());
+                    self.outcome = Outcome::NotChecked(self.other_program.to_owned());
                 }
                 Err(ClientError::OldKedge(old)) => self.outcome = Outcome::NotChecked(old.to_string()),
                 Err(error) if Instant::now() >= deadline => {

@@ -104,6 +104,8 @@ pub struct RaftNodeConfig {
     pub snapshot_interval_bytes: u64,
     /// `metadata.log.max.snapshot.interval.ms`; 0 is off.
     pub snapshot_interval_ms: i64,
+    /// `kedge.scrub.interval.ms`. None if the files are scrubbed only on request.
+    pub scrub_interval: Option<Duration>,
     /// Places where tests stop the node.
     pub crash_points: CrashPoints,
     /// Which thread writes the Raft log.
@@ -132,6 +134,7 @@ impl RaftNodeConfig {
             retention: Retention::default(),
             snapshot_interval_bytes: 20 << 20,
             snapshot_interval_ms: 3_600_000,
+            scrub_interval: None,
             crash_points: CrashPoints::default(),
             write_thread: WriteThread::Dedicated,
         }
@@ -216,4 +219,5 @@ pub(crate) struct Environment {
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
     pub(crate) metrics: Arc<crate::VoterMetrics>,
+    pub(crate) scrubs: Arc<crate::Scrubs>,
 }

@@ -84,6 +84,7 @@ pub(crate) struct Core {
     /// End offsets after recent log indexes, ascending.
     index_offsets: VecDeque<(u64, i64)>,
     written: Point,
+    has_applied_file: bool,
     pub(crate) stored_log_id: StoredLogId,
     entries_since_written: u64,
     pub(crate) bytes_since_snapshot: u64,
@@ -153,6 +154,7 @@ impl Core {
             installs: 0,
             index_offsets: VecDeque::new(),
             written: target.clone(),
+            has_applied_file: applied_file.is_some(),
             stored_log_id: StoredLogId::default(),
             entries_since_written: 0,
             bytes_since_snapshot: 0,
@@ -397,6 +399,22 @@ impl Core {
         if self.written == self.stable {
             return Ok(());
         }
+        self.replace_applied()
+    }
+
+    /// `kedge-applied`, if there should be one.
+    pub(crate) fn applied_file(&self) -> Option<PathBuf> {
+        self.has_applied_file.then(|| applied_path(&self.dir))
+    }
+
+    /// Writes down the last stable state, even if that has been done.
+    pub(crate) fn rewrite_applied(&mut self) -> io::Result<()> {
+        self.check_open()?;
+        self.log.sync()?;
+        self.replace_applied()
+    }
+
+    fn replace_applied(&mut self) -> io::Result<()> {
         let file = AppliedFile {
             format: self.stable.format(),
             point: self.stable.clone(),
@@ -404,6 +422,7 @@ impl Core {
         };
         files::replace(&applied_path(&self.dir), &sealed::seal(&file))?;
         self.written = self.stable.clone();
+        self.has_applied_file = true;
         self.note_log_id();
         self.crash.hit("applied.written")
     }

@@ -24,7 +24,7 @@
 //! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
 //! and `rpc` connect these to openraft, and `validation` checks what reaches it from other voters and from the disk.
 //!
-//! `other_logs` keeps the controllers of another metadata log out.
+//! `other_logs` keeps the controllers of another metadata log out. `scrub` checks a running voter's files, and repairs them.
 //!
 //! `members` says who the voters are, and `reconfiguration` changes them if the quorum is dynamic.
 //!
@@ -74,6 +74,7 @@ mod quorum_state;
 mod reconfiguration;
 pub mod recovery;
 mod rpc;
+mod scrub;
 mod sealed;
 mod snapshot;
 mod state_machine;
@@ -94,6 +95,7 @@ pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
 pub use metrics::VoterMetrics;
 pub use node::{NotRunning, RaftNode};
 pub use rpc::refused;
+pub use scrub::{DamagedFile, ScrubStatus, Scrubs};
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
 pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError};

@@ -35,6 +35,7 @@ use crate::{
     openraft_voter::OpenraftVoter,
     other_logs::{OtherLogs, SendersLog},
     rpc::{self, Address, HandoverRpc},
+    scrub::Scrubs,
     store::RaftStore,
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport},
     types::{Vote, leader_epoch_of, raft_node_id, term_of},
@@ -78,7 +79,7 @@ impl RaftNode {
         clock: Clock,
     ) -> Result<RaftNode, StartError> {
         config.check()?;
-        let environment = Environment { config, transport, clock, metrics: Arc::default() };
+        let environment = Environment { config, transport, clock, metrics: Arc::default(), scrubs: Arc::default() };
         let (mode, modes) = watch::channel(supervisor::open(&environment).await?);
         let (failure_sender, failure) = watch::channel(None);
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
@@ -118,6 +119,11 @@ impl RaftNode {
     /// The latencies of its commits and elections.
     pub fn metrics(&self) -> &VoterMetrics {
         &self.inner.environment.metrics
+    }
+
+    /// The scrubs of its files. A passive voter runs none.
+    pub fn scrubs(&self) -> &Scrubs {
+        &self.inner.environment.scrubs
     }
 
     /// How often it has found its metadata log damaged on disk, since openraft started.

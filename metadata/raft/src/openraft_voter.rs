@@ -42,6 +42,7 @@ use crate::{
     quorum_state::{Access, QuorumState},
     reconfiguration::Reconfiguration,
     rpc::{self, Address},
+    scrub::Scrubber,
     state_machine::{Shared, StateMachine},
     tasks::Tasks,
     transport::RaftRpc,
@@ -101,7 +102,7 @@ fn new_elections(
 impl OpenraftVoter {
     /// Recovers the directory and joins the quorum. `is_after_take` says that the other voters are starting too, without a leader.
     pub(crate) async fn start(environment: &Environment, is_after_take: bool) -> Result<OpenraftVoter, StartError> {
-        let Environment { config, transport, clock, metrics } = environment.clone();
+        let Environment { config, transport, clock, metrics, scrubs } = environment.clone();
         let dir = config.dir();
         let in_dir = StartError::io(&dir);
         let initial_voters = initial_voters::read(&config.metadata_log_dir).map_err(&in_dir)?;
@@ -114,6 +115,7 @@ impl OpenraftVoter {
         let shared = Shared::new(core, &dir, config.crash_points.clone());
         let wal = open_wal(&config, &shared).await?;
         let wal_reader = wal.reader();
+        let scrubber = Scrubber { shared: shared.clone(), wal: wal.repairer(), scrubs };
         let voter_ids = match shared.core().members() {
             members if members.is_dynamic() => members.voter_ids(&config),
             _ => first_members.keys().copied().map(kafka_node_id).collect(),
@@ -180,6 +182,7 @@ impl OpenraftVoter {
         tasks.spawn(establish(leadership.clone(), raft.clone(), shared.clone()));
         tasks.spawn(elections.clone().run(raft.clone(), leadership.clone(), newcomer.clone()));
         tasks.spawn(housekeeping.run());
+        tasks.spawn(scrubber.run(config.scrub_interval));
         tasks.spawn(measure_elections(raft.clone(), metrics));
         tasks.spawn(network.probe_leaders(raft.clone()));
         let log = OpenraftLog::new(shared.clone(), leadership.clone());

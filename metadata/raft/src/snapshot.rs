@@ -330,7 +330,11 @@ impl Listed {
 }
 
 fn read_companion(path: &Path) -> io::Result<Companion> {
-    let companion: Companion = sealed::open("snapshot companion", &fs::read(path)?)
+    parse_companion(path, &fs::read(path)?)
+}
+
+fn parse_companion(path: &Path, content: &[u8]) -> io::Result<Companion> {
+    let companion: Companion = sealed::open("snapshot companion", content)
         .map_err(|error| io_error(CodecError::new("snapshot companion", format!("{}: {error}", path.display()))))?;
     if !POINT_FORMATS.contains(&companion.format) {
         let problem = format!("{}: unknown format {}", path.display(), companion.format);
@@ -370,6 +374,20 @@ fn verify(companion: &Companion, checkpoint: &Bytes) -> Result<(), CodecError> {
 /// Checks a snapshot's files against their checksums.
 pub(crate) fn check(snapshot: &StoredSnapshot) -> io::Result<()> {
     read_verified(snapshot).map(drop)
+}
+
+/// Checks the content of a `.kedge` file.
+pub(crate) fn check_companion(path: &Path, content: &[u8]) -> io::Result<()> {
+    parse_companion(path, content).map(drop)
+}
+
+/// Checks the content of a `.checkpoint` against its companion. If that is damaged, the snapshot has to be replaced anyway.
+pub(crate) fn check_checkpoint(path: &Path, content: &Bytes) -> io::Result<()> {
+    match read_companion(&path.with_extension(SNAPSHOT_COMPANION_EXTENSION)) {
+        Ok(companion) => verify(&companion, content).map_err(io_error),
+        Err(error) if is_damage(&error) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Whether an error from reading a snapshot is due to its files, and not, for example, to the limit on open files.

@@ -132,6 +132,14 @@ groups:
         annotations:
           summary: "{{ $value }} replicas have damaged records that are not repaired."
           description: "kedge scrub --describe shows what the repair waits for."
+      - alert: KedgeDamagedControllerFiles
+        expr: kedge_controller_damaged_files > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} metadata files of this controller are damaged and not repaired."
+          description: "The controller may not start again. Its log names the files and the remedy."
       - alert: KedgeCommittedRecordsTruncated
         expr: kedge_server_truncations_below_high_watermark_total > 0
         labels:

@@ -509,6 +509,10 @@ families! {
         METADATA_ERRORS = Gauge "kafka_controller_kafkacontroller_metadataerrorcount" []
             "Times that this voter found its metadata log damaged, plus the metadata errors of the node's broker.",
             "kafka.controller:type=KafkaController,name=MetadataErrorCount";
+        DAMAGED_METADATA_FILES = Gauge "kedge_controller_damaged_files" []
+            "Metadata files of this controller that its last scrub could neither read nor repair.", "";
+        REPAIRED_METADATA_FILES = Counter "kedge_controller_repaired_files_total" []
+            "Damaged metadata files that this controller's scrubs have replaced.", "";
     }
 
     "Migration (on controllers)" {

@@ -131,6 +131,9 @@ impl Sources {
         let broker_errors =
             of_broker.load_errors.load(Ordering::Relaxed) + of_broker.apply_errors.load(Ordering::Relaxed);
         page.count(&METADATA_ERRORS, &[], raft.damage_count() + broker_errors);
+        let scrubs = raft.scrubs().status();
+        page.count(&DAMAGED_METADATA_FILES, &[], scrubs.damage.len() as u64);
+        page.count(&REPAIRED_METADATA_FILES, &[], scrubs.repaired_count);
         let last_offset = (raft.metadata_log().high_watermark() - 1) as f64;
         page.put_row(&[], [(&CONTROLLER_APPLIED_OFFSET, last_offset), (&CONTROLLER_COMMITTED_OFFSET, last_offset)]);
         let timestamp_ms = raft.metadata_log().last_timestamp_ms();

@@ -44,7 +44,7 @@ use crate::{
         connectors::Connectors,
         raft_connections::{RaftConnections, handle_raft_rpc},
         raft_quorum::RaftQuorum,
-        registration,
+        registration, scrub,
         voters::{self, Voters},
     },
     recovery,
@@ -168,6 +168,7 @@ pub(crate) async fn start(
     let log = raft.metadata_log().clone();
     log_id_api::serve(&mut apis, move || log.id());
     recovery::api::serve_on_controller(&mut apis, raft.clone(), cluster_id.to_owned(), common.clock.clone());
+    scrub::serve(&mut apis, raft.clone(), common.clock.now_ms());
     let node = raft.clone();
     apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |context, body| {
         handle_raft_rpc(node.clone(), context, body)
@@ -261,6 +262,7 @@ pub fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     raft_config.is_host_guessed = config.is_controller_host_guessed;
     raft_config.snapshot_interval_bytes = config.metadata_log_max_record_bytes_between_snapshots.unsigned_abs();
     raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
+    raft_config.scrub_interval = u64::try_from(config.kedge_scrub_interval_ms).ok().map(Duration::from_millis);
     raft_config.retention = Retention {
         segment_size_bytes_max: u64::from(config.metadata_log_segment_bytes.unsigned_abs()),
         // A negative size means no limit.

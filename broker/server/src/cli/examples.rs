@@ -137,6 +137,8 @@ pub(super) const SCRUB: &str = r"Examples:
   kedge scrub --bootstrap-server localhost:9092 --topic orders --describe
   # Show which damaged records of a partition would have to be given up
   kedge scrub --bootstrap-server localhost:9092 --topic orders --partition 0 --accept-loss
+  # Check the controllers' metadata files
+  kedge scrub --bootstrap-controller localhost:9093
 
 The exit code is 1 if damage is left, or if a replica was not checked. The brokers go on if the command is interrupted.";
 

@@ -135,7 +135,7 @@ enum Command {
     /// Shows the log directories of brokers and the size of each replica in them.
     #[command(after_help = examples::LOG_DIRS)]
     LogDirs(LogDirsArgs),
-    /// Checks the brokers' logs for damage, and repairs it from other replicas.
+    /// Checks the brokers' logs or the controllers' metadata files for damage, and repairs it.
     #[command(after_help = examples::SCRUB)]
     Scrub(ScrubArgs),
     /// Triggers a preferred or an unclean leader election.

@@ -63,7 +63,7 @@ impl LogSlice {
         let mut next_offset = self.base_offset;
         let mut intact_bytes = 0;
         for batch in BatchIter::new(&buffer) {
-            match batch.and_then(|batch| self.check(&batch, next_offset)) {
+            match batch.and_then(|batch| check_batch(&batch, next_offset, &self.epochs)) {
                 Ok(header) => {
                     next_offset = header.next_offset();
                     intact_bytes += header.size_bytes();
@@ -76,20 +76,40 @@ impl LogSlice {
         bytes.truncate(intact_bytes);
         Ok(bytes)
     }
+}
 
-    fn check(&self, batch: &BatchView<'_>, base_offset: i64) -> Result<BatchHeader, BatchError> {
-        batch.validate_crc()?;
-        // The CRC covers neither of these.
-        let header = batch.header;
-        let epoch = header.partition_leader_epoch;
-        if header.base_offset != base_offset {
-            return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
+/// What a segment holds, for a scrub that reads it outside the lock.
+pub(crate) struct SegmentOutline {
+    pub(crate) path: PathBuf,
+    pub(crate) size_bytes: u64,
+    base_offset: i64,
+    epochs: EpochTable,
+}
+
+impl SegmentOutline {
+    /// Checks every batch in the segment's bytes.
+    pub(crate) fn check(&self, content: &[u8]) -> io::Result<()> {
+        let mut next_offset = self.base_offset;
+        for batch in BatchIter::new(content) {
+            let header = batch.and_then(|batch| check_batch(&batch, next_offset, &self.epochs));
+            next_offset = header.map_err(|error| damaged_batch(next_offset, &error))?.next_offset();
         }
-        if self.epochs.epoch_at(base_offset) != Some(epoch) {
-            return Err(BatchError::InvalidField { field: "partitionLeaderEpoch", value: epoch.into() });
-        }
-        Ok(header)
+        Ok(())
     }
+}
+
+fn check_batch(batch: &BatchView<'_>, base_offset: i64, epochs: &EpochTable) -> Result<BatchHeader, BatchError> {
+    batch.validate_crc()?;
+    // The CRC covers neither of these.
+    let header = batch.header;
+    let epoch = header.partition_leader_epoch;
+    if header.base_offset != base_offset {
+        return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
+    }
+    if epochs.epoch_at(base_offset) != Some(epoch) {
+        return Err(BatchError::InvalidField { field: "partitionLeaderEpoch", value: epoch.into() });
+    }
+    Ok(header)
 }
 
 impl DerivedLog {
@@ -185,6 +205,16 @@ impl DerivedLog {
         self.segments.iter().map(|segment| segment.size_bytes).sum()
     }
 
+    /// The segments that have batches.
+    pub(crate) fn outlines(&self) -> impl Iterator<Item = SegmentOutline> {
+        self.segments.iter().filter(|segment| segment.size_bytes > 0).map(|segment| SegmentOutline {
+            path: segment.path.clone(),
+            size_bytes: segment.size_bytes,
+            base_offset: segment.base_offset,
+            epochs: self.epochs.since(segment.base_offset),
+        })
+    }
+
     /// Appends one whole batch at the end offset.
     pub(crate) fn append(&mut self, header: &BatchHeader, batch: &[u8]) -> io::Result<()> {
         if header.base_offset != self.end_offset {
@@ -277,7 +307,7 @@ impl DerivedLog {
             return Ok(());
         };
         for segment in self.segments.drain(..at) {
-            fs::remove_file(&segment.path)?;
+            files::remove_optional(&segment.path)?;
         }
         self.start_offset = start_offset;
         self.epochs.truncate_start(start_offset);

@@ -13,7 +13,7 @@ pub(crate) mod store;
 pub(crate) mod writer;
 
 pub use recover::WalError;
-pub(crate) use store::{Durable, create};
+pub(crate) use store::{Durable, WalRepairer, create};
 pub use store::{WalReader, WalStore};
 pub use writer::WriteThread;
 

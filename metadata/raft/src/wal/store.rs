@@ -3,9 +3,10 @@
 use std::{
     collections::BTreeMap,
     fmt::Debug,
+    io,
     ops::{Bound, RangeBounds},
     path::Path,
-    sync::Arc,
+    sync::{Arc, Weak},
 };
 
 use openraft::{
@@ -17,8 +18,8 @@ use tokio::sync::{oneshot, watch};
 
 use super::{
     frame::{self, HardState, WalRecord},
-    recover::{WalError, drop_purged, recover, segment_path},
-    writer::{Command, Done, WriteThread, Writer},
+    recover::{SegmentFile, WalError, drop_purged, recover, segment_path},
+    writer::{Command, Done, Job, WriteThread, Writer},
 };
 use crate::{
     files,
@@ -29,7 +30,7 @@ use crate::{
 /// The Raft log and vote of one node.
 pub struct WalStore {
     shared: Arc<Mutex<Shared>>,
-    writer: Writer,
+    writer: Arc<Writer>,
     durable: Option<watch::Receiver<Durable>>,
 }
 
@@ -89,14 +90,20 @@ pub(crate) fn create(
     vote: Vote,
     purged: Option<LogId>,
     entries: impl IntoIterator<Item = Entry>,
-) -> std::io::Result<()> {
+) -> io::Result<()> {
+    let frames = frames_of(HardState { vote: Some(vote), committed: None, purged }, entries);
+    files::create_dir(dir)?;
+    files::replace(&segment_path(dir, 1), &frames)
+}
+
+/// A segment that has a whole log.
+fn frames_of(state: HardState, entries: impl IntoIterator<Item = Entry>) -> Vec<u8> {
     let mut frames = Vec::new();
-    frame::put(&mut frames, &WalRecord::State(HardState { vote: Some(vote), committed: None, purged }));
+    frame::put(&mut frames, &WalRecord::State(state));
     for entry in entries {
         frame::put(&mut frames, &WalRecord::Entry(entry));
     }
-    files::create_dir(dir)?;
-    files::replace(&segment_path(dir, 1), &frames)
+    frames
 }
 
 impl WalStore {
@@ -126,11 +133,15 @@ impl WalStore {
         }
         let writer = Writer::start(dir, recovered.segments, recovered.state, write_thread)?;
         let shared = Shared { state: recovered.state, entries: recovered.entries };
-        Ok(WalStore { shared: Arc::new(Mutex::new(shared)), writer, durable: None })
+        Ok(WalStore { shared: Arc::new(Mutex::new(shared)), writer: Arc::new(writer), durable: None })
     }
 
     pub(crate) fn reader(&self) -> WalReader {
         WalReader { shared: self.shared.clone() }
+    }
+
+    pub(crate) fn repairer(&self) -> WalRepairer {
+        WalRepairer { shared: self.shared.clone(), writer: Arc::downgrade(&self.writer) }
     }
 
     /// Whether this voter has ever voted.
@@ -168,7 +179,7 @@ impl WalStore {
         let mut shared = self.shared();
         let mut frames = Vec::new();
         let last_index = change(&mut shared, &mut frames);
-        self.writer.send(Command { frames, last_index, state: shared.state, sync, done })
+        self.writer.send(Job::Write(Command { frames, last_index, state: shared.state, sync, done }))
     }
 
     /// The same, and waits for the disk.
@@ -189,6 +200,41 @@ impl WalStore {
     }
 }
 
+/// A scrub's access to the segments. It does not keep the writer's thread from ending with the store.
+pub(crate) struct WalRepairer {
+    shared: Arc<Mutex<Shared>>,
+    writer: Weak<Writer>,
+}
+
+impl WalRepairer {
+    /// The segments, and how much has been written to each. There are none once the store has stopped.
+    pub(crate) async fn segments(&self) -> Vec<SegmentFile> {
+        let (sender, receiver) = oneshot::channel();
+        match self.send(Job::List(sender)) {
+            Ok(()) => receiver.await.unwrap_or_default(),
+            Err(_) => Vec::new(),
+        }
+    }
+
+    /// Replaces the segments with the log in memory. The old ones stay in use if the new one cannot be written.
+    pub(crate) async fn rewrite(&self) -> io::Result<()> {
+        let (sender, receiver) = oneshot::channel();
+        {
+            // The lock keeps later changes behind this job.
+            let shared = self.shared.lock();
+            let frames = frames_of(shared.state, shared.entries.values().cloned());
+            let last_index = shared.entries.last_key_value().map(|(index, _)| *index);
+            let done: Done = Box::new(move |outcome| drop(sender.send(outcome)));
+            self.send(Job::Rewrite { frames, last_index, done }).map_err(io::Error::other)?;
+        }
+        receiver.await.map_err(io::Error::other)?
+    }
+
+    fn send(&self, job: Job) -> Result<(), WalError> {
+        self.writer.upgrade().ok_or_else(|| WalError::Stopped("its thread has exited".to_owned()))?.send(job)
+    }
+}
+
 /// Changes the state besides the entries.
 fn change_state(change: impl FnOnce(&mut HardState)) -> impl FnOnce(&mut Shared, &mut Vec<u8>) -> Option<u64> {
     |shared, frames| {
@@ -200,12 +246,12 @@ fn change_state(change: impl FnOnce(&mut HardState)) -> impl FnOnce(&mut Shared,
 
 /// openraft asks for a range that ends before its start if it commits an entry below one that it has applied. Both `BTreeMap::range`
 /// and openraft itself, given no entries, would then panic.
-fn read_range(shared: &Shared, range: impl RangeBounds<u64>) -> std::io::Result<impl Iterator<Item = &Entry>> {
+fn read_range(shared: &Shared, range: impl RangeBounds<u64>) -> io::Result<impl Iterator<Item = &Entry>> {
     if let (Bound::Included(start), Bound::Included(end) | Bound::Excluded(end)) =
         (range.start_bound(), range.end_bound())
         && start > end
     {
-        return Err(std::io::Error::other(format!(
+        return Err(io::Error::other(format!(
             "the entries from {start} to {end} were requested, so the Raft log and the applied metadata have \
              different histories"
         )));

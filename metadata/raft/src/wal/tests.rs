@@ -283,3 +283,27 @@ async fn a_truncation_is_on_disk_before_anything_else_happens() {
         assert_eq!(recover(dir.path()).unwrap().entries.len() as u64, since_index);
     }
 }
+
+#[tokio::test]
+async fn a_rewritten_log_is_the_same_even_if_a_crash_has_left_the_old_segment() {
+    let dir = TempDir::new().unwrap();
+    let mut store = WalStore::open(dir.path(), 1).unwrap();
+    store.save_vote(&Vote::new(3, 2)).await.unwrap();
+    append(&mut store, (0..=5).map(|index| entry(1, index, 10))).await;
+    store.truncate(log_id(1, 4)).await.unwrap();
+    store.purge(log_id(1, 1)).await.unwrap();
+    let old = segment_path(dir.path(), 1);
+    let old_content = fs::read(&old).unwrap();
+    store.repairer().rewrite().await.unwrap();
+    append(&mut store, [entry(3, 4, 10)]).await;
+    drop(store);
+    assert!(!old.exists());
+    for is_old_left in [false, true] {
+        if is_old_left {
+            fs::write(&old, &old_content).unwrap();
+        }
+        let mut store = WalStore::open(dir.path(), 1).unwrap();
+        assert_eq!(contents(&mut store).await, [(1, 2), (1, 3), (3, 4)]);
+        assert_eq!(store.read_vote().await.unwrap(), Some(Vote::new(3, 2)));
+    }
+}

@@ -10,6 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
 use super::{
     frame::{self, HardState, WalRecord},
@@ -37,6 +38,19 @@ pub(crate) struct Command {
     pub(crate) done: Option<Done>,
 }
 
+/// What the thread does, in the order in which it was queued.
+pub(crate) enum Job {
+    Write(Command),
+    /// Reports the segments.
+    List(oneshot::Sender<Vec<SegmentFile>>),
+    /// Replaces all segments with one. The frames are the whole log, with all writes that were queued before.
+    Rewrite {
+        frames: Vec<u8>,
+        last_index: Option<u64>,
+        done: Done,
+    },
+}
+
 /// Which thread writes the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteThread {
@@ -52,7 +66,7 @@ pub(crate) struct Writer(Destination);
 enum Destination {
     /// Fields are dropped in this order. So the channel closes first, and the thread finishes what is queued before it is joined.
     Thread {
-        commands: mpsc::Sender<Command>,
+        commands: mpsc::Sender<Job>,
         _thread: JoinOnDrop,
     },
     Caller(Mutex<Disk>),
@@ -80,14 +94,14 @@ impl Writer {
         Ok(Writer(Destination::Thread { commands: sender, _thread: JoinOnDrop(Some(thread)) }))
     }
 
-    /// Queues a write.
-    pub(crate) fn send(&self, command: Command) -> Result<(), WalError> {
+    /// Queues a job.
+    pub(crate) fn send(&self, job: Job) -> Result<(), WalError> {
         match &self.0 {
             Destination::Thread { commands, .. } => {
-                commands.send(command).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
+                commands.send(job).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
             }
             Destination::Caller(disk) => {
-                disk.lock().complete(vec![command]);
+                disk.lock().work([job]);
                 Ok(())
             }
         }
@@ -127,14 +141,59 @@ impl Disk {
         Ok(Disk { dir: dir.to_owned(), segments, active, state, failed: None })
     }
 
-    fn run(&mut self, commands: mpsc::Receiver<Command>) {
-        while let Ok(first) = commands.recv() {
-            self.complete(std::iter::once(first).chain(commands.try_iter()).collect());
+    fn run(&mut self, jobs: mpsc::Receiver<Job>) {
+        while let Ok(first) = jobs.recv() {
+            self.work(Vec::from_iter(std::iter::once(first).chain(jobs.try_iter())));
         }
+    }
+
+    /// Writes that follow each other share a sync.
+    fn work(&mut self, jobs: impl IntoIterator<Item = Job>) {
+        let mut batch = Vec::new();
+        for job in jobs {
+            match job {
+                Job::Write(command) => batch.push(command),
+                // Nobody waits if the voter has stopped.
+                Job::List(sender) => drop(sender.send(self.segments.iter().cloned().collect())),
+                Job::Rewrite { frames, last_index, done } => {
+                    self.complete(std::mem::take(&mut batch));
+                    done(self.rewrite(&frames, last_index));
+                }
+            }
+        }
+        self.complete(batch);
+    }
+
+    /// A crash leaves either the old segments, or the new one after some of them, whose entries it replaces when it is read.
+    fn rewrite(&mut self, frames: &[u8], last_index: Option<u64>) -> io::Result<()> {
+        if let Some(failed) = &self.failed {
+            return Err(io::Error::other(failed.clone()));
+        }
+        let sequence = self.segments.back().expect("there is always an active segment").sequence + 1;
+        let path = segment_path(&self.dir, sequence);
+        // Only the last segment may have a torn end.
+        self.active.sync_data().inspect_err(|error| self.failed = Some(error.to_string()))?;
+        let written = files::replace(&path, frames).and_then(|()| File::options().append(true).open(&path));
+        self.active = written.inspect_err(|error| {
+            // The new segment would hide whatever is appended to the old one.
+            if path.try_exists().unwrap_or(true) {
+                self.failed = Some(error.to_string());
+            }
+        })?;
+        self.segments.push_back(SegmentFile { path, sequence, last_index, size_bytes: frames.len() as u64 });
+        while self.segments.len() > 1 {
+            files::remove_optional(&self.segments[0].path)?;
+            files::sync_dir(&self.dir)?;
+            self.segments.pop_front();
+        }
+        Ok(())
     }
 
     /// Writes a batch and tells those who wait for it.
     fn complete(&mut self, batch: Vec<Command>) {
+        if batch.is_empty() {
+            return;
+        }
         let outcome = self.write(&batch);
         if let Err(error) = &outcome {
             tracing::error!(dir = %self.dir.display(), %error, "the Raft log cannot be written");
@@ -181,7 +240,7 @@ impl Disk {
                 deleted = true;
             }
             let oldest = self.segments.pop_front().expect("more than one");
-            fs::remove_file(&oldest.path)?;
+            files::remove_optional(&oldest.path)?;
         }
         if deleted { files::sync_dir(&self.dir) } else { Ok(()) }
     }

@@ -12,6 +12,7 @@ mod lost_disk;
 mod other_logs;
 mod permissions;
 mod recovery;
+mod scrub;
 mod sidecar_and_copies;
 mod support;
 mod undo;

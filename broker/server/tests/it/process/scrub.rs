@@ -36,3 +36,20 @@ fn a_loss_is_previewed_and_accepted_only_with_execute_and_the_cluster_id() {
     let (has_succeeded, output) = scrub(&format!("{command} --execute --cluster {CLUSTER_ID}"));
     assert!(has_succeeded && output.contains("These damaged records are gone"), "{output}");
 }
+
+#[test]
+fn a_controller_repairs_its_raft_log_on_request_and_starts_on_it() {
+    let mut cluster = Cluster::start(false);
+    (1..BROKER).for_each(|node_id| cluster.wait_for(node_id, "registered with the active controller"));
+    cluster.assert_has_all_records();
+    let segment = cluster.path(2, "data").join("__cluster_metadata-0/kedge-raft/00000000000000000001.wal");
+    flip_bit(&segment, 200);
+    let (has_succeeded, output) = scrub(&format!("--bootstrap-controller {}", cluster.address(2)));
+    let repaired = Vec::from_iter(output.lines().filter(|line| line.ends_with("which its log names: 1.")));
+    assert!(has_succeeded && repaired.len() == 1 && repaired[0].starts_with("Controller 2 "), "{output}");
+    cluster.wait_for(2, "repaired a damaged metadata file");
+    assert!(cluster.has_logged(2, segment.to_str().unwrap()));
+    cluster.kill(&[1]);
+    cluster.start_node(2);
+    cluster.assert_has_all_records();
+}

@@ -8,6 +8,7 @@ use std::{
 
 use kedge_log::{LastRegistration, LogError, TopicPartition};
 use kedge_metadata_state::Authority;
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::{elsewhere, may_block};
 use tokio::{
     runtime::Handle,
@@ -37,7 +38,7 @@ impl ReplicaManager {
     /// Checks that each log directory is the one that this broker's previous process has left. `previous_epoch` is that of its
     /// registration, if the store knows it. This has to precede the first roles, and only the first call counts.
     pub fn check_for_older_disks(&self, authority: Authority, previous_epoch: Option<i64>) {
-        if !self.has_checked_disks.swap(true, Ordering::AcqRel) {
+        if !self.has_checked_disks.swap(true, Ordering::AcqRel) && !has_bug(PlantedBug::OlderDiskIsTrusted) {
             may_block(|| {
                 let failures = self.logs.check_for_older_copies(registration(authority, previous_epoch));
                 self.checkpointed("that logs have lost records", failures);

@@ -4,6 +4,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use kedge_log::SliceCheck;
 use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::may_hang;
 use kedge_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
@@ -184,8 +185,7 @@ impl Gathered<'_> {
     fn check(&mut self, checks_recent: bool) {
         for Looked { read, partition, .. } in &mut self.looked {
             if let (Ok(PartitionRead { slice: Some(slice), .. }), Ok(partition)) = (&mut *read, partition)
-                && let check =
-                    if slice.is_recent && !checks_recent { SliceCheck::Headers } else { SliceCheck::Everything }
+                && let check = check_of(slice.is_recent && !checks_recent)
                 && let Err(code) =
                     partition.check_slice(slice, self.params.reader, check, ErrorCode::KAFKA_STORAGE_ERROR)
             {
@@ -247,6 +247,14 @@ impl Gathered<'_> {
                 }
             }
         }
+    }
+}
+
+fn check_of(is_trusted: bool) -> SliceCheck {
+    if is_trusted || has_bug(PlantedBug::OldRecordsAreNotChecked) {
+        SliceCheck::Headers
+    } else {
+        SliceCheck::Everything
     }
 }
 

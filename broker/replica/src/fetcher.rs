@@ -377,7 +377,14 @@ impl Fetcher {
         // This fetch puts such a replica into the ISR. If it were elected before the response, it would wait for a comparison of logs.
         let is_urgent =
             round.iter().filter_map(|(_, wanted)| wanted.as_ref()).any(|it| it.partition.needs_accepted_fetch());
-        let max_wait = if is_urgent { Duration::ZERO } else { max_wait };
+        // A candidate has rejected the question for its log end. It may lead by now, and the next round asks again.
+        let asks_again =
+            round.iter().filter_map(|(_, wanted)| wanted.as_ref()).any(|it| it.partition.needs_leader_end());
+        let max_wait = match (is_urgent, asks_again) {
+            (true, _) => Duration::ZERO,
+            (false, true) => max_wait.min(SHORT_FETCH_WAIT),
+            (false, false) => max_wait,
+        };
         let broker_epoch = self.shared.context.link.load().broker_epoch.value;
         let has_session = to_leader.fetch_version >= FETCH_VERSION_TOPIC_IDS;
         let asked = session.request(round);

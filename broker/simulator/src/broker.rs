@@ -107,7 +107,7 @@ pub(crate) fn start(broker_id: BrokerId, site: &Arc<Site>, agreed: &Agreed, now:
             Err(problem) => return status.exit(Exit::StartFailed(problem.to_string())),
         };
         let own = registration(broker_id, services.replicas.logs());
-        tokio::spawn(live(services.clone(), site.clone(), agreed.clone(), own));
+        tokio::spawn(live(services.clone(), site.clone(), agreed.clone(), own, status.clone()));
         status.started(services);
     });
     (process, status)
@@ -198,7 +198,7 @@ fn registration(broker_id: BrokerId, logs: &LogManager) -> Registration {
 }
 
 /// The start of a broker on a quorum, and its life.
-async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Registration) {
+async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Registration, status: Arc<Status>) {
     let (is_loaded, mut loaded) = watch::channel(false);
     let publisher = Publisher {
         metrics: Arc::default(),
@@ -215,7 +215,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
         caught_up_at: watch::Sender::new(tokio::time::Instant::now()),
     };
     let source = Following::start(services.broker_id, site.clone(), agreed).await;
-    tokio::spawn(publisher.follow(Box::new(source)));
+    let publisher = tokio::spawn(publisher.follow(Box::new(source)));
     let lifecycle = Lifecycle {
         link: services.link.clone(),
         image: services.image.clone(),
@@ -232,5 +232,13 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
     let _listener = site.listen("PLAINTEXT", at, broker_apis(&services), &services.config);
     lifecycle.unfence().await;
     let (_stop, stopping) = watch::channel(false);
-    lifecycle.stay_alive(stopping).await;
+    tokio::select! {
+        biased;
+        () = status.until_told_to_stop() => {}
+        () = lifecycle.stay_alive(stopping) => {}
+    }
+    lifecycle.shut_down(settings::controlled_shutdown_timeout(&services.config)).await;
+    publisher.abort();
+    services.replicas.shutdown().await;
+    status.exit(Exit::Stopped);
 }

@@ -33,7 +33,7 @@ pub(crate) enum Event {
     StallDisk(BrokerId),
     ResumeDisk(BrokerId),
     Start(BrokerId),
-    /// It is told to stop in order, and started again when it has. Only in ZooKeeper mode.
+    /// It is told to stop in order, and started again when it has.
     Restart(BrokerId),
     /// Its process stands still while time goes on.
     Hang(BrokerId),

@@ -88,6 +88,20 @@ fn damage_in_different_places_on_every_broker_is_repaired() {
 }
 
 #[test]
+fn a_fault_in_any_file_costs_no_record_and_gives_no_wrong_one() {
+    for (is_on_zookeeper, has_transactions) in [(false, false), (true, false), (false, true), (true, true)] {
+        let how = How { has_any_file_fault: true, is_on_zookeeper, has_transactions, ..How::default() };
+        let first = u64::from(is_on_zookeeper) * 1_000 + u64::from(has_transactions) * 2_000;
+        all_end_well(how, first..first + seed_count(3, SEEDS / 2), &["the fault "]);
+    }
+}
+
+#[test]
+fn a_harmed_replica_that_leads_without_a_comparison_is_found() {
+    is_found_in(How { has_any_file_fault: true, ..How::default() }, PlantedBug::LogsAreNotCompared, "-", 0);
+}
+
+#[test]
 fn a_repair_that_gives_up_is_found() {
     is_found_in(How { has_damage: true, ..How::default() }, PlantedBug::RepairGivesUp, "records are removed", 0);
 }

@@ -1,7 +1,9 @@
 //! Brokers, controllers and clients, each kind in processes of its own, in lockstep; what befalls them, and what must be true of them.
 
+mod any_file;
 mod cleanup;
 mod damage;
+mod defaults;
 mod disks;
 mod durability;
 mod how;
@@ -88,7 +90,11 @@ pub(crate) fn run(seed: u64, how: How) -> Result<Vec<String>, Box<Failure>> {
     let _log = how.is_told.then(|| capture_log(&witness));
     let ended = with_bug(how.bug, || {
         let world = World::new(seed, how, witness.clone());
-        if how.has_cleanup { world.live_with_cleanup() } else { world.live() }
+        match how {
+            How { has_cleanup: true, .. } => world.live_with_cleanup(),
+            How { has_any_file_fault: true, .. } => world.live_with_any_file_fault(),
+            _ => world.live(),
+        }
     });
     witness.tell_schedule();
     let trace = witness.take_trace();
@@ -180,6 +186,8 @@ struct World {
     ends_before_loss: BTreeMap<(BrokerId, Place), i64>,
     /// The broker whose logs were damaged after a clean shutdown, so that no recovery reads them.
     needs_scrub: Option<BrokerId>,
+    /// The broker that has lost a file without which it may refuse to start.
+    may_refuse: Option<BrokerId>,
     /// The high watermarks that they had.
     committed: BTreeMap<BrokerId, BTreeMap<Place, i64>>,
     /// When brokers that have exited are started again.
@@ -220,6 +228,7 @@ impl World {
             brokers: BTreeMap::new(),
             ends: BTreeMap::new(),
             needs_scrub: None,
+            may_refuse: None,
             ends_before_loss: BTreeMap::new(),
             committed: BTreeMap::new(),
             restarts: BTreeMap::new(),
@@ -232,12 +241,7 @@ impl World {
         if self.how.has_disk_faults {
             BROKERS.into_iter().for_each(|broker_id| self.free_disk(broker_id));
         }
-        BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
-        for topic in TOPICS.iter().chain(self.transactional_topics()) {
-            self.client("admin", |client, witness| load::create(client, witness, topic, None));
-        }
-        self.run_until("no topics", |world| world.witness.is_idle())?;
-        self.begin_load();
+        self.begin()?;
         self.endure_faults()?;
         if self.how.has_damage {
             self.run_until("damage is not repaired", World::is_undamaged)?;
@@ -262,6 +266,17 @@ impl World {
         let groups = image.topics.get("__consumer_offsets").expect("groups have committed");
         self.befall(Event::Crash(groups.partitions[&0].leader));
         self.check_groups()
+    }
+
+    /// Starts the brokers, creates the topics, and begins the load.
+    fn begin(&mut self) -> Checked {
+        BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
+        for topic in TOPICS.iter().chain(self.transactional_topics()) {
+            self.client("admin", |client, witness| load::create(client, witness, topic, None));
+        }
+        self.run_until("no topics", |world| world.witness.is_idle())?;
+        self.begin_load();
+        Ok(())
     }
 
     /// Runs the seed's plan, then lets the clients finish.
@@ -339,7 +354,7 @@ impl World {
     }
 
     fn transactional_topics(&self) -> &'static [load::Topic] {
-        match (self.how.has_transactions, self.how.has_data_loss) {
+        match (self.how.has_transactions, self.how.has_data_loss || self.how.has_any_file_fault) {
             (false, _) => &[],
             (true, false) => &transactions::TOPICS,
             (true, true) => &transactions::REPLICATED_TOPICS,
@@ -596,16 +611,18 @@ impl World {
             logs.len() == BROKERS.len()
                 && logs.iter().all(|log| (log.log_end_offset(), log.high_watermark()) == (end, end))
         };
-        let is_read = |place| {
-            let end = self.end(BROKERS[0], place);
-            ["early", "late"].iter().all(|reader| self.witness.report(|oracle| oracle.position(reader, place)) == end)
-        };
         self.witness.is_idle()
             && self.are_all_serving()
             && is_whole
             && is_stable
             && places(true).all(is_replicated)
-            && places(false).all(is_read)
+            && self.has_read_all("early")
+            && self.has_read_all("late")
+    }
+
+    fn has_read_all(&self, reader: &'static str) -> bool {
+        places(false)
+            .all(|place| self.witness.report(|oracle| oracle.position(reader, place)) == self.end(BROKERS[0], place))
     }
 
     /// Replicas are equal byte for byte, and have all that was promised.

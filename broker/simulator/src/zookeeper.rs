@@ -169,7 +169,7 @@ impl Ensemble {
             reported.started(node.broker().expect("it is a broker").clone());
             match startup::serve_until(node, reported.until_told_to_stop()).await {
                 Ending::Stopped(_) | Ending::Abandoned => reported.exit(Exit::Stopped),
-                Ending::Failed => reported.exit(Exit::StorageLost),
+                Ending::Failed | Ending::Restart => reported.exit(Exit::StorageLost),
             }
         };
         (Process::start_with(site, now, live), status)

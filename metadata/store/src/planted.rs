@@ -48,6 +48,10 @@ pub enum PlantedBug {
     LastReplicaDoesNotSync,
     /// An elected replica leads at once, although it may have lost records.
     LogsAreNotCompared,
+    /// A cleanly closed log directory counts as complete, although it may be an older copy.
+    OlderDiskIsTrusted,
+    /// A consumer gets records from the disk without a check of their CRCs.
+    OldRecordsAreNotChecked,
     /// A repair removes the damaged records when the other replicas do not answer.
     RepairGivesUp,
     /// A coordinator takes groups over without reading them to the end.

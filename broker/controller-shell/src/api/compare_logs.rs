@@ -130,7 +130,7 @@ impl Body for CompareLogsResponse {
     }
 }
 
-private_api!(COMPARE_LOGS_API, CompareLogsRequest, CompareLogsResponse);
+private_api!(COMPARE_LOGS_API, CompareLogsRequest, CompareLogsResponse, *VERSIONS.end());
 
 #[cfg(test)]
 mod tests {

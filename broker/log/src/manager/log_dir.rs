@@ -146,14 +146,13 @@ impl LogDir {
         self.online.store(false, Ordering::Release);
     }
 
-    /// Recovery points, log starts and cleaned offsets that cannot be read count as 0 (a long recovery, a long cleaning); a
-    /// high-watermark file that cannot be read takes the directory offline, as in Kafka.
+    /// The offsets of a damaged checkpoint count as 0, which costs a long recovery or a long cleaning, but no record.
     pub(super) fn read_checkpoints(&self, file_system: &dyn FileSystem) -> Result<Checkpoints> {
         self.cleaned_offsets.read(file_system)?;
         Ok(Checkpoints {
             recovery_points: self.recovery_points.read(file_system)?,
             log_start_offsets: self.log_start_offsets.read(file_system)?,
-            high_watermarks: read_offset_checkpoint(file_system, &self.path.join(HIGH_WATERMARK_CHECKPOINT))?,
+            high_watermarks: read_or_empty(file_system, &self.path.join(HIGH_WATERMARK_CHECKPOINT))?,
             incomplete_logs: IncompleteLogs::read(file_system, self)?,
             scrub_times: read_scrub_times(file_system, self)?,
         })
@@ -239,6 +238,17 @@ impl LogDir {
     }
 }
 
+/// A damaged checkpoint counts as empty.
+fn read_or_empty(file_system: &dyn FileSystem, path: &Path) -> Result<BTreeMap<TopicPartition, i64>> {
+    match read_offset_checkpoint(file_system, path) {
+        Err(LogError::InvalidFile { path, what }) => {
+            tracing::warn!("{}: {what}; using offset 0 for all partitions in this checkpoint file", path.display());
+            Ok(BTreeMap::new())
+        }
+        result => result,
+    }
+}
+
 /// An offset checkpoint that is lowered before a log is cut, and so has to be known.
 pub(super) struct KnownCheckpoint {
     path: PathBuf,
@@ -251,15 +261,8 @@ impl KnownCheckpoint {
         self.written.lock()
     }
 
-    /// A file that is none counts as empty.
     fn read(&self, file_system: &dyn FileSystem) -> Result<BTreeMap<TopicPartition, i64>> {
-        let offsets = match read_offset_checkpoint(file_system, &self.path) {
-            Err(LogError::InvalidFile { path, what }) => {
-                tracing::warn!("{}: {what}; using offset 0 for all partitions in this checkpoint file", path.display());
-                BTreeMap::new()
-            }
-            result => result?,
-        };
+        let offsets = read_or_empty(file_system, &self.path)?;
         self.written().clone_from(&offsets);
         Ok(offsets)
     }

@@ -19,18 +19,22 @@ pub(crate) fn serve(apis: &mut ApiTable, raft: RaftNode, process_id: i64) {
     });
 }
 
-/// A controller repairs whatever it can, and has nothing to give up, so every action but `Describe` starts a scrub.
+/// A controller repairs whatever it can, and has nothing to give up, so every action that changes something starts a scrub.
 fn answer(raft: &RaftNode, context: &RequestContext, action: Action) -> ScrubResponse {
     let operation = match action {
         _ if context.would_authorize(Operation::ClusterAction, Resource::Cluster) => Operation::ClusterAction,
-        Action::Describe => Operation::Describe,
+        Action::Describe | Action::CanLead => Operation::Describe,
         Action::Start | Action::Repair | Action::AcceptLoss => Operation::Alter,
     };
     if !context.authorize(operation, Resource::Cluster) {
         return ScrubResponse { error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0, ..Default::default() };
     }
     let is_passive = matches!(raft.status().mode, VoterMode::Passive { .. });
-    let status = if action == Action::Describe { raft.scrubs().status() } else { raft.scrubs().request() };
+    let status = if matches!(action, Action::Describe | Action::CanLead) {
+        raft.scrubs().status()
+    } else {
+        raft.scrubs().request()
+    };
     let range = |DamagedFile { path, problem }: &DamagedFile| DamagedRange {
         start_offset: -1,
         end_offset: -1,

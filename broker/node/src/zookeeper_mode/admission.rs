@@ -10,7 +10,7 @@ use kedge_cluster::{
 };
 use kedge_metadata_state::{Authority, MonotonicTime};
 use kedge_metadata_store::{
-    MemberError, Registration,
+    Member as _, MemberError, Registration,
     membership::{Membership, Step},
 };
 use kedge_replica::{LinkCell, link::ControllerLink};

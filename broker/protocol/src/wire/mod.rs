@@ -102,19 +102,22 @@ pub trait Request: Message {
 #[macro_export]
 macro_rules! private_api {
     ($key:expr, $request:ident, $response:ident) => {
-        $crate::private_api!($request);
-        $crate::private_api!($response);
+        $crate::private_api!($key, $request, $response, 0);
+    };
+    ($key:expr, $request:ident, $response:ident, $max_version:expr) => {
+        $crate::private_api!($request, $max_version);
+        $crate::private_api!($response, $max_version);
 
         impl $crate::Request for $request {
             const KEY: $crate::ApiKey = $key;
             type Response = $response;
         }
     };
-    ($message:ident) => {
+    ($message:ident, $max_version:expr) => {
         impl $crate::Message for $message {
             const NAME: &'static str = stringify!($message);
             const MIN_VERSION: i16 = 0;
-            const MAX_VERSION: i16 = 0;
+            const MAX_VERSION: i16 = $max_version;
             const FIRST_FLEXIBLE: i16 = i16::MAX;
         }
     };

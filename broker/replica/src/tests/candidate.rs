@@ -14,7 +14,11 @@ use super::{
     replication::{Pair, TIMEOUT, led_by, pair_started_by, until},
     *,
 };
-use crate::{ImageCell, Published, SourceStamp, api::offset_for_leader_epoch::offsets_for_leader_epochs, link::LogEnd};
+use crate::{
+    ImageCell, Published, SourceStamp,
+    api::offset_for_leader_epoch::offsets_for_leader_epochs,
+    link::{LogEnd, SenderLog},
+};
 
 /// The defaults of a properties file, with `min.insync.replicas=2` and these lines.
 pub(super) fn comparing_config(broker_id: BrokerId, lines: &[&str]) -> ReplicaConfig {
@@ -170,16 +174,37 @@ async fn an_old_follower_reports_its_epoch_by_asking_where_that_ended() {
 #[tokio::test]
 async fn a_replica_leads_at_once_where_no_other_can_have_more() {
     let elected = || state(id(0), 1, 5, &[1], 9);
-    let unclean = PartitionRecord { leader_recovery_state: LeaderRecoveryState::Recovering as i8, ..elected() };
     let cases = [
         ("a new partition", vec![partition_record(id(0), 1, 0, &[1, 2, 3], 0)]),
         ("a single replica", vec![with_replicas(&[1], elected())]),
-        ("an unclean election", vec![with_replicas(&[1, 2], unclean)]),
-        ("a minimum of 1", vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
     ];
     for (case, records) in cases {
         let broker = comparing(1).with_cluster([0; 3]);
         broker.learn(records);
         assert!(replica(&broker).led_epoch().is_some(), "{case}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_log_in_doubt_waits_for_stopped_brokers() {
+    use kedge_log::Completeness::{Complete, Doubtful, Lost, Unconfirmed};
+    let (clean, unclean) = (LeaderRecoveryState::Recovered, LeaderRecoveryState::Recovering);
+    let cases = [
+        (Complete, "2", clean, None),
+        (Complete, "2", unclean, Some(SenderLog::ProbablyComplete)),
+        (Unconfirmed, "2", clean, Some(SenderLog::ProbablyComplete)),
+        (Doubtful, "1", clean, Some(SenderLog::ProbablyComplete)),
+        (Doubtful, "2", clean, Some(SenderLog::InDoubt)),
+        (Lost, "1", clean, Some(SenderLog::InDoubt)),
+    ];
+    for (completeness, minimum, recovery_state, expected) in cases {
+        let broker = comparing(1).with_cluster([0; 3]);
+        broker
+            .learn([config(2, TOPIC_NAME, "min.insync.replicas", minimum), partition_record(id(0), 2, 0, &[1, 2], 0)]);
+        replica(&broker).log().lower_completeness(completeness).unwrap();
+        let elected = PartitionRecord { leader_recovery_state: recovery_state as i8, ..state(id(0), 1, 5, &[1], 9) };
+        broker.learn([with_replicas(&[1, 2], elected)]);
+        assert_eq!(replica(&broker).comparison().map(|it| it.sender_log), expected, "{completeness:?} {minimum}");
+        assert_eq!(replica(&broker).led_epoch().is_some(), expected.is_none());
     }
 }

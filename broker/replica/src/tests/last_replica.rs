@@ -49,7 +49,8 @@ async fn a_leader_proposes_an_isr_of_one_only_after_a_successful_sync() {
         broker.manager.start_background();
         sleep(Duration::from_secs(3)).await;
         assert_eq!(partition.log().has_unsynced_records(), !is_disk_healthy);
-        assert_eq!(broker.manager.offline_directories().is_empty(), is_disk_healthy);
+        assert_eq!(broker.manager.offline_reason(id(0)).is_none(), is_disk_healthy);
+        assert_eq!(broker.manager.offline_directories(), [], "missing files take only their replica offline");
         assert_eq!(broker.link.asked.lock().len(), usize::from(is_disk_healthy));
     }
 }

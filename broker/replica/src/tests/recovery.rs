@@ -147,7 +147,6 @@ async fn the_wait_ends_where_that_for_a_comparison_does() {
     let cases = [
         ("", vec![with_replicas(&[1], elected())]),
         ("", vec![with_replicas(&[1, 2], unclean)]),
-        ("", vec![config(2, TOPIC_NAME, "min.insync.replicas", "1"), with_replicas(&[1, 2], elected())]),
         ("kedge.log.comparison.timeout.ms=100", vec![with_replicas(&[1, 2], elected())]),
     ];
     for (line, records) in cases {
@@ -175,8 +174,8 @@ fn accept_loss(broker: &TestBroker) {
 
 #[tokio::test(start_paused = true)]
 async fn by_default_only_an_operator_ends_the_wait_for_a_stopped_broker() {
-    for (leader, unserved_count) in [(1, 1), (2, 0)] {
-        let broker = alone(&[], leader);
+    for (line, leader, unserved_count) in [("", 1, 1), ("min.insync.replicas=1", 1, 1), ("", 2, 0)] {
+        let broker = alone(&[line], leader);
         tokio::time::sleep(Duration::from_secs(3_600)).await;
         assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (RECORDS, unserved_count));
         accept_loss(&broker);

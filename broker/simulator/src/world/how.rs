@@ -29,6 +29,8 @@ pub(crate) struct How {
     pub(crate) has_data_loss: bool,
     /// On top of the other faults, every broker has old batches damaged, each one other batches.
     pub(crate) has_damage: bool,
+    /// Instead of the other faults, any one file of a broker is deleted, cut, changed or replaced, or its whole directory.
+    pub(crate) has_any_file_fault: bool,
     /// On top of the other faults, disks are full or hang. Replicas must not move.
     pub(crate) has_disk_faults: bool,
     /// The network has partial and one-way partitions, and refuses connections.
@@ -45,7 +47,7 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 11] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 12] {
         [
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
@@ -53,6 +55,7 @@ impl How {
             ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
             ("KEDGE_SIMULATOR_DATA_LOSS", &mut self.has_data_loss),
             ("KEDGE_SIMULATOR_DAMAGE", &mut self.has_damage),
+            ("KEDGE_SIMULATOR_ANY_FILE", &mut self.has_any_file_fault),
             ("KEDGE_SIMULATOR_DISK_FAULTS", &mut self.has_disk_faults),
             ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
             ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
@@ -99,6 +102,9 @@ impl How {
         }
         if self.has_damage {
             properties += damage::PROPERTIES;
+        }
+        if self.has_any_file_fault {
+            properties += "log.segment.bytes=2000\nlog.index.interval.bytes=300\n";
         }
         if self.has_cleanup {
             properties += &cleanup::draw_properties(random);

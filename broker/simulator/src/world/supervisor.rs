@@ -33,6 +33,23 @@ impl World {
         Ok(())
     }
 
+    /// Stops a broker, cleanly or by a crash, and leaves it down.
+    pub(super) fn stop(&mut self, broker_id: BrokerId, is_clean: bool) -> Checked {
+        self.witness.tell(format_args!("broker {broker_id} is stopped; is_clean={is_clean}"));
+        self.befall(if is_clean { Event::Restart(broker_id) } else { Event::Crash(broker_id) });
+        let deadline = self.now + super::TIMEOUT;
+        while self.brokers.contains_key(&broker_id) {
+            self.step()?;
+            if self.now > deadline {
+                return Err(format!("broker {broker_id} does not stop: {}", self.describe()));
+            }
+        }
+        self.restarts.remove(&broker_id);
+        // Its files may be changed now.
+        self.committed.remove(&broker_id);
+        Ok(())
+    }
+
     pub(super) fn are_all_serving(&self) -> bool {
         BROKERS.iter().all(|broker_id| self.brokers.get(broker_id).is_some_and(|node| node.status.is_serving()))
     }
@@ -51,7 +68,7 @@ impl World {
     fn check_exit(&self, broker_id: BrokerId, exit: &Exit) -> Checked {
         let errors = self.site.disks[&broker_id].take_errors();
         match exit {
-            Exit::StartFailed(problem) if errors.is_empty() => {
+            Exit::StartFailed(problem) if errors.is_empty() && self.may_refuse != Some(broker_id) => {
                 Err(format!("broker {broker_id} does not start: {problem}"))
             }
             Exit::StorageLost if errors.iter().all(|error| *error == FileError::Emfile) => {

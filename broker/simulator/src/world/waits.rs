@@ -68,7 +68,7 @@ fn an_unclean_election_ends_the_wait_for_brokers_that_never_return() {
     });
 }
 
-async fn elect_uncleanly(mut client: Client, witness: Arc<Witness>, broker_id: BrokerId) {
+pub(super) async fn elect_uncleanly(mut client: Client, witness: Arc<Witness>, broker_id: BrokerId) {
     let request = ElectLeadersRequest { election_type: UNCLEAN_ELECTION, topic_partitions: None, timeout_ms: 1_000 };
     let response = client.ask(broker_id, 1, &request).await.expect("the broker answers");
     let results = response.replica_election_results.iter().flat_map(|topic| &topic.partition_result);

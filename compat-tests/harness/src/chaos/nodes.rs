@@ -110,6 +110,7 @@ impl Nodes<'_> {
             }
             Action::EraseLogs(node) => self.server_of(node).erase_logs(),
             Action::ShortenLogs(node) => self.server_of(node).shorten_logs(),
+            Action::HarmFiles(node, seed) => self.server_of(node).harm_files(seed),
             Action::Damage(node, kind) => return Ok(action.kind().filter(|_| self.damage(node, kind))),
             Action::FillDisks(node, left) => {
                 return Ok(action.kind().filter(|_| self.server_of(node).fill_disks(left)));

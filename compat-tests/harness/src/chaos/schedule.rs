@@ -72,6 +72,8 @@ pub enum Action {
     EraseLogs(Node),
     /// SIGKILL, and the last segment of each of the broker's partitions loses its second half.
     ShortenLogs(Node),
+    /// SIGKILL, and the [general disk fault](crate::file_faults) with this seed in each of the broker's partitions.
+    HarmFiles(Node, u64),
     /// Damages old records in one place in each of the broker's partitions that matter. A scrub after the round has to leave no damage.
     Damage(Node, DamageKind),
     /// Leaves only this many sixteenths of their reserve free on the broker's disks.
@@ -242,9 +244,9 @@ impl Work {
 }
 
 impl Step {
-    /// Whether its action is [`Action::Damage`].
+    /// Whether its action can leave damage that only a scrub finds.
     pub fn damages_records(&self) -> bool {
-        matches!(self.action, Action::Damage(..))
+        matches!(self.action, Action::Damage(..) | Action::HarmFiles(..))
     }
 }
 
@@ -282,6 +284,7 @@ impl Action {
             Action::CutPower(_) => Some("power losses"),
             Action::EraseLogs(_) => Some("losses of all logs of a broker"),
             Action::ShortenLogs(_) => Some("losses of the ends of a broker's logs"),
+            Action::HarmFiles(..) => Some("times that a broker's files were deleted, cut, changed or replaced"),
             Action::Damage(_, DamageKind::FlippedBit) => Some("times that bits were flipped in a broker's logs"),
             Action::Damage(_, DamageKind::TornSector) => Some("times that sectors were torn in a broker's logs"),
             Action::FillDisks(..) => Some("full disks"),
@@ -329,6 +332,7 @@ impl fmt::Display for Action {
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
             Action::EraseLogs(node) => write!(f, "kill {node} and erase its logs"),
             Action::ShortenLogs(node) => write!(f, "kill {node} and shorten its logs"),
+            Action::HarmFiles(node, _) => write!(f, "kill {node} and harm a file of each of its logs"),
             Action::Damage(node, DamageKind::TornSector) => write!(f, "tear sectors in the logs of {node}"),
             Action::Damage(node, DamageKind::FlippedBit) => write!(f, "flip bits in the logs of {node}"),
             Action::FillDisks(node, left) => write!(f, "fill the disks of {node}, up to {left}/16 of the reserve"),

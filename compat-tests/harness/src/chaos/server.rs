@@ -15,7 +15,12 @@ use super::{
     clock::Clock,
     scenario::{LaterStep, Scenario},
 };
-use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
+use crate::{
+    SOON,
+    cluster::node_id,
+    disk::disk_at_or_skip,
+    file_faults::{self, DiskCopy},
+};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
 const STILL_REGISTERED: &str = "NodeExistsException";
@@ -75,6 +80,8 @@ pub(super) struct Server {
     disks: Vec<Disk>,
     freeze: Option<Freeze>,
     clock: Option<Clock>,
+    /// Its partitions as they were before [`Self::harm_files`] last ran.
+    earlier: std::collections::BTreeMap<PathBuf, DiskCopy>,
 }
 
 impl Server {
@@ -90,6 +97,7 @@ impl Server {
             process: None,
             disks: log_dirs.filter_map(|path| disk_at_or_skip(site, config, path)).collect(),
             freeze: None,
+            earlier: Default::default(),
             clock: has_own_clock.then(|| Clock::create(config.log_dir().with_file_name("clock"))),
             setup,
         }
@@ -262,6 +270,17 @@ impl Server {
                 let segment = fs::File::options().write(true).open(path).unwrap();
                 segment.set_len(segment.metadata().unwrap().len() / 2).unwrap();
             }
+        }
+    }
+
+    /// A replica whose topic ID is damaged stays offline until an operator acts, so that file is spared.
+    pub(super) fn harm_files(&mut self, seed: u64) {
+        self.kill();
+        let mut random = kedge_protocol::split_mix::Random::new(seed);
+        for directory in self.partition_directories() {
+            let earlier = self.earlier.insert(directory.clone(), file_faults::copy_of(&directory)).unwrap_or_default();
+            let (what, path) = file_faults::harm(&directory, &earlier, &["partition.metadata"], &mut random);
+            println!("the fault {what} {}", path.display());
         }
     }
 

@@ -33,7 +33,7 @@ fn accepts_a_record(nodes: &[Kedge], topic: &str, partition: i32, deadline: Dura
 }
 
 #[test]
-fn a_hung_disk_stops_only_its_own_partitions_and_then_goes_offline() {
+fn a_hung_disk_stops_only_its_own_partitions_goes_offline_and_returns() {
     let site = TestSite::new("hung_disk").unwrap();
     let properties = short_sessions().with("min.insync.replicas", 2).with("kedge.log.dir.io.timeout.ms", TIMEOUT_MS);
     let mut configs = combined_configs(&site, &properties);
@@ -87,10 +87,10 @@ fn a_hung_disk_stops_only_its_own_partitions_and_then_goes_offline() {
         }
     }
     // The writes that were stuck have returned now.
+    nodes[0].process.wait_for_log_line(&["a log directory that has hung works again"], SOON).unwrap();
     load.wait_for_more(100, SOON);
-    nodes[0].stop();
-    nodes[0].restart();
     all_in_sync(&bootstrap);
+    assert!(!is_offline(&nodes[0]));
     assert_eq!(load.stop_and_judge(SOON).faults, []);
     assert_equal_segments(&nodes.iter().map(|node| &node.config).collect::<Vec<_>>(), TOPIC, PARTITIONS);
 }
@@ -119,7 +119,7 @@ fn a_shutdown_that_hangs_ends() {
 }
 
 #[test]
-fn a_broker_whose_only_disk_hangs_exits() {
+fn a_broker_whose_only_disk_hangs_serves_again_when_it_works() {
     let site = TestSite::new("hung_only_disk").unwrap();
     let config = KafkaConfig::kraft_combined(&site, 1).unwrap().with("kedge.log.dir.io.timeout.ms", 2_000);
     let Some(disk) = disk_or_skip(&site, &config) else { return };
@@ -127,7 +127,14 @@ fn a_broker_whose_only_disk_hangs_exits() {
     create_in_sync(&node.bootstrap(), TOPIC, (1, 1), &[]);
     let freeze = disk.freeze().unwrap();
     node.process.wait_for_log_line(&["shutting down: all log directories are offline"], SOON).unwrap();
-    // The kernel ends a process only when its writes have returned.
     drop(freeze);
-    assert_eq!(node.process.wait_for_exit(SOON).unwrap().code(), Some(1));
+    node.process.wait_for_log_line(&["starting again"], SOON).unwrap();
+    let mut batch = BatchBuilder::new(0);
+    batch.append(1, None, Some(b"value"), &[]);
+    let request = requests::produce(TOPIC, 0, &batch.build(), 2_000);
+    wait_for("a record after the hang", || {
+        let response = wire::call(&node.bootstrap(), 9, &request, SOON);
+        response.is_ok_and(|response| response.responses[0].partition_responses[0].error_code == 0)
+    });
+    node.stop();
 }

@@ -148,7 +148,11 @@ fn a_longer_log_on_a_broker_that_cannot_lead_is_waited_for_until_the_timeout() {
     assert_eq!(case.compare(TIMEOUT_MS - 1, &reports), Err(vec![2]));
     assert_eq!(case.compare(TIMEOUT_MS, &reports), Ok(3));
     assert_eq!(case.cluster.partition("t", 0).leader_recovery_state, LeaderRecoveryState::Recovering);
-    assert_eq!(case.compare(0, &[(3, 1, 40)]), Ok(3), "the partition does not wait a second time");
+    assert_eq!(
+        case.compare(0, &[(1, 0, 10), (3, 1, 40)]),
+        Ok(3),
+        "the partition does not wait for broker 2 a second time"
+    );
 }
 
 #[test]
@@ -226,5 +230,82 @@ fn an_outdated_request_elects_nobody() {
     for (broker_id, comparison) in outdated {
         assert_eq!(case.send(broker_id, comparison), Verdict::Changed);
         assert_eq!(case.leader(), 1);
+    }
+}
+
+#[test]
+fn a_log_that_is_probably_complete_waits_only_for_running_replicas_and_stays_clean() {
+    let send = |case: &mut Case, waited_ms, reports: &[Report]| {
+        case.send(1, Comparison { sender_log: SenderLog::ProbablyComplete, ..case.comparison(waited_ms, reports) })
+    };
+    assert_eq!(send(&mut Case::after_an_outage(&[]), 0, &[(1, 1, 50)]), Verdict::Lead);
+    let mut case = Case::after_an_outage(&[3]);
+    assert_eq!(send(&mut case, 0, &[(1, 1, 50)]), Verdict::WaitFor(vec![3]));
+    assert_eq!(send(&mut case, A_WHILE_MS, &[(1, 1, 50)]), Verdict::Lead);
+    assert_eq!(send(&mut case, 0, &[(1, 1, 50), (3, 1, 60)]), Verdict::Changed);
+    let partition = case.cluster.partition("t", 0);
+    assert_eq!((partition.leader, partition.leader_recovery_state), (3, LeaderRecoveryState::Recovered));
+}
+
+#[test]
+fn the_replica_of_an_unclean_election_gives_way_to_a_more_complete_one() {
+    let mut case = Case::after_an_outage(&[2, 3]);
+    case.cluster.quietly(|context, _| brokers::broker_down(context, 1, i64::MAX));
+    assert_eq!((case.elect_uncleanly(), case.leader()), (Ok(()), 2));
+    assert_eq!(case.compare(0, &[(2, 0, 10)]), Err(vec![3]));
+    assert_eq!(case.compare(0, &[(2, 0, 10), (3, 1, 40)]), Ok(3));
+    assert_eq!(case.cluster.partition("t", 0).leader_recovery_state, LeaderRecoveryState::Recovering);
+    assert_eq!(case.send(3, case.comparison(0, &[(2, 0, 10), (3, 1, 40)])), Verdict::Lead);
+}
+
+impl Case {
+    fn set_minimum(&mut self, value: &str) {
+        let mut request = unclean_elections("t", true);
+        let change = &mut request[0].changes[0];
+        (change.name, change.value) = ("min.insync.replicas".to_owned(), Some(value.to_owned()));
+        self.cluster.quietly(|context, _| configs::incremental_alter_configs(context, &request, false));
+        self.cluster.quietly(|context, _| kedge_controller::eligibility::end_outdated(context));
+    }
+
+    /// Brokers 3 and 2 have stopped, `meanwhile` has happened, and broker 1 has stopped for good. The other two are back.
+    fn without_the_last_replica(minimum: &str, meanwhile: impl FnOnce(&mut Case)) -> Case {
+        let mut case = Case { cluster: Cluster::zookeeper_with(1..=3), waits: Waits::default() };
+        case.cluster.create("t", &[&[1, 2, 3]]);
+        case.set_minimum(minimum);
+        let stop = |case: &mut Case, broker_id| {
+            drop(case.cluster.quietly(|context, _| brokers::broker_down(context, broker_id, i64::MAX)))
+        };
+        stop(&mut case, 3);
+        stop(&mut case, 2);
+        meanwhile(&mut case);
+        stop(&mut case, 1);
+        [2, 3].into_iter().for_each(|broker_id| case.cluster.ephemeral_up(broker_id, 2_000));
+        case
+    }
+
+    fn is_elected_if_it_stands(&mut self, broker_id: BrokerId, sender_log: SenderLog) -> bool {
+        self.send(broker_id, Comparison { sender_log, ..self.comparison(0, &[(broker_id, 0, 50)]) });
+        self.leader() == broker_id
+    }
+}
+
+#[test]
+fn only_a_former_member_with_a_confirmed_log_is_elected_by_itself() {
+    let mut case = Case::without_the_last_replica("2", |_| ());
+    assert!(!case.is_elected_if_it_stands(3, SenderLog::Complete), "records were committed after it left");
+    assert!(!case.is_elected_if_it_stands(2, SenderLog::ProbablyComplete));
+    assert!(case.is_elected_if_it_stands(2, SenderLog::Complete));
+    let partition = case.cluster.partition("t", 0);
+    assert_eq!((&partition.isr[..], partition.leader_recovery_state), (&[2][..], LeaderRecoveryState::Recovered));
+    assert_eq!(partition.eligible_replicas(), [1]);
+}
+
+#[test]
+fn nobody_is_eligible_if_the_minimum_was_one_at_any_time_since() {
+    let raised = Case::without_the_last_replica("1", |case| case.set_minimum("2"));
+    let lowered_for_a_time =
+        Case::without_the_last_replica("2", |case| ["1", "2"].into_iter().for_each(|it| case.set_minimum(it)));
+    for mut case in [raised, lowered_for_a_time] {
+        assert!(!case.is_elected_if_it_stands(2, SenderLog::Complete));
     }
 }

@@ -105,7 +105,7 @@ fn segments_that_are_deleted_during_a_move_leave_no_files() {
 
     bench.clock.advance(60_000);
     manager.deletion_pass().unwrap();
-    assert_eq!(deleted(), ["00000000000000000000.epoch-0.deleted"]);
+    assert_eq!(deleted(), ["00000000000000000000.epoch-0.deleted", "kedge-start-40.deleted"]);
     assert!(!bench.names("d1").iter().any(|name| name.starts_with("orders")));
 }
 

@@ -186,6 +186,7 @@ fn a_missing_snapshot_or_index_gives_a_warning_and_commits_no_aborted_records() 
             expected.retain(|offset| !replica.log.damage()[0].offsets.contains(offset));
             assert!(replica.manager.shutdown_clean(None).is_empty());
             drop(replica);
+            super::scrub::use_by_another_program(&bench);
             let last_snapshot = files(&bench, "snapshot").pop().unwrap();
             files(&bench, extension)
                 .iter()

@@ -7,6 +7,7 @@ mod damaged_offsets;
 mod descriptors;
 mod full_disk;
 mod futures;
+mod lost_files;
 mod lost_markers;
 mod lost_records;
 mod old_kafka;

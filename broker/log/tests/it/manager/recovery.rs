@@ -389,6 +389,7 @@ fn giving_up_one_damaged_part_saves_the_rest_and_leaves_earlier_ones_to_the_repa
 fn damage_in_deleted_records_needs_no_repair() {
     let bench = crashed();
     let offsets = damage_one_batch(&bench);
+    super::scrub::use_by_another_program(&bench);
     fs::write(bench.path("d1/log-start-offset-checkpoint"), format!("0\n1\norders 0 {}\n", offsets.end)).unwrap();
     let other = crashed();
     let source = start(&other);

@@ -77,6 +77,12 @@ pub(super) fn files(bench: &Bench, extension: &str) -> Vec<PathBuf> {
     files_with_extension(&bench.path("d1/orders-0"), extension)
 }
 
+/// Removes the markers of the log's start and segments, as Apache Kafka and Kedge 0.2.0 do when they load it.
+pub(super) fn use_by_another_program(bench: &Bench) {
+    let is_file_marker = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().starts_with("kedge-");
+    files(bench, "deleted").into_iter().filter(is_file_marker).for_each(|path| fs::remove_file(path).unwrap());
+}
+
 /// A batch in a segment file.
 pub(super) struct StoredBatch {
     pub(super) position: usize,
@@ -216,6 +222,7 @@ fn zeroed_shortened_and_removed_files_are_repaired() {
 fn a_lost_segment_is_a_gap_that_another_replica_can_fill() {
     let (bench, other) = (written(), written());
     let source = start(&other);
+    use_by_another_program(&bench);
     fs::remove_file(&files(&bench, "log")[1]).unwrap();
     let replica = start(&bench);
     let bases = source.log.segment_base_offsets();
@@ -288,6 +295,7 @@ fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
             for byte in 0..fs::metadata(&path).unwrap().len() as usize {
                 let (intact, bit) = (fs::read(&path).unwrap(), random.below(8));
                 change(&path, |bytes| bytes[byte] ^= 1 << bit);
+                use_by_another_program(&bench);
                 let replica = start(&bench);
                 let findings = scrub(&replica.log);
                 corrections += findings.corrections;
@@ -305,6 +313,7 @@ fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
 fn a_removed_transaction_index_is_written_again() {
     let bench = written();
     let expected = answers(&start(&written()).log);
+    use_by_another_program(&bench);
     let removed = files(&bench, "txnindex");
     removed.iter().for_each(|path| fs::remove_file(path).unwrap());
     let replica = start(&bench);

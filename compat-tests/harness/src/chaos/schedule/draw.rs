@@ -39,7 +39,8 @@ enum Kind {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Loss {
     Erased,
-    Shortened,
+    /// The end of each log is lost, or any other file of it is harmed.
+    OfFiles,
     Damaged(DamageKind),
 }
 
@@ -48,7 +49,7 @@ const KINDS: [Kind; 7] =
 /// The further kinds where a broker [may lose data](Targets::may_lose_data).
 const STORAGE_KINDS: [Kind; 5] = [
     Kind::DataLoss(Loss::Erased),
-    Kind::DataLoss(Loss::Shortened),
+    Kind::DataLoss(Loss::OfFiles),
     Kind::DataLoss(Loss::Damaged(DamageKind::FlippedBit)),
     Kind::DataLoss(Loss::Damaged(DamageKind::TornSector)),
     Kind::Disk,
@@ -349,7 +350,11 @@ impl Round<'_> {
                 (Action::Kill(node), Action::Start(node))
             }
             Kind::DataLoss(Loss::Erased) => (Action::EraseLogs(node), Action::Start(node)),
-            Kind::DataLoss(Loss::Shortened) => (Action::ShortenLogs(node), Action::Start(node)),
+            // The time decides, so that the choice does not shift the random numbers of the later rounds.
+            Kind::DataLoss(Loss::OfFiles) => match kedge_protocol::split_mix::mix(time.start) {
+                seed if seed.is_multiple_of(3) => (Action::ShortenLogs(node), Action::Start(node)),
+                seed => (Action::HarmFiles(node, seed), Action::Start(node)),
+            },
             _ => (Action::Kill(node), Action::Start(node)),
         };
         self.add(time.start, begin);

@@ -138,9 +138,11 @@ fn every_fault_ends_within_its_round() {
                     !peers.is_empty() && !peers.contains(node) && awaited.insert(None, Action::Heal).is_none()
                 }
                 Action::Pause(node) => awaited.insert(Some(node), Action::Resume(*node)).is_none(),
-                Action::Kill(node) | Action::CutPower(node) | Action::EraseLogs(node) | Action::ShortenLogs(node) => {
-                    awaited.insert(Some(node), Action::Start(*node)).is_none()
-                }
+                Action::Kill(node)
+                | Action::CutPower(node)
+                | Action::EraseLogs(node)
+                | Action::ShortenLogs(node)
+                | Action::HarmFiles(node, _) => awaited.insert(Some(node), Action::Start(*node)).is_none(),
                 Action::SetClock(node, ahead) if ahead.is_zero() => {
                     awaited.remove(&Some(node)).as_ref() == Some(action)
                 }

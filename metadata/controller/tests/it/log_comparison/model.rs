@@ -1,9 +1,11 @@
 //! Explores every short history of a partition with three replicas, of which one loses the end of its log. The controller's
 //! decisions and the replay of ISR changes are the real ones. A leader that serves must have every committed record.
+//!
+//! The leader can also stop, after which a former member of the ISR stands for election.
 
 use std::collections::BTreeSet;
 
-use kedge_controller::log_comparison::{Verdict, Waits};
+use kedge_controller::log_comparison::{Comparison, SenderLog, Verdict, Waits};
 use kedge_metadata_state::{BrokerId, image::PartitionImage, records::PartitionChangeRecord};
 
 use super::{A_WHILE_MS, Case, Report};
@@ -18,6 +20,8 @@ const ELECTIONS_MAX: usize = 2;
 enum Flaw {
     NoComparison,
     NoPreviousIsr,
+    /// A replica that stands for election calls its log complete whatever has happened to it, and does not compare.
+    FalseConfirmation,
 }
 
 /// Each record is the leader epoch in which it was written.
@@ -133,6 +137,27 @@ impl State {
         next
     }
 
+    /// The last member of the ISR stops, and another replica stands for election. One that has lost nothing may have crashed.
+    fn stand(&self, case: &mut Case, flaw: Option<Flaw>) -> Vec<State> {
+        let mut next = Vec::new();
+        if self.partition.isr.len() > 1 || self.replicas.elections >= ELECTIONS_MAX {
+            return next;
+        }
+        let leaderless = self.with(|it| it.elections += 1).elect(PartitionImage::NO_LEADER);
+        for replica in REPLICAS.into_iter().filter(|replica| *replica != self.partition.leader) {
+            let is_confirmed = self.replicas.incomplete != Some(replica) || flaw == Some(Flaw::FalseConfirmation);
+            for sender_log in [SenderLog::InDoubt].into_iter().chain(is_confirmed.then_some(SenderLog::Complete)) {
+                case.cluster.set_partition("t", 0, |partition| *partition = leaderless.partition.clone());
+                case.send(replica, Comparison { sender_log, ..case.comparison(0, &[]) });
+                let elected = State { partition: case.cluster.partition("t", 0).clone(), ..leaderless.clone() };
+                if elected.partition.leader == replica {
+                    next.push(if sender_log == SenderLog::Complete { elected.serve() } else { elected });
+                }
+            }
+        }
+        next
+    }
+
     /// Every set of reports that the leader can get.
     fn reports(&self) -> Vec<Vec<Report>> {
         let last_epoch = |replica: BrokerId| self.log(replica).last().copied().unwrap_or(-1);
@@ -182,11 +207,17 @@ fn explore(flaw: Option<Flaw>) -> Result<usize, Box<State>> {
     cluster.create("t", &[&REPLICAS]);
     let first = State { replicas: Replicas::default(), partition: cluster.partition("t", 0).clone() };
     let mut case = Case { cluster, waits: Waits::default() };
+    case.set_minimum("2");
     let mut seen = BTreeSet::new();
     let mut open = vec![first.serve()];
     while let Some(state) = open.pop() {
         let partition = &state.partition;
-        let key = (partition.leader, partition.leader_epoch, partition.isr.clone(), partition.last_full_isr());
+        let key = (
+            partition.leader,
+            partition.leader_epoch,
+            partition.isr.clone(),
+            (partition.last_full_isr(), partition.eligible_replicas()),
+        );
         if !seen.insert((state.replicas.clone(), key)) {
             continue;
         }
@@ -199,6 +230,7 @@ fn explore(flaw: Option<Flaw>) -> Result<usize, Box<State>> {
             return Err(Box::new(state));
         }
         open.extend(state.fail());
+        open.extend(state.stand(&mut case, flaw));
     }
     Ok(seen.len())
 }
@@ -219,4 +251,9 @@ fn a_leader_that_does_not_compare_loses_one() {
 #[test]
 fn a_comparison_without_the_previous_isr_loses_one() {
     explore(Some(Flaw::NoPreviousIsr)).unwrap_err();
+}
+
+#[test]
+fn a_former_member_that_leads_with_a_log_in_doubt_loses_one() {
+    explore(Some(Flaw::FalseConfirmation)).unwrap_err();
 }

@@ -297,7 +297,7 @@ kafka_config! {
         kedge_scrub_interval_ms: i64 = "kedge.scrub.interval.ms", "604800000", at_least(-1), ReadOnly;
         /// The most that scrubs and repairs read per second.
         kedge_scrub_max_bytes_per_second: i64 = "kedge.scrub.max.bytes.per.second", "104857600", at_least(65536), ReadOnly;
-        /// Whether the CRCs of the batches are checked before a consumer gets them.
+        /// Whether the CRCs of recently appended batches are checked too before a consumer gets them.
         kedge_fetch_check_crcs: bool = "kedge.fetch.check.crcs", "false", ANY, ReadOnly;
         /// How often it is looked at which logs are due to be flushed.
         log_flush_scheduler_interval_ms: i64 = "log.flush.scheduler.interval.ms", "9223372036854775807", ANY, ReadOnly;

@@ -98,7 +98,7 @@ pub trait Request: Message {
     type Response: Message;
 }
 
-/// Makes two types the request and the response of one of Kedge's private APIs, which has only version 0.
+/// Makes two types the request and the response of one of Kedge's private APIs. Without a highest version, it has only version 0.
 #[macro_export]
 macro_rules! private_api {
     ($key:expr, $request:ident, $response:ident) => {

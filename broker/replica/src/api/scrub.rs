@@ -94,7 +94,10 @@ fn act(
     let ranges = damage.into_iter().take(RANGES_MAX).map(|damage| DamagedRange {
         start_offset: damage.offsets.start,
         end_offset: damage.offsets.end,
-        problem: damage.problem,
+        problem: match log.recovery_may_give_up(&damage) {
+            true => format!("{}. Recovery waits for it, and the log ends at {}", damage.problem, log.log_end_offset()),
+            false => damage.problem,
+        },
     });
     let size_bytes = log.size_bytes();
     let unscrubbed_bytes = scrub.is_pending().then(|| size_bytes.saturating_sub(scrub.scrubbed_bytes) as i64);

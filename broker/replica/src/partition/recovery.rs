@@ -20,14 +20,13 @@ use crate::{
 };
 
 impl Partition {
-    /// How long the repair waits for replicas that do not answer. It delays a partition only where a comparison of logs would.
+    /// How long a repair may fail before the log is truncated. It delays a partition only where a comparison of logs would.
     /// None if there is no limit, and while the partition has no leader, because a truncation would then gain nothing.
     pub(crate) fn recovery_timeout(&self) -> Option<Duration> {
         let configured_ms = self.context.comparison_timeout_ms;
         let allows_unclean = self.allows_unclean_elections();
         let state = self.read_state();
         let timeout_ms = match &state.role {
-            Role::Candidate(candidate) if !self.needs_comparison(&candidate.image) => 0,
             Role::Candidate(candidate) => {
                 let is_unclean =
                     allows_unclean || candidate.image.leader_recovery_state == LeaderRecoveryState::Recovering;

@@ -56,11 +56,6 @@ impl RepairError {
             || matches!(self, RepairError::NoCopy(it) if it.is_certain())
     }
 
-    /// Whether a recovery need not try again. Its log takes no part in a commit, and a full disk may stay full.
-    fn ends_recovery(&self) -> bool {
-        self.is_final() || matches!(self, RepairError::NotCommitted | RepairError::Write(LogError::DiskFull { .. }))
-    }
-
     /// The one of a segment's damaged parts at which the repair has failed.
     fn failed_part<'a>(&self, parts: &'a [Damage]) -> &'a Damage {
         let is_failed = |part: &&Damage| match self {
@@ -118,14 +113,11 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
         {
             let part = error.failed_part(parts);
             if log.recovery_may_give_up(part) && !error.is_passing() {
-                if !error.ends_recovery() {
-                    served_epoch = manager.epoch_of_intact_leader(partition).await;
-                }
+                served_epoch = manager.epoch_of_intact_leader(partition).await;
                 // The replicas that the controller needs had reported before this attempt, so they have been asked.
                 let approved_end_offset =
                     approved_end_offset.filter(|end| partition.approved_end_offset() == Some(*end));
-                if error.ends_recovery()
-                    || is_wait_over(partition, state, part, served_epoch)
+                if is_wait_over(partition, state, part, served_epoch)
                     || approved_end_offset.is_some_and(|end| is_uncommitted(part, end, log.high_watermark()))
                 {
                     let given_up = may_block(|| partition.give_up_repair(part, &error.to_string()));
@@ -171,9 +163,9 @@ async fn attempt(manager: &ReplicaManager, partition: &Arc<Partition>, state: &R
     (!left.is_empty() || log.is_recovering()).then_some(next)
 }
 
-/// Whether a recovery gives up a damaged part that an absent replica may still have.
+/// Whether a recovery gives up a damaged part that it could not repair.
 ///
-/// The records from there on may be the only copy, so that takes an operator's command or setting. The exception is a follower whose
+/// The intact records after it may be the only copy, even if no replica has the damaged ones, so that takes an operator's command or setting. The exception is a follower whose
 /// leader serves the partition. That leader has every committed record, and the follower has to match its log anyway. The leader must
 /// have served both before and after the failed attempt, so that its own absence was not the reason for the failure.
 fn is_wait_over(partition: &Partition, state: &RepairState, part: &Damage, served_epoch: Option<i32>) -> bool {

@@ -71,13 +71,18 @@ async fn an_elected_replica_waits_for_the_broker_that_can_repair_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_ends_at_the_first_damage_that_no_replica_can_repair() {
+async fn only_an_operator_ends_the_log_at_the_first_damage_that_no_replica_can_repair() {
     let pair = pair_started_by(|id| restarted(id, if id == 1 { &[3, 15] } else { &[9, 15] }, &[])).await;
     *pair.brokers[0].link.verdict.lock() = Some(Verdict::WaitFor(vec![2]));
     pair.learn(0, &led_by(1, 2, &[1], 2));
     let candidate = replica(&pair, 0);
     let outdated = candidate.comparison().unwrap();
     pair.learn(1, &led_by(1, 2, &[1], 2));
+    for broker in &pair.brokers {
+        until(|| broker.manager.context.scrubber.repair_failure(id(0)).is_some_and(|it| it.contains("15"))).await;
+        assert_eq!(broker.log_end_offset(), RECORDS);
+    }
+    pair.brokers.iter().for_each(accept_loss);
     let ends = || Vec::from_iter(candidate.comparison().unwrap().log_ends.values().map(|end| end.end_offset));
     until(|| !candidate.log().is_recovering() && ends() == [15, 15]).await;
     candidate.take_verdict(&outdated, Verdict::Lead);
@@ -145,7 +150,6 @@ async fn the_wait_ends_where_that_for_a_comparison_does() {
     let elected = || state(id(0), 1, 2, &[1], 2);
     let unclean = PartitionRecord { leader_recovery_state: 1, ..elected() };
     let cases = [
-        ("", vec![with_replicas(&[1], elected())]),
         ("", vec![with_replicas(&[1, 2], unclean)]),
         ("kedge.log.comparison.timeout.ms=100", vec![with_replicas(&[1, 2], elected())]),
     ];
@@ -182,6 +186,18 @@ async fn by_default_only_an_operator_ends_the_wait_for_a_stopped_broker() {
         until(|| !broker.manager.find(id(0)).unwrap().log().is_recovering()).await;
         assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (7, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_replica_keeps_the_records_after_its_damage_until_an_operator_gives_them_up() {
+    let broker = restarted(1, &[7], &[]).with_cluster([0; 3]);
+    broker.manager.start_background();
+    broker.learn([with_replicas(&[1], state(id(0), 1, 2, &[1], 2))]);
+    tokio::time::sleep(Duration::from_secs(3_600)).await;
+    assert_eq!((broker.log_end_offset(), broker.manager.count_waits_for_repair()), (RECORDS, 1));
+    accept_loss(&broker);
+    until(|| broker.manager.find(id(0)).unwrap().led_epoch().is_some()).await;
+    assert_eq!(broker.log_end_offset(), 7);
 }
 
 /// The mock of the controller approves every log end.

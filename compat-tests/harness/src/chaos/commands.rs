@@ -103,6 +103,10 @@ impl Commands {
         self.must_succeed(&format!("scrub {}", self.to_brokers()))
     }
 
+    pub(super) fn unclean_election(&self, topic: &str) -> String {
+        format!("leader-election {} --election-type unclean --topic {topic} --partition 0", self.to_brokers())
+    }
+
     pub(super) fn metadata_quorum(&self, arguments: &str) -> String {
         let login = self.client_files.as_ref().map(|[_, file]| format!("--command-config {}", file.display()));
         format!(

@@ -11,7 +11,7 @@
 //! | Modules | Their part |
 //! |---|---|
 //! | `setup`, `security`, `nodes`, `server`, `clock`, `damage` | The cluster and its faults |
-//! | `commands`, `operator`, `restarts`, `elections`, `log_loss` | What the operator does |
+//! | `commands`, `operator`, `restarts`, `elections`, `log_loss`, `lost_broker` | What the operator does |
 //! | `clients` | The workload |
 //! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
 
@@ -25,6 +25,7 @@ mod elections;
 pub mod history;
 mod inspect;
 mod log_loss;
+mod lost_broker;
 mod nodes;
 mod operator;
 mod plant;
@@ -158,6 +159,7 @@ impl<'a> Run<'a> {
             Work::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
             Work::BackUp => self.back_up()?,
             Work::LoseLogs(loss) => self.lose_logs(*loss, seed)?,
+            Work::LoseBroker => self.lose_broker(seed)?,
             Work::StopBrokers => self.stop_brokers()?,
             Work::StartOldBrokers => self.start_old_brokers()?,
             Work::StopZooKeeper => self.nodes.zookeeper.stop_all().unwrap(),

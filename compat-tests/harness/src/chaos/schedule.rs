@@ -143,6 +143,8 @@ pub enum Work {
     BackUp,
     /// See [`LogLoss`].
     LoseLogs(LogLoss),
+    /// The last in-sync replica of topics with and without default settings never returns.
+    LoseBroker,
 }
 
 /// Where the cluster is on its route.
@@ -368,6 +370,7 @@ impl fmt::Display for Work {
             Work::StartNewController => write!(f, "start a new controller"),
             Work::BackUp => write!(f, "back the metadata up"),
             Work::LoseLogs(loss) => write!(f, "{loss}"),
+            Work::LoseBroker => write!(f, "lose a broker for good"),
         }
     }
 }

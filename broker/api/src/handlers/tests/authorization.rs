@@ -507,6 +507,30 @@ async fn who_may_read_may_not_fetch_as_a_replica() {
     }
 }
 
+#[tokio::test]
+async fn only_a_broker_gets_uncommitted_records_with_the_debugging_replica_id() {
+    let node = TestNode::kraft().await;
+    let id = kedge_metadata_state::TopicIdPartition { topic_id: ORDERS, partition_id: 0 };
+    let mut batch = kedge_protocol::batch::BatchBuilder::new(0);
+    batch.append(0, None, Some(b"not replicated"), &[]);
+    let origin = kedge_replica::AppendOrigin::Client;
+    node.services.replicas.append(id, batch.build(), 1, origin, Duration::from_secs(1)).await.unwrap();
+    let partitions = vec![fetch_request::FetchPartition { partition_max_bytes: 1_000, ..Default::default() }];
+    let topic = fetch_request::FetchTopic { topic: orders(), partitions, ..Default::default() };
+    let request = FetchRequest { replica_id: -2, topics: vec![topic], ..Default::default() };
+    for (is_broker, authorizer) in
+        [(true, Judge::new(|_| true)), (false, Judge::new(|resource| matches!(resource, Resource::Topic(_))))]
+    {
+        let context = RequestContext { authorizer, ..RequestContext::for_test(ApiKey::FETCH, 12) };
+        let (replicas, image) = (&node.services.replicas, &node.services.image);
+        let answer = kedge_replica::api::fetch::fetch(replicas, image, context, request.clone()).await;
+        let kedge_net::dispatch::Answer::Response { body, .. } = answer else { panic!("no response") };
+        let partition = body.responses.into_iter().next().unwrap().partitions.remove(0);
+        let has_records = partition.records.is_some_and(|records| records.size_bytes() > 0);
+        assert_eq!((partition.error_code, has_records), (0, is_broker));
+    }
+}
+
 /// CVE-2018-17196: a transactional batch passed behind one that was not.
 #[tokio::test]
 async fn every_transactional_batch_needs_the_right_to_an_id() {

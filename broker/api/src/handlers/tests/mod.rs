@@ -140,6 +140,8 @@ impl TestNode {
             num_partitions,
             default_replication_factor,
             all_values: Arc::new(all_values.into()),
+            // It starts with an empty disk, and no other broker has a log to compare.
+            kedge_log_comparison_timeout_ms: 0,
             ..config
         };
         let config = Arc::new(config);

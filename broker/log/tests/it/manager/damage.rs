@@ -120,12 +120,12 @@ fn a_damaged_future_log_does_not_cost_the_replica() {
 }
 
 #[test]
-fn an_unreadable_high_watermark_checkpoint_costs_only_its_directory() {
+fn an_unreadable_high_watermark_checkpoint_costs_no_log() {
     let bench = stopped_cleanly(&["d1", "d2"]);
     zero_from(&bench.path("d1/replication-offset-checkpoint"), 0);
     let (manager, report) = bench.open(&["d1", "d2"]);
-    assert_eq!(report.offline_dirs.iter().map(|(path, _)| path).collect::<Vec<_>>(), [&bench.path("d1")]);
-    assert_eq!(manager.get(&orders(1)).unwrap().log_end_offset(), 40);
+    assert!(report.offline_dirs.is_empty());
+    assert_eq!([0, 1].map(|index| manager.get(&orders(index)).unwrap().log_end_offset()), [40, 40]);
 }
 
 /// The CRC does not cover a batch's offset, length and leader epoch.

@@ -38,6 +38,7 @@ pub(super) fn of_run(
         LaterStep::DynamicVoters => builder.replace_voter(),
         _ => {}
     }
+    builder.lose_broker();
     builder.round(None);
     builder.fill(duration, builder.n_spare_rounds, |it| it.round(None));
     builder.tasks
@@ -52,6 +53,7 @@ struct Builder {
     targets: Targets,
     n_spare_rounds: usize,
     duration: Duration,
+    favors_data_loss: bool,
     /// The last release has known faults, so running nodes get neither faults nor mistakes while they have it.
     runs_last_release: bool,
     has_previous_file: bool,
@@ -82,6 +84,7 @@ impl Builder {
             targets,
             n_spare_rounds,
             duration,
+            favors_data_loss,
             runs_last_release: scenario.later_step == LaterStep::Upgrade,
             has_previous_file: false,
             has_previous_program: false,
@@ -95,6 +98,7 @@ impl Builder {
         if route != Route::ApacheBrokers {
             self.add(Work::RotateController);
         }
+        self.lose_broker();
         if route == Route::Combined {
             self.forward(StepName::Prepare);
         }
@@ -110,6 +114,7 @@ impl Builder {
         } else {
             self.fill(end_of_dual, n_rounds_in_dual, |it| it.round(None));
         }
+        self.lose_broker();
         self.add(Work::RotateController);
         self.forward(StepName::Finalize);
         self.restart_kedge_brokers(Setup::KedgeKraft);
@@ -255,14 +260,24 @@ impl Builder {
     }
 
     fn faults(&mut self, state_changes: &[&'static str]) -> Vec<Step> {
-        let has_apache_voter = matches!(self.state, State::ApacheFollows | State::ApacheLeads | State::ApacheAlone);
-        let compares_logs = !self.targets.has_apache_brokers && !has_apache_voter;
-        self.targets.may_lose_data = compares_logs && self.targets.n_brokers > 1;
+        self.targets.may_lose_data = self.may_lose_data();
         match self.scenario.faults {
             _ if self.runs_last_release => Vec::new(),
             Faults::Clock => self.draw.clock_step(self.targets),
             Faults::StateChange if !state_changes.is_empty() => self.draw.at_state_change(self.targets, state_changes),
             Faults::Random | Faults::StateChange => self.draw.at_random(self.targets),
+        }
+    }
+
+    /// Whether Kedge compares the logs of several replicas.
+    fn may_lose_data(&self) -> bool {
+        let has_apache_voter = matches!(self.state, State::ApacheFollows | State::ApacheLeads | State::ApacheAlone);
+        !self.targets.has_apache_brokers && !has_apache_voter && self.targets.n_brokers > 1
+    }
+
+    fn lose_broker(&mut self) {
+        if self.favors_data_loss && self.may_lose_data() && !self.runs_last_release {
+            self.add(Work::LoseBroker);
         }
     }
 

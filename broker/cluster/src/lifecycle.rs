@@ -189,6 +189,7 @@ impl Lifecycle {
             want_fence,
             want_shut_down,
             offline_log_dirs: self.replicas.offline_directories(),
+            failed_replicas: self.replicas.failed_replicas(),
         };
         self.link.load().link.heartbeat(heartbeat).await
     }

@@ -123,10 +123,10 @@ impl Publisher {
         if !self.membership.update(|membership| membership.on_image(&image)) {
             return;
         }
-        if image.dialect.authority == Authority::KRaft {
-            let previous = image.cluster.previous_epochs.0.get(&self.broker_id).copied();
-            self.replicas.check_for_older_disks(Authority::KRaft, previous);
-        }
+        // A broker that has registered in ZooKeeper has checked them before.
+        let previous = image.cluster.previous_epochs.0.get(&self.broker_id).copied();
+        let is_kraft = image.dialect.authority == Authority::KRaft;
+        self.replicas.check_for_older_disks(Authority::KRaft, previous.filter(|_| is_kraft));
         let nothing = Image::empty(image.dialect);
         let mut everything = Delta::new(&nothing);
         may_block(|| everything.replace(&image));

@@ -46,6 +46,9 @@ names! { IN_LOG_DIR:
     INCOMPLETE_LOGS = "kedge-incomplete-logs" in "{}",
         "The logs that may have lost records, so that a clean shutdown does not hide an earlier crash.",
         "Every log of the directory counts as incomplete.";
+    UNCHECKED_SHUTDOWN = "kedge-unchecked-shutdown" in "{}",
+        "The clean-shutdown marker, from the start of the broker until it has checked that the directory is not an older copy.",
+        "If the broker also fails before that check, the directory counts as after a crash.";
     SCRUB_CHECKPOINT = "kedge-scrub-checkpoint" in "{}",
         "When each log was last scrubbed.",
         "Every log of the directory is due.";

@@ -8,7 +8,7 @@ use kedge_cluster::{lifecycle::BrokerState, metadata_source::SourceFault};
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
 use kedge_net::connection::FrameBudget;
-pub use kedge_replica::restart_process;
+pub use kedge_replica::{forbid_restart, restart_process};
 use tokio::{
     sync::watch,
     task::JoinSet,

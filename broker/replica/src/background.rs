@@ -38,9 +38,10 @@ impl ReplicaManager {
     /// Checks that each log directory is the one that this broker's previous process has left. `previous_epoch` is that of its
     /// registration, if the store knows it. This has to precede the first roles, and only the first call counts.
     pub fn check_for_older_disks(&self, authority: Authority, previous_epoch: Option<i64>) {
-        if !self.has_checked_disks.swap(true, Ordering::AcqRel) && !has_bug(PlantedBug::OlderDiskIsTrusted) {
+        let previous = registration(authority, previous_epoch);
+        if self.previous_registration.set(previous).is_ok() && !has_bug(PlantedBug::OlderDiskIsTrusted) {
             may_block(|| {
-                let failures = self.logs.check_for_older_copies(registration(authority, previous_epoch));
+                let failures = self.logs.check_for_older_copies(previous);
                 self.checkpointed("that logs have lost records", failures);
             });
         }
@@ -259,8 +260,8 @@ impl ReplicaManager {
         }
         let broker_epoch = self.context.link.load().broker_epoch;
         // A process that has not checked its disks cannot vouch for them to the next one.
-        let has_checked = self.has_checked_disks.load(Ordering::Acquire);
-        let registration = registration(broker_epoch.authority, Some(broker_epoch.value).filter(|_| has_checked));
+        let own = registration(broker_epoch.authority, Some(broker_epoch.value));
+        let registration = self.previous_registration.get().and_then(|previous| own.or(*previous));
         let logs = self.logs.clone();
         match elsewhere(move || logs.shutdown_clean(registration)).await {
             Ok(problems) => {

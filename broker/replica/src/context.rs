@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     sync::{
         Arc,
-        atomic::{AtomicU16, Ordering},
+        atomic::{AtomicU16, AtomicU64, Ordering},
     },
 };
 
@@ -71,8 +71,10 @@ pub(crate) struct ReplicaContext {
     /// Counters.
     pub(crate) metrics: ReplicaMetrics,
     image: RwLock<Arc<Image>>,
-    /// Wakes the one task that waits for another image.
+    /// Wakes the one task that waits for another image, or for a replica to fail.
     pub(crate) image_set: Notify,
+    /// How many replicas have gone offline without their log directory.
+    pub(crate) failed_replicas: AtomicU64,
     /// Major and minor; every append looks at it.
     oldest_peer_version: AtomicU16,
 }
@@ -111,6 +113,7 @@ impl ReplicaContext {
             metrics: ReplicaMetrics::default(),
             image: RwLock::new(image),
             image_set: Notify::new(),
+            failed_replicas: AtomicU64::new(0),
             oldest_peer_version: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
         }
     }

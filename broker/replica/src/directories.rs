@@ -1,7 +1,10 @@
 //! Tells the controller in which log directory each replica here is (KIP-858), wherever metadata says something else: after a copy from
 //! ZooKeeper, which knows no directories, and after the broker chose one itself.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use kedge_metadata_state::{
     Authority, Image, TopicIdPartition,
@@ -24,11 +27,18 @@ const ASSIGNMENTS_MAX: usize = 2250;
 pub(super) struct Progress {
     /// The image of the last look after which nothing was left to report.
     pub(super) complete_for: Option<Arc<Image>>,
+    /// [`ReplicaManager::failed_replicas`] before the last look.
+    failed_replicas: u64,
     /// The replicas that the last look did not reach because its request was full, in reverse order.
     backlog: Vec<TopicIdPartition>,
 }
 
 impl ReplicaManager {
+    /// How many replicas have gone offline since the start while their log directories stayed online.
+    pub fn failed_replicas(&self) -> u64 {
+        self.context.failed_replicas.load(Ordering::Acquire)
+    }
+
     /// The next request's share of what the controller does not know, or knows wrongly. Empty only if all replicas were
     /// examined.
     fn unassigned(&self, image: &Image, backlog: &mut Vec<TopicIdPartition>) -> Vec<DirectoryAssignment> {
@@ -81,6 +91,10 @@ impl ReplicaManager {
     pub(super) async fn assign_directories(&self, progress: &mut Progress) -> bool {
         let image = self.context.image();
         let linked = self.context.link.load();
+        let failed_replicas = self.failed_replicas();
+        if std::mem::replace(&mut progress.failed_replicas, failed_replicas) != failed_replicas {
+            progress.complete_for = None;
+        }
         // A config can take a replica offline, by making its topic a tiered one.
         let is_looked_at = progress.complete_for.as_ref().is_some_and(|seen| {
             seen.topics.by_id.ptr_eq(&image.topics.by_id) && seen.configs.by_resource.ptr_eq(&image.configs.by_resource)

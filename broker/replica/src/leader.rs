@@ -472,6 +472,11 @@ impl LeaderState {
         true
     }
 
+    /// Proposes the ISR as it is. Every proposal tells the controller that the leader has recovered from an unclean election.
+    pub(crate) fn propose_recovered(&mut self) {
+        self.propose(self.committed_isr.clone());
+    }
+
     fn propose(&mut self, isr: Vec<BrokerId>) {
         self.last_proposal += 1;
         let broker_epoch = |broker_id| self.followers.get(&broker_id).map_or(-1, |follower| follower.broker_epoch);

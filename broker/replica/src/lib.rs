@@ -71,6 +71,7 @@ mod retries;
 mod roles;
 mod scrub;
 mod scrubber;
+mod self_restart;
 mod sweep;
 mod throttle;
 mod tiered;
@@ -80,13 +81,13 @@ mod watchdog;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
 };
 
 use bytes::Bytes;
 use kedge_config::KafkaConfig;
-use kedge_log::{LogManager, SliceCheck};
+use kedge_log::{LastRegistration, LogManager, SliceCheck};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_metrics::Meter;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
@@ -105,8 +106,8 @@ pub use metrics::{
 pub use pipelining::Pipelining;
 pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
+pub use self_restart::{forbid_restart, restart_process};
 pub use throttle::QuotaWindows;
-pub use watchdog::restart_process;
 
 pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
 pub use partition::{AppendFailure, Partition};
@@ -166,8 +167,8 @@ pub struct ReplicaManager {
     has_image: AtomicBool,
     /// Metadata has given partitions to this broker: what comes with epochs of 0 from now on was just created.
     has_hosted: AtomicBool,
-    /// See [`ReplicaManager::check_for_older_disks`].
-    has_checked_disks: AtomicBool,
+    /// Set by [`ReplicaManager::check_for_older_disks`].
+    previous_registration: OnceLock<Option<LastRegistration>>,
     /// A log directory that has hung works again.
     disk_returned: watch::Sender<bool>,
     /// Held while metadata becomes roles.
@@ -234,7 +235,7 @@ impl ReplicaManager {
             directory_moves: Arc::default(),
             has_image: AtomicBool::new(false),
             has_hosted: AtomicBool::new(false),
-            has_checked_disks: AtomicBool::new(false),
+            previous_registration: OnceLock::new(),
             disk_returned: watch::Sender::new(false),
             roles: Mutex::default(),
             storage_lost: watch::Sender::new(false),

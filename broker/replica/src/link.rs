@@ -60,6 +60,8 @@ pub struct Heartbeat {
     pub want_shut_down: bool,
     /// Log directories that failed since the last heartbeat.
     pub offline_log_dirs: Vec<Uuid>,
+    /// How many replicas have failed by themselves since the start. Only a ZooKeeper-mode controller is told this way.
+    pub failed_replicas: u64,
 }
 
 /// The controller's answer to a heartbeat.

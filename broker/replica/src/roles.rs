@@ -492,6 +492,9 @@ impl ReplicaManager {
                 "this replica is offline until the next start, because some of its files have been removed"
             );
             self.take_offline(partition, ErrorCode::KAFKA_STORAGE_ERROR);
+            // An Apache Kafka controller hears of it from the next heartbeat, or from the next look at the directories.
+            self.context.failed_replicas.fetch_add(1, Ordering::AcqRel);
+            self.context.image_set.notify_one();
         } else if let Some(directory) = self.logs.dir_of(partition.log().topic_partition()) {
             self.directory_failed(&directory);
         }

@@ -5,22 +5,23 @@
 //! It does not log either, because the log file may be on that disk.
 
 use std::{
-    os::unix::process::CommandExt as _,
-    path::{Path, PathBuf},
-    process::Command,
+    path::PathBuf,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use kedge_log::{DiskLimits, DiskState, DiskWatch, probe_log_dir};
+use kedge_log::{DiskLimits, DiskState, DiskWatch};
 use kedge_net::blocking::{elsewhere, has_more_threads, limit_threads_at_risk, threads_that_may_hang};
 use tokio::runtime::Handle;
 use tracing::{error, info, warn};
 
-use crate::ReplicaManager;
+use crate::{
+    ReplicaManager,
+    self_restart::{await_return, restart_process},
+};
 
 /// With several log directories, a look also wakes the runtime if one of its threads is stuck.
 const LOOK_INTERVAL_SEVERAL: Duration = Duration::from_millis(100);
@@ -32,8 +33,6 @@ const WAITING_THREADS_MAX: usize = 512;
 const OFFLINE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a broker with a hung directory may take to stop. It may wait for a thread that hangs, and its timers may be stuck too.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
-/// The pause between two tries to write to a hung directory whose stuck operations have ended.
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 struct Directory {
     path: PathBuf,
@@ -62,7 +61,13 @@ pub(crate) fn start(manager: &Arc<ReplicaManager>) {
     }
     let limits = DiskLimits { stalled_after: is_isolating.then_some(STALLED_AFTER), hung_after };
     let interval = if is_isolating { LOOK_INTERVAL_SEVERAL } else { LOOK_INTERVAL_ONE };
-    let watchdog = Watchdog { manager: Arc::downgrade(manager), runtime: Handle::current(), limits, interval };
+    let watchdog = Watchdog {
+        manager: Arc::downgrade(manager),
+        runtime: Handle::current(),
+        limits,
+        interval,
+        started: Instant::now(),
+    };
     if let Err(problem) =
         std::thread::Builder::new().name("disk-watchdog".to_owned()).spawn(move || watchdog.run(directories))
     {
@@ -75,6 +80,7 @@ struct Watchdog {
     runtime: Handle,
     limits: DiskLimits,
     interval: Duration,
+    started: Instant,
 }
 
 impl Watchdog {
@@ -168,12 +174,13 @@ impl Watchdog {
         }
         manager.fetchers.replace_possibly_stuck();
         let is_offline = directory.is_offline.clone();
-        let (weak, watch, probed) = (self.manager.clone(), directory.watch.clone(), path.clone());
+        let (weak, watch, probed, started) =
+            (self.manager.clone(), directory.watch.clone(), path.clone(), self.started);
         // Without this thread, the directory stays offline until an operator restarts the broker.
         drop(
             std::thread::Builder::new()
                 .name("disk-probe".to_owned())
-                .spawn(move || await_return(&weak, &watch, &probed)),
+                .spawn(move || await_return(&weak, &watch, &probed, started)),
         );
         self.spawn(move || {
             drop(manager.directory_moves.switching.lock());
@@ -186,29 +193,6 @@ impl Watchdog {
 
     fn spawn(&self, work: impl FnOnce() + Send + 'static) {
         self.runtime.spawn(elsewhere(work));
-    }
-}
-
-/// Waits until the stuck operations of a hung directory have ended, and it takes a write again. This thread may hang in it too.
-fn await_return(manager: &Weak<ReplicaManager>, watch: &DiskWatch, path: &Path) {
-    while manager.strong_count() > 0 {
-        std::thread::sleep(PROBE_INTERVAL);
-        if watch.is_idle() && probe_log_dir(path).is_ok() {
-            manager.upgrade().inspect(|manager| _ = manager.disk_returned.send_replace(true));
-            return;
-        }
-    }
-}
-
-/// Runs this program again in this process, with the same arguments. It returns only if that fails.
-///
-/// The kernel first ends all other threads, and waits for those that are stuck in a disk. So no operation of this process can overlap
-/// with the next start, which recovers the logs of a directory that was not closed.
-pub fn restart_process() -> std::io::Error {
-    let mut args = std::env::args_os();
-    match std::env::current_exe() {
-        Ok(program) => Command::new(program).arg0(args.next().unwrap_or_default()).args(args).exec(),
-        Err(error) => error,
     }
 }
 

@@ -235,10 +235,18 @@ impl Election<'_> {
     }
 
     fn may_have_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
-        if self.comparison.sender_log == SenderLog::InDoubt && !self.has_enough_reports() {
+        let is_in_doubt = self.comparison.sender_log == SenderLog::InDoubt || self.contradicts_holders(leader);
+        if is_in_doubt && !self.has_enough_reports() {
             return self.silent(&self.holders());
         }
         self.have_reported_more_than(leader)
+    }
+
+    /// Whether a replica has a later epoch than every holder. Either they have lost that epoch, or it was never committed.
+    fn contradicts_holders(&self, replica: BrokerId) -> bool {
+        let last_epoch = |replica: &BrokerId| self.comparison.log_ends.get(replica).map(|end| end.last_epoch);
+        let of_holders = self.holders().iter().filter_map(last_epoch).max();
+        of_holders >= Some(0) && last_epoch(&replica) > of_holders
     }
 
     fn have_reported_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
@@ -287,12 +295,13 @@ impl Election<'_> {
         let report = |replica: &BrokerId| Some((*replica, *self.comparison.log_ends.get(replica)?));
         let holder_ends = || holders.iter().filter_map(report).map(|(_, end)| end);
         let best = holder_ends().max().unwrap_or(LogEnd::EMPTY);
-        // A log whose records have all expired has no epoch. A log that ends earlier would issue its offsets again.
+        // A log whose records have all expired has no epoch. A log that ends earlier would issue its offsets again, and one that ends
+        // there too would bring deleted records back.
         let expired_end = holder_ends().filter(|end| end.last_epoch < 0 && end.end_offset > 0).max();
         let takes_any = best == LogEnd::EMPTY || !self.has_enough_reports();
         let counts = move |(replica, end): &(BrokerId, LogEnd)| {
             (takes_any || holders.contains(replica) || end.last_epoch == best.last_epoch)
-                && expired_end.is_none_or(|expired| end.end_offset >= expired.end_offset)
+                && expired_end.is_none_or(|expired| *end == expired || end.end_offset > expired.end_offset)
         };
         self.electable().iter().filter_map(report).filter(counts)
     }

@@ -10,8 +10,8 @@ use std::{fmt, str::FromStr};
 use kedge_protocol::ApiKey;
 
 use crate::{
-    Authority, BrokerId, Image, TopicId,
-    image::{ConfigResource, ConfigResourceType, ZkMigrationState},
+    BrokerId, Image, TopicId,
+    image::{ConfigResource, ConfigResourceType},
 };
 
 pub use crate::image::APACHE_RELEASE;
@@ -95,10 +95,7 @@ pub fn noted(image: &Image) -> impl Iterator<Item = (BrokerId, Release)> {
 
 /// The oldest release among the brokers that are there or have replicas. After finalize, no old broker can return.
 pub fn oldest_peer_version(image: &Image) -> Release {
-    let state = image.features.zk_migration_state;
-    // The snapshots of an Apache Kafka 4 controller have no state.
-    let is_plain_kraft = image.dialect.authority == Authority::KRaft && state == ZkMigrationState::None;
-    if is_plain_kraft || state == ZkMigrationState::PostMigration {
+    if image.excludes_old_brokers() {
         return Release::CURRENT;
     }
     let has_replicas = |broker_id: &BrokerId| {
@@ -131,6 +128,7 @@ mod tests {
     use super::*;
     use crate::{
         Dialect,
+        image::ZkMigrationState,
         records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
     };
 
@@ -173,6 +171,23 @@ mod tests {
         moved.features.zk_migration_state = ZkMigrationState::None;
         moved.dialect = Dialect::kraft(crate::MetadataVersion::LATEST);
         assert_eq!(oldest_peer_version(&moved), Release::CURRENT, "a snapshot of Apache Kafka 4");
+    }
+
+    #[test]
+    fn a_broker_that_was_old_commits_nothing_alone_once_it_cannot_return() {
+        let mut image = image(&["2.8"], &[1], &[1]);
+        let mut delta = crate::Delta::new(&image);
+        let minimum = ConfigRecord {
+            resource_type: ConfigResourceType::Topic as i8,
+            resource_name: "t".to_owned(),
+            name: "min.insync.replicas".to_owned(),
+            value: Some("2".to_owned()),
+        };
+        delta.replay(&MetadataRecord::Config(minimum).into()).unwrap();
+        image = delta.apply().0;
+        assert!(!image.commits_nothing_alone("t", 1));
+        image.features.zk_migration_state = ZkMigrationState::PostMigration;
+        assert!(image.commits_nothing_alone("t", 1));
     }
 
     #[test]

@@ -134,8 +134,8 @@ pub struct ZooKeeperLink {
     producer_ids: ControllerWay,
     shutdown: ControllerWay,
     shutdown_tries: Mutex<ShutdownTries>,
-    /// Failed log directories of which the controller was told.
-    log_dirs_told: Mutex<BTreeSet<Uuid>>,
+    /// The failed log directories, and the number of failed replicas, of which the controller was told.
+    failures_told: Mutex<(Vec<Uuid>, u64)>,
 }
 
 #[derive(Debug, Default)]
@@ -175,7 +175,7 @@ impl ZooKeeperLink {
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             registration: Mutex::new(None),
             shutdown_tries: Mutex::default(),
-            log_dirs_told: Mutex::default(),
+            failures_told: Mutex::default(),
             znode,
             tree,
             config,
@@ -250,13 +250,13 @@ impl ZooKeeperLink {
     }
 
     /// A notice names no directory: the controller asks this broker for its replicas, and their answers tell. One for all that are new.
-    async fn tell_of_log_dirs(&self, offline: Vec<Uuid>) {
-        let told = || self.log_dirs_told.lock();
-        if offline.iter().all(|directory| told().contains(directory)) {
+    async fn tell_of_failures(&self, heartbeat: &Heartbeat) {
+        let failures = (heartbeat.offline_log_dirs.clone(), heartbeat.failed_replicas);
+        if *self.failures_told.lock() == failures {
             return;
         }
         match self.config.member.log_dir_failed(self.config.broker_id).await {
-            Ok(()) => told().extend(offline),
+            Ok(()) => *self.failures_told.lock() = failures,
             Err(error) => warn!(%error, "failed to report an offline log directory to the controller, trying again"),
         }
     }
@@ -442,7 +442,7 @@ impl ControllerLink for ZooKeeperLink {
 
     /// The session is the heartbeat: nothing is sent unless a log directory has failed or a shutdown is asked for.
     async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatReply, LinkError> {
-        self.tell_of_log_dirs(heartbeat.offline_log_dirs).await;
+        self.tell_of_failures(&heartbeat).await;
         let should_shut_down = if heartbeat.want_shut_down { self.controlled_shutdown().await? } else { false };
         let is_caught_up = self.broker_epoch() != BrokerEpoch::UNKNOWN_VALUE;
         Ok(HeartbeatReply { is_caught_up, is_fenced: false, should_shut_down })

@@ -99,6 +99,7 @@ impl Joiner {
 
     async fn heartbeat(&self, quorum: &dyn ControllerLink) -> Result<(), LinkError> {
         let heartbeat = Heartbeat {
+            failed_replicas: 0,
             current_metadata_offset: self.progress.observed_offset(),
             want_fence: false,
             want_shut_down: false,

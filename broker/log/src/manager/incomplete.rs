@@ -1,12 +1,13 @@
 //! Which logs may be incomplete after a clean shutdown. After any other shutdown, all may be.
 //!
-//! Those of a directory that is an older copy are, and those that were in doubt before the shutdown. A file lists the latter. It has the
+//! Those of a directory that is an older copy are, and those that may have been incomplete before the shutdown. A file lists the latter. It has the
 //! format of an offset checkpoint, with each log's end offset. Apache Kafka ignores it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use kedge_files::names::INCOMPLETE_LOGS;
+use kedge_files::names::{INCOMPLETE_LOGS, UNCHECKED_SHUTDOWN};
 
 use super::{LogManager, log_dir::LogDir};
 use crate::checkpoint::{LastRegistration, read_private_checkpoint, write_private_checkpoint};
@@ -39,39 +40,60 @@ fn is_in_doubt(log: &PartitionLog) -> bool {
 }
 
 /// What the broker's previous registration says of a directory that a process with the registration `closed_by` has closed cleanly.
+///
+/// A marker without a registration, or with one from the other store, may be of any age: a backup from before a migration has one.
 fn judge(closed_by: Option<LastRegistration>, previous: Option<LastRegistration>) -> Completeness {
+    let Some(previous) = previous else { return Completeness::Unconfirmed };
+    match closed_by.and_then(|closed_by| order(closed_by, previous)) {
+        Some(Ordering::Equal) => Completeness::Complete,
+        Some(Ordering::Greater) => Completeness::Unconfirmed,
+        Some(Ordering::Less) | None => Completeness::Lost,
+    }
+}
+
+/// None if different stores have given the two epochs.
+fn order(first: LastRegistration, second: LastRegistration) -> Option<Ordering> {
     use LastRegistration::{KRaft, ZooKeeper};
-    match closed_by.zip(previous) {
-        Some((closed_by, previous)) if closed_by == previous => Completeness::Complete,
-        Some((KRaft(closed_by), KRaft(previous)) | (ZooKeeper(closed_by), ZooKeeper(previous)))
-            if closed_by < previous =>
-        {
-            Completeness::Lost
-        }
-        _ => Completeness::Unconfirmed,
+    match (first, second) {
+        (KRaft(first), KRaft(second)) | (ZooKeeper(first), ZooKeeper(second)) => Some(first.cmp(&second)),
+        _ => None,
     }
 }
 
 impl LogManager {
     /// Compares each cleanly closed directory with the registration that this broker had before the present one, as far as its store
-    /// knows. If a later process has registered than the one that closed the directory, it is an older copy. Returns the directories in
-    /// which that could not be stored.
+    /// knows. If another process has registered than the one that closed the directory, it may be an older copy. Returns the directories
+    /// in which that could not be stored.
     pub fn check_for_older_copies(&self, previous: Option<LastRegistration>) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let Some(shutdown) = dir.clean_shutdown else { return Ok(()) };
-            let completeness = judge(shutdown.registration, previous);
-            if completeness == Completeness::Lost {
+            let Some(shutdown) = dir.unchecked_shutdown.or(dir.clean_shutdown) else { return Ok(()) };
+            let closed_by = shutdown.registration;
+            let completeness = judge(closed_by, previous);
+            let path = dir.path.display();
+            if closed_by.zip(previous).and_then(|(first, second)| order(first, second)) == Some(Ordering::Less) {
                 tracing::warn!(
-                    closed_by = ?shutdown.registration,
+                    ?closed_by,
                     last_registration = ?previous,
-                    "log directory {} is an older copy: this broker has run since it was closed. Its replicas do not lead before \
-                     their logs are compared with the others",
-                    dir.path.display()
+                    "log directory {path} is an older copy, or the last start has failed: this broker has registered since it \
+                     was closed. Its replicas do not lead before their logs are compared with the others"
+                );
+            } else if completeness == Completeness::Lost {
+                tracing::info!(
+                    "log directory {path} was closed by another program or in another mode. Its replicas do not lead before \
+                     their logs are compared with the others"
                 );
             }
             let logs = self.logs_where(|_| true).into_iter().filter(|placed| placed.dir == index);
-            logs.map(|placed| placed.log.lower_completeness(completeness)).fold(Ok(()), Result::and)
+            logs.map(|placed| placed.log.lower_completeness(completeness)).fold(Ok(()), Result::and)?;
+            self.remove_if_there(&dir.path.join(UNCHECKED_SHUTDOWN))
         })
+    }
+
+    fn remove_if_there(&self, path: &Path) -> Result<()> {
+        if self.file_system().exists(path)? {
+            self.file_system().remove_file(path).map_err(LogError::storage("remove", path))?;
+        }
+        Ok(())
     }
 
     /// BrokerRegistration's `PreviousBrokerEpoch`. None unless every directory is online and was closed by the same clean stop, and no
@@ -94,16 +116,13 @@ impl LogManager {
             // An operator may repair a damaged log by removing records.
             let ends = self.offsets_in(
                 index,
-                |log| is_in_doubt(log).then(|| log.log_end_offset()),
+                |log| log.may_be_incomplete().then(|| log.log_end_offset()),
                 |damaged| damaged.recovery_point,
             );
             if !ends.is_empty() {
                 return write_private_checkpoint(self.file_system(), &path, &ends);
             }
-            if self.file_system().exists(&path)? {
-                self.file_system().remove_file(&path).map_err(LogError::storage("remove", &path))?;
-            }
-            Ok(())
+            self.remove_if_there(&path)
         })
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kedge_files::Volume;
+use kedge_files::{Volume, names::UNCHECKED_SHUTDOWN};
 use kedge_protocol::{MonotonicTime, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -33,6 +33,8 @@ pub(super) struct LogDir {
     pub(super) meta_properties: Option<MetaProperties>,
     /// The marker of the stop before this start; it is gone from disk once anything is loaded.
     pub(super) clean_shutdown: Option<CleanShutdown>,
+    /// The marker of an earlier stop, if the starts since then have ended before they could check it.
+    pub(super) unchecked_shutdown: Option<CleanShutdown>,
     online: AtomicBool,
     pub(super) watch: Arc<DiskWatch>,
     pub(super) reserve: Option<Arc<Reserve>>,
@@ -86,6 +88,7 @@ impl LogDir {
             directory_id,
             meta_properties,
             clean_shutdown,
+            unchecked_shutdown: read_clean_shutdown(file_system, &path.join(UNCHECKED_SHUTDOWN))?,
             high_watermarks: Mutex::default(),
             online: AtomicBool::new(true),
             watch,
@@ -99,12 +102,18 @@ impl LogDir {
     }
 
     /// Removes the clean-shutdown marker, before anything is loaded: a crash from here on must scan.
+    ///
+    /// Its content is the only sign of an older copy, so it is kept under another name until it has been checked.
     pub(super) fn remove_clean_marker(&self, file_system: &dyn FileSystem) -> Result<()> {
         if self.clean_shutdown.is_none() {
             return Ok(());
         }
         let marker = self.path.join(CLEAN_SHUTDOWN);
-        file_system.remove_file(&marker).map_err(LogError::storage("remove", &marker))?;
+        let removed = match self.unchecked_shutdown {
+            Some(_) => file_system.remove_file(&marker),
+            None => file_system.rename(&marker, &self.path.join(UNCHECKED_SHUTDOWN)),
+        };
+        removed.map_err(LogError::storage("remove", &marker))?;
         file_system.sync_dir(&self.path).map_err(LogError::storage("sync", &self.path))
     }
 

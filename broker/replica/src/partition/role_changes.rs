@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use kedge_metadata_state::image::PartitionImage;
+use kedge_metadata_state::image::{LeaderRecoveryState, PartitionImage};
 use parking_lot::RwLockWriteGuard;
 use tracing::{error, info, warn};
 
@@ -94,10 +94,15 @@ impl Partition {
         if image.leader_epoch > 0 || log_end_offset > 0 {
             self.sequence_gaps.lock().note_leader_change(now_ms);
         }
-        let leader = match &state.role {
+        let mut leader = match &state.role {
             Role::Leader(before) => before.reelected(image, log_end_offset, now_ms),
             _ => LeaderState::new(self.context.broker_id, image, log_end_offset, now_ms),
         };
+        // An unclean election gives up what was missing then. It must not cover what this replica loses later.
+        if image.leader_recovery_state == LeaderRecoveryState::Recovering {
+            leader.propose_recovered();
+            self.context.isr_queue.push(self.id);
+        }
         state.role = Role::Leader(leader);
         ReplicaMetrics::add(&self.context.metrics.became_leader, 1);
         info!(

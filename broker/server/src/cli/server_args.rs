@@ -257,6 +257,7 @@ async fn run_until(
         ended = &mut node => return ended.map_err(ToolError::new),
         () = stop => sd_notify::tell(SdState::Stopping),
     }
+    startup::forbid_restart();
     if !has_started.load(Ordering::Relaxed) {
         warn!(target: "kafka.server.KafkaServer", "stopped before startup was complete");
         return Ok(Ending::Abandoned);

@@ -171,6 +171,21 @@ fn a_log_whose_records_have_expired_is_not_replaced_by_one_that_ends_earlier() {
 }
 
 #[test]
+fn a_replica_that_has_missed_the_deletion_of_all_records_does_not_bring_them_back() {
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, -1, 1_000), (2, 1, 1_000), (3, 0, 500)]), Ok(1));
+    assert_eq!(Case::after_an_outage(&[2, 3]).compare(0, &[(1, -1, 1_000), (2, 1, 1_001), (3, 0, 500)]), Ok(2));
+}
+
+#[test]
+fn a_later_epoch_outside_the_last_isr_makes_a_crashed_replica_wait_for_a_second_member() {
+    let send = |case: &mut Case, reports: &[Report]| {
+        case.send(1, Comparison { sender_log: SenderLog::ProbablyComplete, ..case.comparison(A_WHILE_MS, reports) })
+    };
+    assert_eq!(send(&mut Case::after_an_outage(&[3]), &[(1, 0, 50), (3, 1, 45)]), Verdict::WaitFor(vec![2]));
+    assert_eq!(send(&mut Case::after_an_outage(&[2, 3]), &[(1, 0, 50), (2, 0, 50), (3, 1, 45)]), Verdict::Lead);
+}
+
+#[test]
 fn an_unclean_election_ends_the_wait_with_the_best_log_there_is() {
     for (reports, leader) in [(&[(1, -1, 0), (3, 0, 40)], 3), (&[(1, 1, 50), (3, 0, 40)], 1)] {
         let mut case = Case::after_an_outage(&[3]);

@@ -5,8 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{APACHE_RELEASE, ConfigResourceType, Image, LeaderRecoveryState, PartitionImage, TopicsImage};
-use crate::{BrokerId, PartitionId, TopicId, TopicIdPartition, sidecar::uuid_text};
+use super::{
+    APACHE_RELEASE, ConfigResourceType, Image, LeaderRecoveryState, PartitionImage, TopicsImage, ZkMigrationState,
+};
+use crate::{Authority, BrokerId, PartitionId, TopicId, TopicIdPartition, sidecar::uuid_text};
 
 /// The name of the topic config and of the broker config.
 pub const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -48,7 +50,16 @@ impl Image {
         let levels = [self.configs.topic(topic_name), own, self.configs.get(ConfigResourceType::Broker, "")];
         let value = levels.into_iter().flatten().find_map(|configs| configs.get(MIN_INSYNC_REPLICAS));
         value.is_some_and(|value| value.trim().parse::<i32>().is_ok_and(|value| value > 1))
-            && own.is_none_or(|configs| !configs.contains_key(APACHE_RELEASE))
+            && (self.excludes_old_brokers() || own.is_none_or(|configs| !configs.contains_key(APACHE_RELEASE)))
+    }
+
+    /// Whether no Apache Kafka broker before 3.7 can return, which holds in KRaft mode and after a finalized migration.
+    pub(crate) fn excludes_old_brokers(&self) -> bool {
+        match self.features.zk_migration_state {
+            // The snapshots of an Apache Kafka 4 controller have no state.
+            ZkMigrationState::None => self.dialect.authority == Authority::KRaft,
+            state => state == ZkMigrationState::PostMigration,
+        }
     }
 }
 

@@ -141,6 +141,7 @@ async fn no_request_waits_for_a_hung_controller_once_its_successor_is_known() {
     let leader = watch::Sender::new(QuorumLeader { leader_id: Some(1), leader_epoch: 1 });
     let link = KRaftLink::start(7, "c".to_owned(), voters.into(), leader.subscribe(), connector::plain(), NEVER, NEVER);
     let heartbeat = Heartbeat {
+        failed_replicas: 0,
         current_metadata_offset: 0,
         want_fence: false,
         want_shut_down: false,

@@ -192,7 +192,13 @@ fn registration(broker_id: BrokerId, broker_epoch: i64, port: u16) -> BrokerRegi
 }
 
 fn heartbeat(offline_log_dirs: Vec<Uuid>) -> Heartbeat {
-    Heartbeat { current_metadata_offset: -1, want_fence: false, want_shut_down: false, offline_log_dirs }
+    Heartbeat {
+        current_metadata_offset: -1,
+        want_fence: false,
+        want_shut_down: false,
+        offline_log_dirs,
+        failed_replicas: 0,
+    }
 }
 
 fn czxid(broker_id: BrokerId) -> i64 {
@@ -465,8 +471,10 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     other.replicas.failed.lock().push(lost);
     let beat = heartbeat(vec![Uuid::from_bytes([5; 16])]);
     other.link.heartbeat(beat.clone()).await.unwrap();
-    other.link.heartbeat(beat).await.unwrap();
+    other.link.heartbeat(beat.clone()).await.unwrap();
     assert_eq!(*other.member.log_dir_notices.lock(), [own_id], "told once");
+    other.link.heartbeat(Heartbeat { failed_replicas: 1, ..beat }).await.unwrap();
+    assert_eq!(*other.member.log_dir_notices.lock(), [own_id; 2], "a replica has failed by itself");
 
     // What the store makes of the notice (tests/it/zookeeper_controller.rs).
     ruler.push.log_dir_failed(own_id);

@@ -146,6 +146,7 @@ async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that
     let is_fenced = async || {
         sleep(Duration::from_secs(2)).await;
         let heartbeat = Heartbeat {
+            failed_replicas: 0,
             current_metadata_offset: -1,
             want_fence: false,
             want_shut_down: false,

@@ -95,7 +95,8 @@ fn a_directory_is_complete_only_if_its_last_process_has_closed_it() {
         (Some(KRaft(5)), Some(KRaft(6)), Completeness::Lost),
         (Some(ZooKeeper(5)), Some(ZooKeeper(6)), Completeness::Lost),
         (Some(KRaft(5)), Some(KRaft(4)), Completeness::Unconfirmed),
-        (Some(ZooKeeper(5)), Some(KRaft(6)), Completeness::Unconfirmed),
+        (Some(ZooKeeper(5)), Some(KRaft(6)), Completeness::Lost),
+        (None, Some(KRaft(6)), Completeness::Lost),
         (Some(KRaft(5)), None, Completeness::Unconfirmed),
         (None, None, Completeness::Unconfirmed),
     ];
@@ -108,6 +109,41 @@ fn a_directory_is_complete_only_if_its_last_process_has_closed_it() {
         drop(replica);
         assert_eq!(start(&bench).log.completeness(), expected.min(Completeness::Doubtful), "after a crash");
     }
+}
+
+#[test]
+fn a_start_that_ends_before_its_check_does_not_hide_an_older_copy() {
+    for stops_cleanly in [false, true] {
+        let bench = written();
+        assert!(start(&bench).manager.shutdown_clean(Some(LastRegistration::KRaft(5))).is_empty());
+        let failed = start(&bench);
+        assert!(!stops_cleanly || failed.manager.shutdown_clean(Some(LastRegistration::KRaft(7))).is_empty());
+        drop(failed);
+        let replica = start(&bench);
+        assert!(replica.manager.check_for_older_copies(Some(LastRegistration::KRaft(7))).is_empty());
+        assert_eq!(replica.log.completeness(), Completeness::Lost);
+
+        replica.log.confirm_complete();
+        assert!(replica.manager.shutdown_clean(Some(LastRegistration::KRaft(8))).is_empty());
+        drop(replica);
+        let replica = start(&bench);
+        assert!(replica.manager.check_for_older_copies(Some(LastRegistration::KRaft(8))).is_empty());
+        assert_eq!(replica.log.completeness(), Completeness::Complete);
+    }
+}
+
+#[test]
+fn a_second_clean_shutdown_does_not_confirm_a_log() {
+    let bench = written();
+    assert!(start(&bench).manager.shutdown_clean(None).is_empty());
+    let replica = start(&bench);
+    replica.log.confirm_complete();
+    assert!(replica.manager.check_for_older_copies(None).is_empty());
+    assert!(replica.manager.shutdown_clean(Some(LastRegistration::KRaft(5))).is_empty());
+    drop(replica);
+    let replica = start(&bench);
+    assert!(replica.manager.check_for_older_copies(Some(LastRegistration::KRaft(5))).is_empty());
+    assert!(replica.log.may_be_incomplete());
 }
 
 #[test]

@@ -291,7 +291,10 @@ impl LogManager {
             if checkpoints.incomplete_logs.contains(&topic_partition) {
                 log.lower_completeness(Completeness::Doubtful)?;
             }
-            log.set_scrubbed_at_ms(of(&checkpoints.scrub_times));
+            // Without its markers, only a scrub finds what a log has lost, so it is due at once.
+            if log.has_recorded_start() || log.log_end_offset() == 0 {
+                log.set_scrubbed_at_ms(of(&checkpoints.scrub_times));
+            }
             log.release();
             segments_scanned += report.segments_scanned;
             bytes_truncated += report.bytes_truncated;

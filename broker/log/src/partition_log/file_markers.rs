@@ -101,6 +101,11 @@ impl PartitionLog {
         self.record_synced_segments()
     }
 
+    /// False for a log without records, and until [`PartitionLog::adopt_files`] for one that another program has used last.
+    pub(crate) fn has_recorded_start(&self) -> bool {
+        self.file_markers.start_offset.load(Ordering::Relaxed) != NO_START
+    }
+
     pub(super) fn record_present_start(&self, appender: &Appender) -> Result<()> {
         match self.file_markers.start_offset.load(Ordering::Relaxed) {
             NO_START => self.record_start(appender, self.log_start_offset()),

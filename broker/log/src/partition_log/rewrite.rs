@@ -169,6 +169,12 @@ impl Rewrite {
         let first = &segments[chosen.start];
         // The stored entries also know of batches that are lost or compacted away, but not of those that come back.
         let (producers, stored) = match scope {
+            // The snapshot may be lost too. If the earlier segments are damaged, this one waits for their repair.
+            RepairScope::Segment(_)
+                if log.lacks_aborted(first.base_offset) && first.base_offset >= log.log_start_offset() =>
+            {
+                (Some(log.producers_before(&log.appender(), first.base_offset)?), first.transaction_index.entries()?)
+            }
             // The snapshot does not know which transactions have ended in the batches below the log start offset.
             RepairScope::Segment(_) => (
                 log.snapshot_at(first.base_offset)?.filter(|_| first.base_offset >= log.log_start_offset()),

@@ -7,6 +7,9 @@
 //!
 //! If the producer snapshot of that offset is lost, recovery also waits for the earlier records from which it is rebuilt. It never gives
 //! those up, because that could remove most of the log.
+//!
+//! It waits in the same way for an earlier segment that is damaged and has lost its transaction index. That index also tells which
+//! records of the segments before it were aborted. The repair writes it again. Until then, each start finds the same mismatch.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -42,6 +45,12 @@ impl PartitionLog {
         damage.segment_base_offset >= self.recovering_from()
     }
 
+    /// Whether the repair of this segment has to compute its transaction index from the records alone.
+    pub(super) fn lacks_aborted(&self, base_offset: i64) -> bool {
+        self.is_recovering()
+            && self.aborted_unknown_from.is_some_and(|from| (from..self.recovering_from()).contains(&base_offset))
+    }
+
     /// Gives up the records from a damaged part on. With `saves`, they are saved, and their files are returned.
     pub fn truncate_at_damage(&self, damage: &Damage, saves: bool) -> Result<Vec<PathBuf>> {
         let log_start_offset = self.log_start_offset();
@@ -74,7 +83,8 @@ impl PartitionLog {
         let from = self.recovering_from();
         // Without a snapshot at that offset, the earlier records are needed too.
         let needed_from = appender.snapshots.range(..=from).next_back().copied().unwrap_or(0);
-        if self.damage().iter().any(|damage| damage.segment_base_offset >= from || damage.offsets.end > needed_from) {
+        let intact_from = from.min(self.aborted_unknown_from.unwrap_or(from));
+        if self.damage().iter().any(|it| it.segment_base_offset >= intact_from || it.offsets.end > needed_from) {
             return Ok(());
         }
         // A scrub that is under way has read the old transaction indexes.

@@ -95,7 +95,12 @@ fn act(
         start_offset: damage.offsets.start,
         end_offset: damage.offsets.end,
         problem: match log.recovery_may_give_up(&damage) {
-            true => format!("{}. Recovery waits for it, and the log ends at {}", damage.problem, log.log_end_offset()),
+            true => format!(
+                "{}. Recovery waits for it: accepting the loss removes offsets {} to {}",
+                damage.problem,
+                damage.offsets.start,
+                log.log_end_offset() - 1
+            ),
             false => damage.problem,
         },
     });

@@ -30,6 +30,8 @@ pub(super) struct Candidate {
     log_ends: BTreeMap<BrokerId, LogEnd>,
     /// As the controller has last said.
     awaited: Vec<BrokerId>,
+    /// Those that the last warning has named.
+    logged: Vec<BrokerId>,
     /// The end offset of its own log with which the controller has let it lead, while its recovery has kept it from doing so.
     pub(super) approved_end_offset: Option<i64>,
 }
@@ -128,8 +130,14 @@ impl Partition {
     pub(super) fn become_candidate(&self, state: &mut State, image: &PartitionImage) -> RoleChange {
         let since = self.context.now_ms();
         let log_ends = self.own_log_end();
-        let candidate =
-            Candidate { image: image.clone(), since, log_ends, awaited: Vec::new(), approved_end_offset: None };
+        let candidate = Candidate {
+            image: image.clone(),
+            since,
+            log_ends,
+            awaited: Vec::new(),
+            logged: Vec::new(),
+            approved_end_offset: None,
+        };
         self.end_term(state, Role::Candidate(Box::new(candidate)));
         self.context.comparison_queue.push(self.id);
         RoleChange::Candidate
@@ -200,9 +208,8 @@ impl Partition {
             Verdict::Changed => {}
             Verdict::WaitFor(awaited) => {
                 // Running brokers report within moments.
-                let is_long =
-                    comparison.sender_log == SenderLog::InDoubt || comparison.waited_ms >= ACTIVE_REPLICA_WAIT_MS;
-                if awaited != candidate.awaited && is_long {
+                if awaited != candidate.logged && comparison.waited_ms >= ACTIVE_REPLICA_WAIT_MS {
+                    candidate.logged.clone_from(&awaited);
                     let left_ms = (comparison.timeout_ms - comparison.waited_ms).max(0);
                     warn!(
                         partition = self.name(),

@@ -190,6 +190,15 @@ async fn wait_for_commit(deadline: Instant, error: RepairError) -> Result<(), Re
     Ok(())
 }
 
+/// What takes the place of damaged segments.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replacement {
+    RestoredParts,
+    CopiedLog,
+    /// An accepted loss, which `kedge scrub` does not report as a repair.
+    WithoutDamagedParts,
+}
+
 /// How a damaged part is replaced.
 enum Plan {
     /// With what it had: as many bytes, or all of its offsets.
@@ -216,9 +225,9 @@ impl<'a> Repairer<'a> {
         let source =
             plans.iter().find_map(|(_, plan)| if let Plan::CopyLog { source } = plan { Some(*source) } else { None });
         let saved_in = match source {
-            _ if loses_records => self.commit(self.remove_parts(&plans).await?, true)?,
-            Some(source) => self.commit(self.copy_log(source).await?, true)?,
-            None => self.commit(self.replace_parts(&plans, None).await?, false)?,
+            _ if loses_records => self.commit(self.remove_parts(&plans).await?, Replacement::WithoutDamagedParts)?,
+            Some(source) => self.commit(self.copy_log(source).await?, Replacement::CopiedLog)?,
+            None => self.commit(self.replace_parts(&plans, None).await?, Replacement::RestoredParts)?,
         };
         let partition = self.partition.name();
         let offsets: Vec<String> = parts.iter().map(Damage::describe_offsets).collect();
@@ -466,16 +475,17 @@ impl<'a> Repairer<'a> {
         may_block(|| self.manager.logs.begin_repair(self.log, scope))?.ok_or(RepairError::Busy)
     }
 
-    /// `removes_records`: the old segments may have something that the new ones lack, so they are saved.
-    fn commit(&self, repair: Repair<'_>, removes_records: bool) -> Result<Vec<std::path::PathBuf>, LogError> {
+    /// Saves the old segments if they may have something that the new ones lack.
+    fn commit(&self, repair: Repair<'_>, replacement: Replacement) -> Result<Vec<std::path::PathBuf>, LogError> {
         let (context, id) = (&self.manager.context, self.partition.id());
         context.scrubber.update(id, |progress| progress.is_replacing = true);
-        let saves = removes_records && !self.manager.config.truncated_retention.keeps_nothing();
+        let saves =
+            replacement != Replacement::RestoredParts && !self.manager.config.truncated_retention.keeps_nothing();
         let saved_in = may_block(|| repair.commit(saves));
         let count = u64::from(saved_in.is_ok());
         ReplicaMetrics::add(&context.metrics.repaired_segments, count);
         context.scrubber.update(id, |progress| {
-            progress.repairs += count;
+            progress.repairs += if replacement == Replacement::WithoutDamagedParts { 0 } else { count };
             progress.is_replacing = false;
         });
         saved_in

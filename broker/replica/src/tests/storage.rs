@@ -117,6 +117,23 @@ async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_
 }
 
 #[tokio::test]
+async fn the_controller_is_told_of_a_replica_that_fails_by_itself() {
+    let broker = with_directories();
+    let mut assigned = state(id(0), 1, 0, &[1, 2], 0);
+    assigned.directories = vec![broker.manager.logs().online_directories()[0]; 2];
+    broker.learn([with_replicas(&[1, 2], assigned)]);
+    let mut progress = crate::directories::Progress::default();
+    broker.manager.assign_directories(&mut progress).await;
+    assert!(broker.manager.assign_directories(&mut progress).await);
+
+    broker.manager.storage_failed(&broker.manager.find(id(0)).unwrap(), crate::partition::Failure::Replica);
+    broker.manager.assign_directories(&mut progress).await;
+    let lost = kedge_metadata_state::image::topics::DIRECTORY_LOST;
+    assert_eq!(broker.link.assigned.lock().iter().map(|it| it.directory_id).collect::<Vec<_>>(), [lost]);
+    assert_eq!(broker.manager.failed_replicas(), 1);
+}
+
+#[tokio::test]
 async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
     for dialect in [kraft(), Dialect::ZOOKEEPER] {
         let broker = with_damaged_log(dialect);

@@ -148,7 +148,9 @@ fn write_replica(broker_id: i32, replica: &ReplicaStatus, work: Work, out: &mut 
 pub(super) fn damaged_ranges(broker_id: i32, outcome: &Outcome) -> Vec<String> {
     let ranges = outcome.replicas().iter().flat_map(|replica| replica.damage.iter().map(move |range| (replica, range)));
     ranges
-        .map(|(it, range)| format!("{}-{} on broker {broker_id}, {}", it.topic, it.partition, offsets(range)))
+        .map(|(it, range)| {
+            format!("{}-{} on broker {broker_id}, {}: {}", it.topic, it.partition, offsets(range), range.problem)
+        })
         .collect()
 }
 

@@ -104,7 +104,9 @@ impl Commands {
     }
 
     pub(super) fn unclean_election(&self, topic: &str) -> String {
-        format!("leader-election {} --election-type unclean --topic {topic} --partition 0", self.to_brokers())
+        // As in Apache Kafka 3.9, this tool has its own name for the option.
+        let brokers = self.to_brokers().replace("--command-config", "--admin.config");
+        format!("leader-election {brokers} --election-type unclean --topic {topic} --partition 0")
     }
 
     pub(super) fn metadata_quorum(&self, arguments: &str) -> String {

@@ -148,7 +148,8 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
     wait_for("the error", || fetch(broker, "single", 4) == ErrorCode::CORRUPT_MESSAGE);
     assert_eq!([3, 5].map(|offset| fetch(broker, "single", offset)), [ErrorCode::NONE; 2]);
     let report = accept_loss(cluster, "single");
-    assert!(report.contains("another replica had:\n  single-0 on broker 3, offset 4\n"), "{report}");
+    assert!(report.contains("another replica had:\n  single-0 on broker 3, offset 4: the stored CRC"), "{report}");
+    assert!(!report.contains("was repaired"), "{report}");
     let left = fs::read(segment(&broker.config, "single", 0).unwrap()).unwrap();
     let offsets: Vec<i64> = BatchIter::new(&left).map(|batch| batch.unwrap().header.base_offset).collect();
     assert_eq!((offsets, fetch(broker, "single", 4)), (vec![0, 1, 2, 3, 5, 6, 7, 8, 9], ErrorCode::NONE));

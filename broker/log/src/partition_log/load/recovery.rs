@@ -23,8 +23,17 @@ impl Loader {
         let mut has_markers = false;
         check.step(&*segment.log.get()?, &path, u64::MAX, &mut |batch| has_markers |= batch.marker.is_some())?;
         if let Some(first) = check.damage().first() {
-            if !has_transactions {
+            if !has_transactions && !self.open.is_replica {
                 return Err(LogError::KnownDamage { path, offsets: first.offsets.clone() });
+            }
+            if !has_transactions {
+                tracing::error!(
+                    "cannot rebuild the transaction index of {}, which is damaged. This replica neither leads nor follows until it \
+                     is repaired",
+                    path.display()
+                );
+                segment.transaction_index.load_from(&[]);
+                self.aborted_unknown_from.get_or_insert(segment.base_offset);
             }
             self.damaged.insert(segment.base_offset);
             return Ok(());

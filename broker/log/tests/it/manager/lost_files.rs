@@ -37,6 +37,48 @@ fn a_sealed_segment_that_is_lost_or_cut_at_a_batch_is_damage_and_is_repaired() {
 }
 
 #[test]
+fn segments_that_are_lost_with_all_their_files_are_repaired_before_the_log_serves() {
+    let intact = written();
+    let peer = start(&intact);
+    let sealed = peer.log.segment_base_offsets().len() - 1;
+    for lost in (0..sealed).flat_map(|first| (first + 1..=sealed).map(move |end| first..end)) {
+        let bench = written();
+        let mut had_index = false;
+        for path in &files(&bench, "log")[lost.clone()] {
+            had_index |= path.with_extension("txnindex").exists();
+            for extension in ["log", "index", "timeindex", "txnindex", "snapshot"] {
+                let _ = fs::remove_file(path.with_extension(extension));
+            }
+        }
+        drop(start(&bench));
+        let replica = start(&bench);
+        replica.log.finish_recovery().unwrap();
+        assert_eq!(replica.log.is_recovering(), had_index, "{lost:?}");
+        assert!(replica.log.damage().iter().all(|damage| !replica.log.recovery_may_give_up(damage)), "{lost:?}");
+        repair(&replica, &peer.log).unwrap();
+        replica.log.finish_recovery().unwrap();
+        replica.log.set_high_watermark(i64::MAX);
+        assert_eq!((content(&bench), answers(&replica.log)), (content(&intact), answers(&peer.log)), "{lost:?}");
+        drop(replica);
+        let replica = start(&bench);
+        replica.log.set_high_watermark(i64::MAX);
+        assert_eq!(answers(&replica.log), answers(&peer.log), "{lost:?} after a restart");
+    }
+}
+
+#[test]
+fn a_log_without_its_markers_is_due_for_a_scrub() {
+    let bench = written();
+    let replica = start(&bench);
+    replica.manager.note_scrubbed(&replica.log);
+    assert!(replica.manager.shutdown_clean(None).is_empty());
+    drop(replica);
+    assert_eq!(start(&bench).log.scrubbed_at_ms(), START_MS);
+    use_by_another_program(&bench);
+    assert_eq!(start(&bench).log.scrubbed_at_ms(), 0);
+}
+
+#[test]
 fn a_segment_that_is_removed_while_the_broker_runs_is_damage() {
     let bench = written();
     let replica = start(&bench);
@@ -86,6 +128,16 @@ fn the_start_is_the_recorded_one_unless_another_program_has_used_the_log() {
     assert_eq!(start(&bench).log.damage().len(), 1);
 }
 
+/// A directory with a complete log, which a process with this registration has checked and closed.
+fn closed_with(registration: Option<LastRegistration>) -> Bench {
+    let bench = written();
+    let replica = start(&bench);
+    assert!(replica.manager.check_for_older_copies(None).is_empty());
+    replica.log.confirm_complete();
+    assert!(replica.manager.shutdown_clean(registration).is_empty());
+    bench
+}
+
 #[test]
 fn a_directory_is_complete_only_if_its_last_process_has_closed_it() {
     use LastRegistration::{KRaft, ZooKeeper};
@@ -101,8 +153,7 @@ fn a_directory_is_complete_only_if_its_last_process_has_closed_it() {
         (None, None, Completeness::Unconfirmed),
     ];
     for (closed_by, previous, expected) in cases {
-        let bench = written();
-        assert!(start(&bench).manager.shutdown_clean(closed_by).is_empty());
+        let bench = closed_with(closed_by);
         let replica = start(&bench);
         assert!(replica.manager.check_for_older_copies(previous).is_empty());
         assert_eq!(replica.log.completeness(), expected, "{closed_by:?} {previous:?}");
@@ -114,8 +165,7 @@ fn a_directory_is_complete_only_if_its_last_process_has_closed_it() {
 #[test]
 fn a_start_that_ends_before_its_check_does_not_hide_an_older_copy() {
     for stops_cleanly in [false, true] {
-        let bench = written();
-        assert!(start(&bench).manager.shutdown_clean(Some(LastRegistration::KRaft(5))).is_empty());
+        let bench = closed_with(Some(LastRegistration::KRaft(5)));
         let failed = start(&bench);
         assert!(!stops_cleanly || failed.manager.shutdown_clean(Some(LastRegistration::KRaft(7))).is_empty());
         drop(failed);
@@ -134,10 +184,8 @@ fn a_start_that_ends_before_its_check_does_not_hide_an_older_copy() {
 
 #[test]
 fn a_second_clean_shutdown_does_not_confirm_a_log() {
-    let bench = written();
-    assert!(start(&bench).manager.shutdown_clean(None).is_empty());
+    let bench = closed_with(None);
     let replica = start(&bench);
-    replica.log.confirm_complete();
     assert!(replica.manager.check_for_older_copies(None).is_empty());
     assert!(replica.manager.shutdown_clean(Some(LastRegistration::KRaft(5))).is_empty());
     drop(replica);

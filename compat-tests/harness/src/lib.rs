@@ -28,7 +28,6 @@ pub mod controller_watch;
 pub mod disk;
 pub mod disk_faults;
 pub mod dynamic_quorum;
-pub mod file_faults;
 pub mod guard;
 pub mod handover;
 pub mod hooked;

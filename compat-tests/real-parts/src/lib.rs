@@ -35,6 +35,7 @@
 
 mod disk;
 mod error;
+pub mod file_faults;
 mod go;
 mod hosts;
 mod java;

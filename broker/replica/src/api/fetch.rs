@@ -65,15 +65,7 @@ pub async fn fetch(
         down_conversion::take_turns(&mut request, context.correlation_id);
     }
     let asked_as = reader_of(&request);
-    let is_repair =
-        asked_as == Reader::Debugger && context.would_authorize(Operation::ClusterAction, Resource::Cluster);
-    // Only a broker gets uncommitted records, and the logs of removed replicas. Others stop at the high watermark, as in Kafka.
-    let reader = match asked_as {
-        Reader::Debugger if !is_repair => {
-            Reader::Consumer { read_committed: request.isolation_level == READ_COMMITTED }
-        }
-        reader => reader,
-    };
+    let reader = authorized_reader(asked_as, &request, &context);
     let is_follower = matches!(reader, Reader::Follower { .. });
     // The authorizer gets new ACLs before they are published, so it is never behind this image.
     let image = images.load().image;
@@ -91,7 +83,7 @@ pub async fn fetch(
         image: image.clone(),
         context: &context,
         is_follower,
-        is_repair,
+        is_repair: reader == Reader::Debugger,
         may_replicate: !is_follower || context.authorize(Operation::ClusterAction, Resource::Cluster),
         last_asked: RefCell::default(),
     };
@@ -167,6 +159,16 @@ pub async fn fetch(
         }
     }
     response.finish(session_id)
+}
+
+/// Only a broker gets uncommitted records, and the logs of removed replicas. Others stop at the high watermark, as in Kafka.
+fn authorized_reader(asked_as: Reader, request: &FetchRequest, context: &RequestContext) -> Reader {
+    match asked_as {
+        Reader::Debugger if !context.would_authorize(Operation::ClusterAction, Resource::Cluster) => {
+            Reader::Consumer { read_committed: request.isolation_level == READ_COMMITTED }
+        }
+        reader => reader,
+    }
 }
 
 /// What it takes to make a target of what a client wants.

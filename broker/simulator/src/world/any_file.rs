@@ -3,8 +3,8 @@
 
 use std::{fs, path::PathBuf};
 
-use kedge_harness::file_faults::{copy_of, harm};
 use kedge_metadata_state::BrokerId;
+use kedge_real_parts::file_faults::{copy_of, harm};
 
 use super::World;
 use crate::{oracle::Checked, plan::BROKERS};
@@ -42,7 +42,7 @@ impl World {
         }
         self.stop(victim, is_victim_clean)?;
 
-        let (what, path) = harm(&directory, &earlier, &[], &mut self.random);
+        let (what, path) = harm(&directory, &earlier, &[], |bound| self.random.below(bound));
         let name = path.strip_prefix(&directory).expect("it is inside").display().to_string();
         self.witness.tell(format_args!("the fault {what} {victim}/{name}"));
         self.may_refuse = IDENTITY_FILES.iter().any(|file| name.ends_with(file)).then_some(victim);

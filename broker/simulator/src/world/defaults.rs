@@ -2,10 +2,10 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use kedge_harness::file_faults::{copy_of, restore};
 use kedge_metadata_state::{BrokerId, TopicIdPartition, image::PartitionImage};
 use kedge_metadata_store::planted::{PlantedBug, with_bug};
 use kedge_protocol::batch::BatchBuilder;
+use kedge_real_parts::file_faults::{copy_of, restore};
 
 use super::{How, TIMEOUT, World, durability::PLACE, notice_panics, waits};
 use crate::{

@@ -72,7 +72,7 @@ pub enum Action {
     EraseLogs(Node),
     /// SIGKILL, and the last segment of each of the broker's partitions loses its second half.
     ShortenLogs(Node),
-    /// SIGKILL, and the [general disk fault](crate::file_faults) with this seed in each of the broker's partitions.
+    /// SIGKILL, and the [general disk fault](kedge_real_parts::file_faults) with this seed in each of the broker's partitions.
     HarmFiles(Node, u64),
     /// Damages old records in one place in each of the broker's partitions that matter. A scrub after the round has to leave no damage.
     Damage(Node, DamageKind),

@@ -7,7 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::{ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite};
+use kedge_real_parts::{
+    ClassPath, Disk, Freeze, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite,
+    file_faults::{self, DiskCopy},
+};
 
 use super::{
     Checked,
@@ -15,12 +18,7 @@ use super::{
     clock::Clock,
     scenario::{LaterStep, Scenario},
 };
-use crate::{
-    SOON,
-    cluster::node_id,
-    disk::disk_at_or_skip,
-    file_faults::{self, DiskCopy},
-};
+use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
 const STILL_REGISTERED: &str = "NodeExistsException";
@@ -279,7 +277,8 @@ impl Server {
         let mut random = kedge_protocol::split_mix::Random::new(seed);
         for directory in self.partition_directories() {
             let earlier = self.earlier.insert(directory.clone(), file_faults::copy_of(&directory)).unwrap_or_default();
-            let (what, path) = file_faults::harm(&directory, &earlier, &["partition.metadata"], &mut random);
+            let (what, path) =
+                file_faults::harm(&directory, &earlier, &["partition.metadata"], |bound| random.below(bound));
             println!("the fault {what} {}", path.display());
         }
     }

@@ -7,8 +7,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_protocol::split_mix::Random;
-
 /// The content of a log directory's files, by their paths.
 pub type DiskCopy = BTreeMap<PathBuf, Vec<u8>>;
 
@@ -37,8 +35,15 @@ fn kind_of(path: &Path) -> String {
 }
 
 /// Does one of these things to any file whose name is not `spared`, or to the directory. Returns what it has done, and to which path.
-pub fn harm(directory: &Path, earlier: &DiskCopy, spared: &[&str], random: &mut Random) -> (&'static str, PathBuf) {
-    if random.one_in(8) && !earlier.is_empty() {
+///
+/// `below` draws a random number below its argument.
+pub fn harm(
+    directory: &Path,
+    earlier: &DiskCopy,
+    spared: &[&str],
+    mut below: impl FnMut(usize) -> usize,
+) -> (&'static str, PathBuf) {
+    if below(8) == 0 && !earlier.is_empty() {
         restore(directory, earlier);
         return ("restores", directory.to_owned());
     }
@@ -50,21 +55,21 @@ pub fn harm(directory: &Path, earlier: &DiskCopy, spared: &[&str], random: &mut 
     if kinds.is_empty() {
         return ("finds no file in", directory.to_owned());
     }
-    let paths = by_kind.get(".log").filter(|_| random.one_in(3)).unwrap_or_else(|| random.one_of(&kinds));
-    let path = random.one_of(paths);
+    let paths = by_kind.get(".log").filter(|_| below(3) == 0).unwrap_or_else(|| kinds[below(kinds.len())]);
+    let path = paths[below(paths.len())];
     let mut content = present[path].clone();
-    let what = match (random.below(4), earlier.get(path).filter(|earlier| **earlier != content)) {
+    let what = match (below(4), earlier.get(path).filter(|earlier| **earlier != content)) {
         (0, Some(earlier)) => {
             content.clone_from(earlier);
             "replaces"
         }
         (1, _) if !content.is_empty() => {
-            content.truncate(random.below(content.len()));
+            content.truncate(below(content.len()));
             "cuts"
         }
         (0 | 2, _) if !content.is_empty() => {
-            let byte = random.below(content.len());
-            content[byte] ^= 1 << random.below(8);
+            let byte = below(content.len());
+            content[byte] ^= 1 << below(8);
             "flips a bit of"
         }
         _ => {

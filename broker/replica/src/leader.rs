@@ -8,7 +8,10 @@
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, MonotonicTime, image::PartitionImage};
+use kedge_metadata_state::{
+    BrokerId, MonotonicTime,
+    image::{LeaderRecoveryState, PartitionImage},
+};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 
@@ -472,9 +475,17 @@ impl LeaderState {
         true
     }
 
-    /// Proposes the ISR as it is. Every proposal tells the controller that the leader has recovered from an unclean election.
-    pub(crate) fn propose_recovered(&mut self) {
-        self.propose(self.committed_isr.clone());
+    /// After an unclean election, proposes the ISR as it is. True if there is a new proposal.
+    ///
+    /// Every proposal tells the controller that the leader has recovered. The election must not cover what this replica loses later.
+    pub(crate) fn propose_recovered(&mut self, image: &PartitionImage) -> bool {
+        let is_due = image.leader_recovery_state == LeaderRecoveryState::Recovering
+            && image.partition_epoch == self.partition_epoch
+            && self.pending.is_none();
+        if is_due {
+            self.propose(self.committed_isr.clone());
+        }
+        is_due
     }
 
     fn propose(&mut self, isr: Vec<BrokerId>) {

@@ -142,8 +142,8 @@ struct Loader {
     has_lost_end: bool,
     /// The base offset of the segment at which recovery is suspended.
     recovering_from: Option<i64>,
-    /// The base offset of the first damaged segment that has also lost its transaction index.
-    aborted_unknown_from: Option<i64>,
+    /// The base offsets of the segments whose transaction indexes cannot be rebuilt before a repair.
+    lost_transaction_indexes: BTreeSet<i64>,
     /// The base offsets of the segments that are marked as damaged.
     damaged: BTreeSet<i64>,
     /// As of the log end, if the log was verified up to there.
@@ -169,7 +169,7 @@ impl Loader {
             has_loss_marker: false,
             has_lost_end: false,
             recovering_from: None,
-            aborted_unknown_from: None,
+            lost_transaction_indexes: BTreeSet::new(),
             damaged: BTreeSet::new(),
             producers: None,
             epochs: LeaderEpochCache::default(),
@@ -380,9 +380,9 @@ impl Loader {
             }
             self.segments.insert(base_offset, segment);
         }
-        if self.aborted_unknown_from.is_some() {
+        if !self.lost_transaction_indexes.is_empty() {
             scan_from = scan_from.or(self.segments.keys().next_back().copied());
-            self.suspend_at(scan_from.expect("the damaged segment is there"))?;
+            self.suspend_at(scan_from.expect("such a segment is there"))?;
         }
         Ok(scan_from)
     }
@@ -541,7 +541,7 @@ impl Loader {
             high_watermark: AtomicI64::new(self.open.high_watermark.clamp(log_start_offset, log_end_offset)),
             recovery_point: AtomicI64::new(recovery_point),
             recovery_point_at_start: recovery_point,
-            aborted_unknown_from: self.aborted_unknown_from,
+            lost_transaction_indexes: self.lost_transaction_indexes,
             recovering_from: AtomicI64::new(self.recovering_from.unwrap_or(NOT_RECOVERING)),
             first_unstable_offset: AtomicI64::new(i64::MAX),
             oldest_transaction_ms: AtomicI64::new(-1),

@@ -74,8 +74,8 @@ pub struct PartitionLog {
     high_watermark: AtomicI64,
     recovery_point: AtomicI64,
     recovery_point_at_start: i64,
-    /// The first segment that was damaged at the start and had no transaction index. See [`suspended_recovery`].
-    aborted_unknown_from: Option<i64>,
+    /// The segments whose transaction indexes damage kept the start from rebuilding. See [`suspended_recovery`].
+    lost_transaction_indexes: BTreeSet<i64>,
     /// The base offset of the segment at which recovery is [suspended](suspended_recovery).
     recovering_from: AtomicI64,
     /// `i64::MAX` when no transaction is open.

@@ -171,7 +171,7 @@ impl Rewrite {
         let (producers, stored) = match scope {
             // The snapshot may be lost too. If the earlier segments are damaged, this one waits for their repair.
             RepairScope::Segment(_)
-                if log.lacks_aborted(first.base_offset) && first.base_offset >= log.log_start_offset() =>
+                if log.lacks_transaction_index(first.base_offset) && first.base_offset >= log.log_start_offset() =>
             {
                 (Some(log.producers_before(&log.appender(), first.base_offset)?), first.transaction_index.entries()?)
             }
@@ -229,7 +229,7 @@ impl Rewrite {
         self.marker_check = Some(MarkerCheck::new(
             self.offsets(),
             self.log.damage().into_iter().map(|part| part.offsets).collect(),
-            self.aborted.values().copied(),
+            (!self.log.lacks_transaction_index(self.sources[0].base_offset)).then(|| self.aborted.values().copied()),
             open_before.as_deref(),
             self.log.snapshot_at(self.end_offset)?,
             cleaned_to,

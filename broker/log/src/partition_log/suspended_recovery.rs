@@ -8,8 +8,9 @@
 //! If the producer snapshot of that offset is lost, recovery also waits for the earlier records from which it is rebuilt. It never gives
 //! those up, because that could remove most of the log.
 //!
-//! It waits in the same way for an earlier segment that is damaged and has lost its transaction index. That index also tells which
-//! records of the segments before it were aborted. The repair writes it again. Until then, each start finds the same mismatch.
+//! It waits in the same way if an earlier segment has lost its transaction index, and damage keeps that from being rebuilt. That index
+//! also tells which records of the segments before it were aborted. Each start finds the same mismatch with the segment's marker, until
+//! the repair of that segment or the end of the recovery has written the index again.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -46,9 +47,8 @@ impl PartitionLog {
     }
 
     /// Whether the repair of this segment has to compute its transaction index from the records alone.
-    pub(super) fn lacks_aborted(&self, base_offset: i64) -> bool {
-        self.is_recovering()
-            && self.aborted_unknown_from.is_some_and(|from| (from..self.recovering_from()).contains(&base_offset))
+    pub(super) fn lacks_transaction_index(&self, base_offset: i64) -> bool {
+        self.is_recovering() && self.lost_transaction_indexes.contains(&base_offset)
     }
 
     /// Gives up the records from a damaged part on. With `saves`, they are saved, and their files are returned.
@@ -80,11 +80,11 @@ impl PartitionLog {
         let _flush = self.flush_lock();
         let mut appender = self.appender();
         self.check_online()?;
-        let from = self.recovering_from();
+        let suspended_at = self.recovering_from();
+        let from = self.lost_transaction_indexes.first().map_or(suspended_at, |lost| suspended_at.min(*lost));
         // Without a snapshot at that offset, the earlier records are needed too.
         let needed_from = appender.snapshots.range(..=from).next_back().copied().unwrap_or(0);
-        let intact_from = from.min(self.aborted_unknown_from.unwrap_or(from));
-        if self.damage().iter().any(|it| it.segment_base_offset >= intact_from || it.offsets.end > needed_from) {
+        if self.damage().iter().any(|damage| damage.segment_base_offset >= from || damage.offsets.end > needed_from) {
             return Ok(());
         }
         // A scrub that is under way has read the old transaction indexes.
@@ -115,7 +115,7 @@ impl PartitionLog {
             self.or_offline(segment.sync(true))?;
         }
         self.replace_producers(&mut appender, self.log_end_offset(), producers)?;
-        self.remove_if_there(&self.directory.join(&MARKER.file_name(from)))?;
+        self.remove_if_there(&self.directory.join(&MARKER.file_name(suspended_at)))?;
         self.sync_directory()?;
         self.recovering_from.store(NOT_RECOVERING, Ordering::Release);
         self.publish_unstable_offset(&appender.producers);

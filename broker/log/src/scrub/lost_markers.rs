@@ -87,6 +87,8 @@ pub(crate) struct MarkerCheck {
     maybe_aborted: BTreeSet<i64>,
     /// A lost transaction index looks like that of a segment without aborted transactions.
     has_index: bool,
+    /// The segment is known to have had one. A marker that is known to be lost then counts as an abort, which is the safer guess.
+    is_index_lost: bool,
     /// Whether an intact abort marker lacks its entry in the index. A missing entry then proves no commit.
     is_index_incomplete: bool,
     found: LostMarkers,
@@ -94,17 +96,18 @@ pub(crate) struct MarkerCheck {
 
 impl MarkerCheck {
     /// `aborted` is the segment's transaction index. `open_before` has the producers with an open transaction at its start, and
-    /// `producers_after` is the state at its end. Either may be unknown.
+    /// `producers_after` is the state at its end. Each may be unknown.
     pub(crate) fn new(
         offsets: Range<i64>,
         damaged: Vec<Range<i64>>,
-        aborted: impl Iterator<Item = EndedTransaction>,
+        aborted: Option<impl Iterator<Item = EndedTransaction>>,
         open_before: Option<&[i64]>,
         producers_after: Option<ProducerState>,
         cleaned_to: i64,
     ) -> MarkerCheck {
         let mut events = BTreeSet::new();
-        for entry in aborted {
+        let is_index_lost = aborted.is_none();
+        for entry in aborted.into_iter().flatten() {
             events.insert((entry.first_offset, Event::Begin, entry.producer_id));
             events.insert((entry.last_offset, Event::Abort, entry.producer_id));
         }
@@ -123,6 +126,7 @@ impl MarkerCheck {
             cleaned_to,
             maybe_aborted: BTreeSet::new(),
             has_index,
+            is_index_lost,
             is_index_incomplete: false,
             found: LostMarkers { by_offset: BTreeMap::new(), is_uncertain: open_before.is_none() },
         }
@@ -163,6 +167,10 @@ impl MarkerCheck {
                 Some(_) => self.commit_before(end_offset, producer_id, producers),
                 None => self.found.is_uncertain = true,
             }
+        }
+        if self.is_index_lost {
+            self.found.by_offset.values_mut().for_each(|marker| marker.control_type = ControlType::Abort);
+            self.found.is_uncertain = true;
         }
         if self.is_index_incomplete {
             self.found.by_offset.retain(|_, marker| marker.control_type == ControlType::Abort);
@@ -250,7 +258,7 @@ mod tests {
     fn check(damaged: Range<i64>, is_marker_empty: bool) -> (Vec<i64>, bool) {
         let producers = ProducerState::default();
         let after = Some(ProducerState::default());
-        let mut check = MarkerCheck::new(0..40, Vec::from([damaged]), std::iter::empty(), Some(&[]), after, 40);
+        let mut check = MarkerCheck::new(0..40, Vec::from([damaged]), Some(std::iter::empty()), Some(&[]), after, 40);
         check.note(&BatchHeader::parse(&data(10)).unwrap(), None, &producers);
         let marker = EndTransaction { control_type: ControlType::Abort, coordinator_epoch: 0, timestamp_ms: 0 };
         check.note(&BatchHeader::parse(&abort(30)).unwrap(), (!is_marker_empty).then_some(marker), &producers);

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use kedge_metadata_state::image::{LeaderRecoveryState, PartitionImage};
+use kedge_metadata_state::image::PartitionImage;
 use parking_lot::RwLockWriteGuard;
 use tracing::{error, info, warn};
 
@@ -39,6 +39,9 @@ impl Partition {
             // What is as it was wakes nobody: a switch of the metadata source comes by here for every partition.
             Role::Leader(leader) if leads && image.leader_epoch == leader.leader_epoch() => {
                 let is_changed = leader.update(image, order == EpochOrder::Absolute, self.context.now_ms());
+                if leader.propose_recovered(image) {
+                    self.context.isr_queue.push(self.id);
+                }
                 if !is_changed {
                     return RoleChange::Unchanged;
                 }
@@ -98,9 +101,7 @@ impl Partition {
             Role::Leader(before) => before.reelected(image, log_end_offset, now_ms),
             _ => LeaderState::new(self.context.broker_id, image, log_end_offset, now_ms),
         };
-        // An unclean election gives up what was missing then. It must not cover what this replica loses later.
-        if image.leader_recovery_state == LeaderRecoveryState::Recovering {
-            leader.propose_recovered();
+        if leader.propose_recovered(image) {
             self.context.isr_queue.push(self.id);
         }
         state.role = Role::Leader(leader);

@@ -213,8 +213,13 @@ async fn only_a_log_in_doubt_waits_for_stopped_brokers() {
 async fn a_leader_without_followers_tells_the_controller_that_it_has_recovered() {
     for (recovery_state, tells) in [(LeaderRecoveryState::Recovering, true), (LeaderRecoveryState::Recovered, false)] {
         let broker = comparing(1).with_cluster([0; 3]);
-        let elected = PartitionRecord { leader_recovery_state: recovery_state as i8, ..state(id(0), 1, 5, &[1], 9) };
-        broker.learn([with_replicas(&[1], elected)]);
-        assert_eq!(replica(&broker).proposal().is_some(), tells);
+        for partition_epoch in [9, 10] {
+            let elected = state(id(0), 1, 5, &[1], partition_epoch);
+            broker.learn([with_replicas(
+                &[1],
+                PartitionRecord { leader_recovery_state: recovery_state as i8, ..elected },
+            )]);
+            assert_eq!(replica(&broker).proposal().map(|it| it.partition_epoch), tells.then_some(partition_epoch));
+        }
     }
 }

@@ -27,26 +27,37 @@ impl Loader {
                 return Err(LogError::KnownDamage { path, offsets: first.offsets.clone() });
             }
             if !has_transactions {
-                tracing::error!(
-                    "cannot rebuild the transaction index of {}, which is damaged. This replica neither leads nor follows until it \
-                     is repaired",
-                    path.display()
-                );
-                segment.transaction_index.load_from(&[]);
-                self.aborted_unknown_from.get_or_insert(segment.base_offset);
+                self.postpone_transaction_index(segment);
             }
             self.damaged.insert(segment.base_offset);
             return Ok(());
         }
-        self.forget_record(segment.base_offset)?;
         // Only the transaction index depends on earlier segments.
-        let mut producers =
-            if has_markers { self.producers_at(segment.base_offset)? } else { ProducerState::default() };
+        let mut producers = match has_markers.then(|| self.producers_at(segment.base_offset)).transpose() {
+            Err(LogError::KnownDamage { .. }) if self.open.is_replica && !has_transactions => {
+                self.postpone_transaction_index(segment);
+                return Ok(());
+            }
+            producers => producers?.unwrap_or_default(),
+        };
         let bounds =
             RecoveryBounds { end_offset: Some(end_offset), known: KnownOffsets::default(), repairable_end: None };
         segment.recover(&self.open.config, bounds, &mut producers, |_| ())?;
         // The next recovery may begin behind it.
-        segment.sync(true)
+        segment.sync(true)?;
+        // Last, because until now only the record shows that the index is wrong.
+        self.forget_record(segment.base_offset)
+    }
+
+    /// Leaves a lost transaction index to the end of a suspended recovery.
+    fn postpone_transaction_index(&mut self, segment: &Segment) {
+        tracing::error!(
+            "cannot rebuild the transaction index of {} from damaged records. This replica neither leads nor follows until they are \
+             repaired",
+            segment.log.path().display()
+        );
+        segment.transaction_index.load_from(&[]);
+        self.lost_transaction_indexes.insert(segment.base_offset);
     }
 
     /// Verifies the segments from the one with the base offset `scan_from` on, or else the end of the last. Returns the log end.

@@ -3,8 +3,10 @@
 use std::fs;
 
 use kedge_log::{Completeness, LastRegistration, SliceCheck};
+use kedge_protocol::batch::BatchHeader;
 
 use super::{
+    lost_markers::consume,
     scrub::{answers, change, content, files, read, repair, start, use_by_another_program, write, written},
     *,
 };
@@ -18,9 +20,7 @@ fn a_sealed_segment_that_is_lost_or_cut_at_a_batch_is_damage_and_is_repaired() {
         let bench = written();
         let path = files(&bench, "log")[index].clone();
         match is_cut {
-            true => change(&path, |bytes| {
-                bytes.truncate(kedge_protocol::batch::BatchHeader::parse(bytes).unwrap().size_bytes())
-            }),
+            true => change(&path, |bytes| bytes.truncate(BatchHeader::parse(bytes).unwrap().size_bytes())),
             false => fs::remove_file(&path).unwrap(),
         }
         // The second start finds what the first has left.
@@ -63,6 +63,43 @@ fn segments_that_are_lost_with_all_their_files_are_repaired_before_the_log_serve
         let replica = start(&bench);
         replica.log.set_high_watermark(i64::MAX);
         assert_eq!(answers(&replica.log), answers(&peer.log), "{lost:?} after a restart");
+    }
+}
+
+#[test]
+fn lost_indexes_and_snapshots_behind_damage_are_rebuilt_after_its_repair() {
+    let intact = written();
+    let peer = start(&intact);
+    let bench = written();
+    for path in ["txnindex", "snapshot"].into_iter().flat_map(|extension| files(&bench, extension)) {
+        fs::remove_file(path).unwrap();
+    }
+    change(&files(&bench, "log")[0], |bytes| bytes[70] ^= 1);
+    drop(start(&bench));
+    let replica = start(&bench);
+    assert!(replica.log.is_recovering());
+    repair(&replica, &peer.log).unwrap();
+    replica.log.finish_recovery().unwrap();
+    replica.log.set_high_watermark(i64::MAX);
+    assert_eq!(answers(&replica.log), answers(&peer.log));
+}
+
+#[test]
+fn a_lost_transaction_index_is_rebuilt_if_its_segment_is_damaged_only_below_the_log_start() {
+    for index in 0..files(&written(), "txnindex").len() {
+        let [intact, bench] = [written(), written()];
+        let path = files(&bench, "txnindex")[index].clone();
+        let first = BatchHeader::parse(&fs::read(path.with_extension("log")).unwrap()).unwrap();
+        for bench in [&intact, &bench] {
+            let replica = start(bench);
+            replica.log.advance_log_start_offset(first.next_offset()).unwrap();
+            assert!(replica.manager.shutdown_clean(None).is_empty());
+        }
+        fs::remove_file(&path).unwrap();
+        change(&path.with_extension("log"), |bytes| bytes[first.size_bytes() - 1] ^= 1);
+        let [damaged, intact] = [&bench, &intact].map(|bench| consume(&start(bench).log, i64::MAX));
+        assert!(!intact.is_empty());
+        assert_eq!(damaged, intact, "{}", path.display());
     }
 }
 

@@ -61,7 +61,7 @@ fn accept_loss(replica: &Replica) -> bool {
 }
 
 /// The base offsets of the batches that a Java consumer with `read_committed` returns.
-fn consume(log: &PartitionLog, end_offset: i64) -> Vec<i64> {
+pub(super) fn consume(log: &PartitionLog, end_offset: i64) -> Vec<i64> {
     let mut returned = Vec::new();
     let mut offset = log.log_start_offset();
     loop {
@@ -199,4 +199,37 @@ fn a_missing_snapshot_or_index_gives_a_warning_and_commits_no_aborted_records() 
             assert!(is_uncertain || consumed == expected, "{extension}, batch {first}");
         }
     }
+}
+
+#[test]
+fn no_commit_marker_is_made_up_for_a_segment_whose_index_is_known_to_be_lost() {
+    let commits = |bench: &Bench| {
+        let content = content(bench);
+        let markers = BatchIter::new(&content).map(Result::unwrap).filter(|batch| batch.header.is_control());
+        let keys =
+            markers.map(|batch| RecordIter::new(batch.header, batch.body()).next().unwrap().unwrap().key.unwrap());
+        keys.filter(|key| ControlKey::parse(key).unwrap().control_type == ControlType::Commit).count()
+    };
+    let mut cases = 0;
+    for (seed, first) in (1..=3).flat_map(|seed| (0..32).map(move |first| (seed, first))) {
+        let bench = Bench::fast();
+        assert!(replica(&bench, seed).manager.shutdown_clean(None).is_empty());
+        let before = commits(&bench);
+        let offset = BatchIter::new(&content(&bench)).nth(first).unwrap().unwrap().header.base_offset;
+        let sealed = files(&bench, "log").split_last().unwrap().1.to_vec();
+        let has_it =
+            |path: &_| BatchIter::new(&fs::read(path).unwrap()).any(|it| it.unwrap().header.base_offset == offset);
+        if sealed
+            .iter()
+            .find(|path| has_it(*path))
+            .is_none_or(|path| fs::remove_file(path.with_extension("txnindex")).is_err())
+        {
+            continue;
+        }
+        damage(&bench, first..first + 1);
+        assert!(accept_loss(&start(&bench)), "seed {seed}, batch {first}");
+        assert!(commits(&bench) <= before, "seed {seed}, batch {first}");
+        cases += 1;
+    }
+    assert!(cases > 10, "{cases}");
 }

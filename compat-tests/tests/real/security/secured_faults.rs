@@ -231,7 +231,8 @@ fn no_secret_is_printed() {
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 2, n_brokers: 1 };
     let mut subject = ClusterBuilder::new(&site, Route::Separate, shape)
         .zookeeper(zookeeper)
-        .properties(&planted(&site, &credentials))
+        // There is no authorizer, so only a super user may tell the broker where to log in.
+        .properties(&planted(&site, &credentials).with("super.users", "User:alice"))
         .each_broker(|config| {
             let listeners = format!("BROKERS://{},CLIENTS://127.0.0.1:{}", config.bootstrap(), site.next_port());
             config.with("listeners", listeners)

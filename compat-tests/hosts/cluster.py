@@ -35,7 +35,7 @@ def set_dynamic_configs():
         tool(f"kafka.admin.ConfigCommand {AS_ADMIN} --alter {entity} --add-config {configs}")
 
 
-def create(is_secured):
+def create(is_secured, start_brokers=None):
     for host in HOSTS:
         succeed(HERE / "install_system.sh", host.name)
         succeed(HERE / "install_kafka.sh", host.name, "/opt/kafka", "2.8.2")
@@ -49,8 +49,11 @@ def create(is_secured):
     wait_for("ZooKeeper", lambda: KAFKA1.test(": </dev/tcp/kafka1/2181"))
     if is_secured:
         create_users()
+    if start_brokers:
+        start_brokers()
     for host in HOSTS:
-        host.shell("systemctl enable --now kafka")
+        if not start_brokers:
+            host.shell("systemctl enable --now kafka")
         (DIRECTORY / f"{host.name}.files").write_text(host.files())
     clients.wait_until_in_sync()
     clients.seed()

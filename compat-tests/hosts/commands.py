@@ -2,10 +2,12 @@
 
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
 
+import clients
 from cluster import EXPORT_LOGIN
 from hosts import CAPTURED, DIRECTORY, HERE, HOSTS, KAFKA1
 
@@ -51,6 +53,25 @@ def set_inventory(settings):
 def run(options, code=0, **more):
     line = f"./kedge migrate run plan --execute --cluster={cluster_id()} {shlex.join(PACE)} {options}"
     return command(line, (code,), **more)
+
+
+def removable_files(output):
+    """The host and the path of each file that the last step has listed."""
+    listed = output.partition("Keep all other files:")[2].partition("These old files")[0]
+    return re.findall(r" on (kafka\d): (/\S+)", listed)
+
+
+def lose_zookeeper_and_old_files(output):
+    """Does what the last step allows, and reboots every host."""
+    assert "You can stop ZooKeeper" in output
+    KAFKA1.shell("systemctl disable --now zookeeper; rm /etc/systemd/system/zookeeper.service")
+    removable = removable_files(output)
+    for host in HOSTS:
+        paths = [path for name, path in removable if name == host.name]
+        assert {"/opt/kafka/libs", "/etc/kafka/server.properties"} <= set(paths), f"{host.name}: {paths}"
+        host.shell(f"rm -r {shlex.join(paths)}")
+        host.reboot()
+        clients.wait_until_in_sync()
 
 
 def playbook(code=0, **variables):

@@ -15,11 +15,30 @@ END
 # This stands for Java 8, which accepts options for the GC log that Java 17 refuses.
 ignore_old_options=
 [[ $3 = 4.* ]] || ignore_old_options='set -- -XX:+IgnoreUnrecognizedVMOptions "$@"'
+# As in the real script, the JVM does not start if it cannot write its GC log. The old versions have no writable default.
+gc_log=
+if [[ $3 = 4.* ]]; then
+    # shellcheck disable=SC2016
+    gc_log='mkdir -p "$LOG_DIR"; set -- "-Xlog:gc:file=$LOG_DIR/kafkaServer-gc.log" "$@"'
+    cat >config/log4j2.yaml <<'END'
+Configuration:
+  Appenders:
+    Console: [{name: STDOUT}, {name: AuthorizerAppender}]
+  Loggers:
+    Root: {level: INFO, AppenderRef: {ref: STDOUT}}
+    Logger:
+      - {name: kafka, level: INFO}
+      - {name: kafka.authorizer.logger, level: INFO, additivity: false, AppenderRef: {ref: AuthorizerAppender}}
+END
+fi
 cat >bin/kafka-run-class.sh <<END
 #!/bin/sh
+LOG_DIR=\${LOG_DIR:-$2/bin/../logs}
 $ignore_old_options
+$gc_log
 CLASSPATH="\${CLASSPATH:+\$CLASSPATH:}$2/bin/../libs/*"
-exec java -Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC \$KAFKA_GC_LOG_OPTS \$KAFKA_LOG4J_OPTS -cp "\$CLASSPATH" \$KAFKA_OPTS "\$@"
+exec java \${KAFKA_HEAP_OPTS:--Xmx256m} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC \$KAFKA_GC_LOG_OPTS -Dkafka.logs.dir="\$LOG_DIR" \\
+    \$KAFKA_LOG4J_OPTS -cp "\$CLASSPATH" \$KAFKA_OPTS "\$@"
 END
 cat >bin/kafka-server-start.sh <<'END'
 #!/bin/sh

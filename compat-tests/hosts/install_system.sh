@@ -28,6 +28,7 @@ install -d -o 1001 home/deploy
 install -d -o 1002 home/guest
 
 printf '%s\n' 'auth required pam_unix.so' {account,session}' required pam_permit.so' >etc/pam.d/sudo
+printf '%s\n' 'auth sufficient pam_rootok.so' {account,session}' required pam_permit.so' | tee etc/pam.d/su >etc/pam.d/su-l
 cat >etc/sudoers <<'END'
 Defaults env_reset, use_pty, umask=0077, secure_path="/usr/sbin:/usr/bin"
 ops ALL=(ALL) NOPASSWD: ALL

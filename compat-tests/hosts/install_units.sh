@@ -39,6 +39,10 @@ ExecStart=/opt/kafka/bin/kafka-run-class.sh org.apache.zookeeper.server.ZooKeepe
 END
 
 unit kafka1 kafka <<'END'
+[Unit]
+Requires=zookeeper.service
+After=zookeeper.service
+[Service]
 EnvironmentFile=/etc/kafka/environment
 ExecStart=/opt/kafka/bin/kafka-server-start.sh /etc/kafka/server.properties
 ExecStop=/opt/kafka/bin/kafka-server-stop.sh

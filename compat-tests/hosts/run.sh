@@ -2,18 +2,18 @@
 # Runs a scenario of `kedge migrate run` on three temporary hosts with real systemd, sshd and sudo. The hosts are Linux namespaces
 # without access to the outside network, and they are removed on exit.
 #
-#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs the scenario secured or plain, or some of its steps
+#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs the scenario secured, plain, adopted or kinds, or some of its steps
 #   compat-tests/hosts/run.sh -- COMMAND...        runs COMMAND on the hosts' network; from a shell, `python plain.py STEP` runs one step
 #
-# It requires root, Debian with systemd installed, and `KEDGE_LONG=1 scripts/test.sh --setup`. It downloads sshd, sudo and Ansible into
-# KEDGE_CACHE. If this machine cannot run the hosts, the script prints the reason and exits with 3.
+# It requires root, Debian with systemd installed, and `KEDGE_LONG=1 scripts/test.sh --setup`. It downloads sshd, sudo, Ansible and
+# supervisord into KEDGE_CACHE. If this machine cannot run the hosts, the script prints the reason and exits with 3.
 # KEDGE_BIN names the binary. Set KEDGE_HOSTS_DIR to keep the hosts' disks and logs in that directory.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 export KEDGE_CACHE="${KEDGE_CACHE:-$HOME/.cache/kedge}"
 cache="$KEDGE_CACHE/hosts"
 debian=(openssh-server openssh-sftp-server libwrap0 sudo)
-ansible="ansible-core==2.19.3"
+python_packages=(ansible-core==2.19.3 supervisor==4.3.0)
 
 skip() {
     printf '\nSKIPPED: hosts with real systemd: %s\n' "$*" >&2
@@ -32,15 +32,15 @@ check_machine() {
 }
 
 download() {
-    if [ "$(cat "$cache/parts" 2>/dev/null)" = "${debian[*]} $ansible" ]; then return; fi
+    if [ "$(cat "$cache/parts" 2>/dev/null)" = "${debian[*]} ${python_packages[*]}" ]; then return; fi
     rm -rf "$cache"
     mkdir -p "$cache/packages"
     (cd "$cache/packages" && apt-get -qq download "${debian[@]}" && for package in *.deb; do dpkg-deb -x "$package" ../debian; done)
     rm -r "$cache/packages"
     # The hosts see only the Python in /usr.
     /usr/bin/python3 -m venv "$cache/ansible"
-    "$cache/ansible/bin/pip" install --quiet --disable-pip-version-check "$ansible"
-    echo "${debian[*]} $ansible" >"$cache/parts"
+    "$cache/ansible/bin/pip" install --quiet --disable-pip-version-check "${python_packages[@]}"
+    echo "${debian[*]} ${python_packages[*]}" >"$cache/parts"
 }
 
 # The host kafkaN is 10.94.0.N.
@@ -79,7 +79,7 @@ case "$$:${1:-}" in
         "${@:2}"
         exit
         ;;
-    *:secured | *:plain) command=(python "$here/$1.py" "${@:2}") ;;
+    *:secured | *:plain | *:adopted | *:kinds) command=(python "$here/$1.py" "${@:2}") ;;
     *:--) command=("${@:2}") ;;
     *) sed -n '2,/^set /s/^# \?//p' "${BASH_SOURCE[0]}" >&2; exit 2 ;;
 esac

@@ -7,7 +7,19 @@ import time
 import clients
 import cluster
 from cluster import APACHE_4, AS_ADMIN, KEDGE, ORIGINAL, assert_runs
-from commands import INVENTORY, PACE, PLAN, TRANSCRIPT, cluster_id, command, plan, playbook, run, set_inventory
+from commands import (
+    INVENTORY,
+    PACE,
+    PLAN,
+    TRANSCRIPT,
+    cluster_id,
+    command,
+    lose_zookeeper_and_old_files,
+    plan,
+    playbook,
+    run,
+    set_inventory,
+)
 from hosts import HOSTS, KAFKA1, KAFKA2, KAFKA3, wait_for
 from scenario import main, step
 
@@ -32,8 +44,8 @@ def ansible_installs_kedge_and_shows_the_preview():
 def a_wrong_inventory_changes_nothing():
     inventory, invocations = INVENTORY.read_text(), cluster.invocations()
     for settings, message in [
-        ({"node.2.unit": "kafak.service"}, "broker 2 on kafka2: systemd reports the unit kafak.service as not-found"),
-        ({"node.1.unit": "zookeeper.service"}, "broker 1 on kafka1: its service has no running broker"),
+        ({"node.2.unit": "kafak.service"}, "broker 2 on kafka2: it runs in kafka.service, and not in kafak.service"),
+        ({"node.1.unit": "zookeeper.service"}, "broker 1 on kafka1: it runs in kafka.service, and not in zookeeper"),
         ({"node.2.host": "kafka3", "node.3.host": "kafka2"}, "broker 2 on kafka3: this service is broker 3"),
         ({"node.3.host": "stranger@kafka3"}, "Permission denied"),
         ({"node.3.host": "guest@kafka3"}, "sudo: a password is required"),
@@ -134,7 +146,9 @@ def ansible_restores_a_reverted_broker_and_stops_before_finalize():
 
 @step
 def the_run_ends_on_apache_kafka_4():
-    run("--approve finalize,upgrade-features --sign .ssh/id_ed25519")
+    output = run("--approve finalize,upgrade-features")
+    assert "Do NOT stop ZooKeeper yet: broker 1 on kafka1: kafka.service stops with zookeeper.service" in output
+    assert "those of Apache Kafka 4.4: metadata.version=" in output
     assert_runs(APACHE_4)
     assert_runs(f"-cp /opt/plugins/metrics.jar:{APACHE_4}* ", [KAFKA3])
     features = cluster.tool(f"org.apache.kafka.tools.FeatureCommand {AS_ADMIN} describe", "/opt/kafka-4")
@@ -142,10 +156,13 @@ def the_run_ends_on_apache_kafka_4():
 
 
 @step
-def a_rebooted_host_starts_apache_kafka_4_without_zookeeper():
-    KAFKA1.shell("systemctl disable --now zookeeper")
-    KAFKA3.reboot()
-    clients.wait_until_in_sync()
+def the_hosts_reboot_without_zookeeper_and_the_old_files():
+    lose_zookeeper_and_old_files(run("--approve clean-up --sign .ssh/id_ed25519"))
+    invocations = cluster.invocations()
+    assert "Nothing was changed. The migration is complete" in run("--approve clean-up")
+    assert cluster.invocations() == invocations
+    assert "kedge" not in command(f"./kedge configs {AS_ADMIN} --describe --entity-type brokers")
+    assert "kedge" not in command(f"./kedge topics {AS_ADMIN} --list")
     assert_runs(APACHE_4)
     clients.check()
 
@@ -154,14 +171,14 @@ def a_rebooted_host_starts_apache_kafka_4_without_zookeeper():
 def the_reports_are_signed_and_no_password_is_shown():
     canary = json.loads((PLAN / "run-report.json").read_text())["canary"]
     assert canary["acknowledged"] > 0 and canary["lost"] == canary["duplicated"] == 0, canary
-    reports = ["run-report.json", "report.json", "report.html"]
+    reports = ["run-report.json", "run-report.html", "report.json", "report.html"]
     command('echo "ops $(cat /etc/ssh/authorized_keys)" >signers')
     for name in reports:
         command(f"ssh-keygen -Y verify -f signers -I ops -n kedge-report -s plan/{name}.sig <plan/{name}")
     generated = re.findall(r"^password=(.+)", (PLAN / "controller-secret.properties").read_text(), re.MULTILINE)
     assert generated
     for password in ["s3cret", *generated]:
-        for path in [TRANSCRIPT, *(PLAN / name for name in reports)]:
+        for path in [TRANSCRIPT, PLAN / "run.log", *(PLAN / name for name in reports)]:
             assert password not in path.read_text(), path
         for host in HOSTS:
             assert password not in host.shell("journalctl --merge"), host.name

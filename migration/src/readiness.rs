@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_metadata_store::{BadContent, Progress};
-pub use kedge_metadata_store::{MigrationZnode, UncarriedCounts};
+pub use kedge_metadata_store::{MigrationZnode, Uncarried};
 
 use crate::{
     apache_brokers::{self, ApacheFindings},
@@ -89,7 +89,7 @@ pub struct Findings {
     /// Partitions whose ISR is not full, with the replicas that are not in it, or that have no leader, with those that could lead.
     pub under_replicated: Vec<(String, Vec<BrokerId>)>,
     /// What cannot be carried.
-    pub uncarried: UncarriedCounts,
+    pub uncarried: Uncarried,
     /// What stands in the files of nodes alone.
     pub files: Files,
     /// Offsets below `/consumers`, by group; only preflight looks.
@@ -109,7 +109,7 @@ pub struct Problem {
     pub code: Code,
     /// How many there are.
     pub count: usize,
-    /// Which ones: all of them, or one text where things are only counted.
+    /// All of them.
     pub places: Vec<String>,
 }
 
@@ -260,20 +260,16 @@ fn quorum(findings: &Findings, problems: &mut Vec<Problem>) {
 }
 
 /// What cannot be copied from a tree that was listed, as far as there is any.
-pub fn check_listed(uncarried: &UncarriedCounts, topics_without_id: &[String]) -> Vec<Problem> {
+pub fn check_listed(uncarried: &Uncarried, topics_without_id: &[String]) -> Vec<Problem> {
     let mut problems = vec![Problem::new(codes::TOPIC_WITHOUT_ID, topics_without_id.iter().cloned())];
     carry(uncarried, &mut problems);
     problems.retain(|problem| problem.count > 0);
     problems
 }
 
-fn carry(uncarried: &UncarriedCounts, problems: &mut Vec<Problem>) {
-    let counts =
-        [(codes::CARRY_DELETIONS, uncarried.deletions), (codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs)];
-    for (code, count) in counts {
-        let places = if count == 0 { Vec::new() } else { vec![format!("{count} found")] };
-        problems.push(Problem { code, count, places });
-    }
+fn carry(uncarried: &Uncarried, problems: &mut Vec<Problem>) {
+    problems.push(Problem::new(codes::CARRY_DELETIONS, uncarried.deletions.iter().cloned()));
+    problems.push(Problem::new(codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs.iter().cloned()));
 }
 
 /// Whether `/migration` was written under this log: its (epoch, offset) must lie in the log's epoch table, and it must
@@ -500,11 +496,16 @@ pub(crate) mod tests {
         );
     }
 
+    fn uncarried() -> Uncarried {
+        let passwords = [Uncarried::password("1", "a.password"), Uncarried::password("<default>", "b.password")];
+        Uncarried { deletions: ["gone".to_owned()].into(), encoded_configs: passwords.into() }
+    }
+
     #[test]
-    fn what_cannot_be_carried_blocks_with_its_count() {
+    fn what_cannot_be_carried_blocks_and_is_named() {
         check_with(
             |findings| {
-                findings.uncarried = UncarriedCounts { deletions: 1, encoded_configs: 4 };
+                findings.uncarried = uncarried();
                 findings.consumer_offsets = BTreeMap::from([("old-readers".to_owned(), 6)]);
                 findings.topics_without_id.push("old".to_owned());
                 findings.zk_controller_epoch = None;
@@ -512,9 +513,10 @@ pub(crate) mod tests {
             &[
                 "KM104 /controller_epoch is missing (1): /controller_epoch",
                 "KM108 topics without a topic ID (1): old",
-                "KM406 pending topic deletions (1): 1 found",
+                "KM406 pending topic deletions (1): gone",
                 "KM409 consumer groups that store their offsets in ZooKeeper (1): old-readers (6 offsets)",
-                "KM410 passwords in broker configs that the active controller cannot decode (4): 4 found",
+                "KM410 passwords in broker configs that the active controller cannot decode (2): a.password of broker 1, \
+                 b.password of the broker defaults",
             ],
         );
     }
@@ -533,7 +535,7 @@ pub(crate) mod tests {
         findings.brokers.get_mut(&1).expect("there").is_kedge_of_this_version = None;
         findings.brokers.remove(&2);
         findings.under_replicated.push(("t-0".to_owned(), vec![2]));
-        findings.uncarried = UncarriedCounts { deletions: 1, encoded_configs: 1 };
+        findings.uncarried = uncarried();
         findings.consumer_offsets.insert("group".to_owned(), 1);
         findings.topics = topic_checks::tests::with_every_problem();
         findings.files = files::tests::nodes_that_disagree();

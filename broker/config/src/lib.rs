@@ -10,7 +10,7 @@
 //!
 //! [`kraft`] derives KRaft properties from those of a ZooKeeper-mode broker, for Kedge and for Apache Kafka 4.
 //! [`jvm_monitoring`] names the [`java_agents`], reporters and JMX ports that stop working on Kedge. [`class_path`] searches a JVM's
-//! class path for their files.
+//! class path for their files, and [`log4j`] reads its loggers' levels.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
@@ -29,6 +29,7 @@ pub mod kraft;
 mod likely_mistakes;
 mod listener_keys;
 mod listeners;
+pub mod log4j;
 mod old_spellings;
 mod properties;
 mod providers;

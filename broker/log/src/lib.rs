@@ -88,7 +88,7 @@ pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
     ProducerStateError,
 };
-pub use reserve::Reserve;
+pub use reserve::{BelowReserve, Reserve, check_reserve};
 pub use scrub::LostMarkers;
 pub use stored_log::{StoredLog, read_stored_logs};
 pub use truncated::TruncatedRetention;

@@ -3,7 +3,7 @@
 //! Writers stop one after the other as the space runs out. The last eighth of the reserve is left for what cannot be refused:
 //! checkpoints, indexes, recovery, and a metadata log on the same file system.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use kedge_config_schema::log_config::InvalidValue;
@@ -45,6 +45,39 @@ impl Writer {
     }
 }
 
+/// A log directory that would reject producers.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the log directory {} has {} MiB free, and Kedge rejects producers below its reserve of {} MiB. Free some space, or lower \
+     kedge.log.dir.reserve.bytes",
+    log_dir.display(),
+    usable_bytes >> 20,
+    reserve_bytes >> 20
+)]
+pub struct BelowReserve {
+    log_dir: PathBuf,
+    usable_bytes: u64,
+    reserve_bytes: u64,
+}
+
+/// Checks a log directory of a node that does not run Kedge yet. One that cannot be measured has no reserve.
+pub fn check_reserve(
+    file_system: &dyn FileSystem,
+    log_dir: &Path,
+    configured_bytes: Option<u64>,
+) -> std::result::Result<(), BelowReserve> {
+    let Some(space) = file_system.space(log_dir).ok().filter(|space| space.total_bytes > 0) else { return Ok(()) };
+    let reserve_bytes = configured_bytes.unwrap_or(default_bytes(space.total_bytes));
+    match reserve_bytes == 0 || space.usable_bytes >= reserve_bytes + LARGE_BATCH_BYTES {
+        true => Ok(()),
+        false => Err(BelowReserve { log_dir: log_dir.to_owned(), usable_bytes: space.usable_bytes, reserve_bytes }),
+    }
+}
+
+fn default_bytes(total_bytes: u64) -> u64 {
+    DEFAULT_BYTES.min(total_bytes / 10)
+}
+
 /// The reserve of one log directory.
 #[derive(Debug)]
 pub struct Reserve {
@@ -76,7 +109,7 @@ impl Reserve {
                 return Ok(None);
             }
         };
-        let reserve_bytes = configured_bytes.unwrap_or(DEFAULT_BYTES.min(space.total_bytes / 10));
+        let reserve_bytes = configured_bytes.unwrap_or(default_bytes(space.total_bytes));
         if space.total_bytes > 0 && reserve_bytes >= space.total_bytes {
             return Err(LogError::InvalidConfig(InvalidValue {
                 key: "kedge.log.dir.reserve.bytes".to_owned(),

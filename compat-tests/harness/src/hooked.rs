@@ -18,7 +18,7 @@ pub use self::events::{Events, RUN_TIME, show_event};
 use self::reaper::Reaper;
 use crate::SOON;
 
-/// The option that approves every step of every route.
+/// The option that approves every step of every route, except for the clean-up.
 pub const APPROVE_ALL: &str =
     "--approve=other-brokers,kraft-brokers,finalize,upgrade-features,stop-brokers,export,start-kraft";
 const EXAMPLE_HOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/dist/run/local-hook.sh");
@@ -49,6 +49,13 @@ pub fn write_script(path: &Path, text: &str) {
 
 /// The scripts of an installation. The version is remembered, because tests repeat a run many times.
 fn install(site: &TestSite, home: &str, version: ClassPath) {
+    let libraries = site.directory().join(home).join("libs");
+    fs::create_dir_all(&libraries).unwrap();
+    let command = JavaTool::new(site, "kafka.Kafka").of_version(version).command().unwrap();
+    let jars = command.get_args().flat_map(std::env::split_paths);
+    for jar in jars.filter(|jar| jar.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"kafka_"))) {
+        symlink(&jar, libraries.join(jar.file_name().unwrap())).unwrap();
+    }
     for (name, class) in [("kafka-server-start", "kafka.Kafka"), ("kafka-storage", "kafka.tools.StorageTool")] {
         let command = JavaTool::new(site, class).of_version(version).command().unwrap();
         let java: String = [command.get_program()]

@@ -297,13 +297,23 @@ pub enum MigrationZnode {
     },
 }
 
-/// What this version cannot carry, counted.
+/// What cannot be copied to the metadata log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UncarriedCounts {
-    /// Queued topic deletions.
-    pub deletions: usize,
-    /// Passwords of brokers' configs that cannot be decoded here.
-    pub encoded_configs: usize,
+pub struct Uncarried {
+    /// The topics whose deletion is pending.
+    pub deletions: BTreeSet<String>,
+    /// The passwords in brokers' configs that cannot be decoded here, as [`Uncarried::password`] names them.
+    pub encoded_configs: BTreeSet<String>,
+}
+
+impl Uncarried {
+    /// `broker` is an ID. For the default of all brokers, it is empty or `<default>`.
+    pub fn password(broker: &str, key: &str) -> String {
+        match broker {
+            "" | "<default>" => format!("{key} of the broker defaults"),
+            id => format!("{key} of broker {id}"),
+        }
+    }
 }
 
 /// A quick look at who rules the tree.
@@ -330,7 +340,7 @@ pub struct TreeListing {
     /// epoch −1, no leader and an empty ISR.
     pub image: Arc<Image>,
     /// What cannot be carried.
-    pub uncarried: UncarriedCounts,
+    pub uncarried: Uncarried,
     /// Highest controller epoch in any `state` znode, −1 if there is none.
     pub highest_stamp: i32,
     /// Names of topics without an id. In the image each has an id that no topic of a log has, and no partitions.

@@ -14,7 +14,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage, topics::DIRECTORY_MIGRATING},
     sidecar::ReassignmentRequest,
 };
-use kedge_metadata_store::{BadContent, ControllerZnode, MigrationZnode, UncarriedCounts};
+use kedge_metadata_store::{BadContent, ControllerZnode, MigrationZnode, Uncarried};
 
 use crate::{
     ops::Stat,
@@ -140,7 +140,7 @@ pub struct ReadTree {
     /// Topics that no controller has given an id yet. They are not in the image.
     pub topics_without_id: Vec<String>,
     /// What this version cannot carry.
-    pub uncarried: UncarriedCounts,
+    pub uncarried: Uncarried,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
 }
@@ -151,7 +151,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     let mut reader = Reader { tree, bad: Vec::new() };
     let mut unusable = Vec::new();
     let mut topics_without_id = Vec::new();
-    let mut uncarried = UncarriedCounts::default();
+    let mut uncarried = Uncarried::default();
 
     for broker_id in tree.children(znodes::BROKER_IDS) {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
@@ -202,7 +202,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     reader.decode(znodes::CONTROLLER, znodes::decode_controller);
     reader.take(znodes::MIGRATION, read_migration(tree));
     for topic_name in tree.children(znodes::DELETE_TOPICS) {
-        uncarried.deletions += 1;
+        uncarried.deletions.insert(topic_name.clone());
         if let Some(topic_id) = image.topics.by_name.get(&topic_name) {
             image.sidecar.topic_deletions.insert(*topic_id);
         }
@@ -211,7 +211,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     let (security, bad) = security::read(tree);
     image.security = security;
     unusable.extend(bad);
-    count_uncarried(&image, &mut uncarried);
+    uncarried.encoded_configs = encoded_passwords(&image).collect();
     ReadTree { image, bad: reader.bad, unusable, topics_without_id, uncarried, highest_stamp: highest_stamp(tree) }
 }
 
@@ -375,13 +375,12 @@ fn partition_image(
     partition
 }
 
-fn count_uncarried(image: &Image, uncarried: &mut UncarriedCounts) {
+fn encoded_passwords(image: &Image) -> impl Iterator<Item = String> {
     let configs = image.configs.by_resource.iter();
-    uncarried.encoded_configs = configs
-        .filter(|(resource, _)| resource.resource_type == ConfigResourceType::Broker)
-        .flat_map(|(_, config)| config.values())
-        .filter(|value| znodes::is_encoded_password(value))
-        .count();
+    configs.filter(|(resource, _)| resource.resource_type == ConfigResourceType::Broker).flat_map(|(broker, config)| {
+        let encoded = config.iter().filter(|(_, value)| znodes::is_encoded_password(value));
+        encoded.map(|(key, _)| Uncarried::password(&broker.resource_name, key))
+    })
 }
 
 /// Decodes znodes and collects the bad ones.

@@ -5,11 +5,18 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use kedge_client::{admin::ANY_VERSION, peer::Peer, servers, tool::ToolError};
 use kedge_metadata_state::BrokerId;
-use kedge_migration::handover::voters::{Leader, Voter, VoterFacts, Voters};
-use kedge_net::connector::SharedConnector;
-use kedge_protocol::{ErrorCode, messages::DescribeClusterRequest};
+use kedge_migration::{
+    handover::voters::{Leader, Voter, VoterFacts, Voters},
+    node_api::{NodeReply, NodeRequest},
+};
+use kedge_net::{connector::SharedConnector, node_api::call};
+use kedge_protocol::{
+    ErrorCode,
+    messages::{DescribeClusterRequest, DescribeQuorumRequest, describe_quorum_request},
+};
 
 use crate::{
+    logins::Logins,
     places::Places,
     voter::{Answer, VOTER_TIMEOUT, identify},
 };
@@ -106,6 +113,43 @@ impl Quorum {
         let voters = described.topics.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters);
         voters.map(|voter| (voter.replica_id, voter.log_end_offset)).collect()
     }
+}
+
+/// The voters' addresses, from the first of these brokers that knows them.
+pub async fn voters_known_to(logins: &Logins, brokers: &[String]) -> Result<Vec<String>, ToolError> {
+    let mut reasons = Vec::new();
+    for address in brokers {
+        match voters_of_broker(&logins.brokers, address).await {
+            Ok(voters) if !voters.is_empty() => return Ok(voters),
+            Ok(_) => reasons.push(format!("{address} does not report them")),
+            Err(reason) => reasons.push(reason.to_string()),
+        }
+    }
+    logins.check()?;
+    Err(ToolError(format!(
+        "no broker knows the controllers ({}); pass --plan or --bootstrap-controller",
+        reasons.join("; ")
+    )))
+}
+
+async fn voters_of_broker(connector: &SharedConnector, address: &str) -> Result<Vec<String>, ToolError> {
+    // Before the migration begins, only the brokers that `kedge migrate prepare` has visited know a quorum.
+    if let Ok(NodeReply::Described(broker)) = call(connector, address, &NodeRequest::Describe, VOTER_TIMEOUT).await
+        && !broker.voters_on_brokers.is_empty()
+    {
+        return Ok(broker.voters_on_brokers.into_values().collect());
+    }
+    let partitions = vec![describe_quorum_request::PartitionData::default()];
+    let topic = describe_quorum_request::TopicData {
+        topic_name: "__cluster_metadata".into(),
+        partitions,
+        ..Default::default()
+    };
+    let request = |_| DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
+    let quorum =
+        Peer::connect(connector, address, "kedge-migrate").await?.call(ANY_VERSION, request, VOTER_TIMEOUT).await?;
+    let listeners = quorum.nodes.iter().filter_map(|node| node.listeners.first());
+    Ok(listeners.map(|listener| servers::address(&listener.host, i32::from(listener.port))).collect())
 }
 
 /// The cluster ID and the controllers, according to an Apache Kafka controller.

@@ -18,7 +18,7 @@ use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_metadata_store::{BadContent, Progress};
 use kedge_migration::{
     node_api::NodeDescription,
-    readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings, RESERVED_BROKER_MAX_ID, UncarriedCounts},
+    readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings, RESERVED_BROKER_MAX_ID, Uncarried},
     verify,
 };
 use kedge_net::node_api::KEDGE_VERSION;
@@ -413,11 +413,11 @@ fn migration_znode(migration: &MigrationSummary) -> MigrationZnode {
     }
 }
 
-fn uncarried(summary: &Summary) -> UncarriedCounts {
-    UncarriedCounts {
-        deletions: summary.deletions.len(),
-        // Whether they can be decoded the controllers know.
-        encoded_configs: 0,
+fn uncarried(summary: &Summary) -> Uncarried {
+    Uncarried {
+        deletions: summary.deletions.clone(),
+        // Only the controllers know whether they can decode them.
+        encoded_configs: Default::default(),
     }
 }
 

@@ -61,7 +61,7 @@ pub(crate) fn preflight(
     if let Some(value) = broker.get(CONFLUENT_TIERING) {
         findings.topics.add_broker_config("the properties file", CONFLUENT_TIERING, value);
     }
-    findings.uncarried.encoded_configs = read.uncarried.encoded_configs;
+    findings.uncarried.encoded_configs = read.uncarried.encoded_configs.clone();
     let reported: BTreeSet<String> = findings.bad_znodes.iter().map(|bad| bad.place.clone()).collect();
     let of_first_reader = read.bad.iter().chain(&read.unusable);
     findings.bad_znodes.extend(of_first_reader.filter(|bad| !reported.contains(&bad.place)).cloned());

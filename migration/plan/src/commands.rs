@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use kedge_config::host_and_port;
 use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_migration::canary;
 
 pub use self::line::{CommandLine, Value};
 use crate::{operations::ClusterOperation, steps::Target};
@@ -110,6 +111,29 @@ impl Commands {
         let tool = CommandLine::new("features").and(self.bootstrap_server()).and(self.broker_login());
         let upgrade = tool.words(if is_preview { "upgrade --dry-run" } else { "upgrade" });
         levels.into_iter().fold(upgrade, |line, level| line.option("feature", &Value::text(level)))
+    }
+
+    pub fn delete_canary(&self) -> CommandLine {
+        let line = CommandLine::new("topics --delete --if-exists").option("topic", &Value::text(canary::TOPIC));
+        line.and(self.bootstrap_server()).and(self.broker_login())
+    }
+
+    /// Lists the dynamic configs of a broker, or else the defaults of all.
+    pub fn describe_configs(&self, broker: Option<BrokerId>) -> CommandLine {
+        CommandLine::new("configs --describe").and(self.configs_of(broker))
+    }
+
+    pub fn delete_configs(&self, broker: Option<BrokerId>, keys: &[&str]) -> CommandLine {
+        let line = CommandLine::new("configs --alter").option("delete-config", &Value::Text(keys.join(",")));
+        line.and(self.configs_of(broker))
+    }
+
+    fn configs_of(&self, broker: Option<BrokerId>) -> CommandLine {
+        let entity = match broker {
+            Some(id) => CommandLine::default().option("broker", &Value::text(id)),
+            None => CommandLine::new("--broker-defaults"),
+        };
+        entity.and(self.bootstrap_server()).and(self.broker_login())
     }
 
     /// Formats the log directory of the controller that has this properties file.

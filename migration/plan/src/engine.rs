@@ -13,7 +13,7 @@ use crate::{
     operations::{self, Operation},
     procedure::Procedure,
     routes::Route,
-    state::{Direction, Entry, Fact, Progress, recorded_progress},
+    state::{Direction, Entry, Fact, Progress, is_finished, recorded_progress},
     steps::{Phase, Setup, Step, StepName},
     world::{Event, Failure, World},
 };
@@ -23,8 +23,8 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// How long a check may keep failing. That covers an election, the nodes' registrations, and the session of a failed run.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(90);
-/// Older versions of Apache Kafka cannot run on a broker that has seen a finalization.
-const OLDEST_RELEASE_AFTER_FINALIZE: (u8, u8) = (3, 7);
+/// The journal of a StatefulSet has to fit into a ConfigMap. The run's log has the whole reason.
+const RECORDED_REASON_CHARS: usize = 2000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -58,6 +58,14 @@ pub struct Engine<'a, 'w, W> {
     done_restarts: BTreeSet<(StepName, BrokerId, Setup)>,
 }
 
+/// Why a run does not go forward beside a node that has failed.
+pub fn not_running(procedure: &Procedure, id: BrokerId) -> Failure {
+    Failure::Failed(format!(
+        "The service of {} is not running, and this run has not stopped it. Find the cause, and start it.",
+        procedure.node_name(id)
+    ))
+}
+
 impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     pub fn new(procedure: &'a Procedure, options: Options, world: &'w mut W) -> Self {
         Engine {
@@ -85,7 +93,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         let mut observed = Observation { procedure, nodes, journal: self.world.journal()?, cluster: None };
         let has_quorum = observed.has_quorum();
         observed.cluster = match observed.interrupted_step() {
-            _ if procedure.route == Route::Offline => None,
+            _ if procedure.route == Route::Offline || is_finished(&observed.journal) => None,
             // The cluster may need the node that is down.
             Some(_) => match self.world.cluster(has_quorum) {
                 Err(Failure::NotYet(_)) => None,
@@ -105,6 +113,27 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     pub fn run(&mut self) -> Result<Outcome, Failure> {
+        let outcome = self.run_steps();
+        if let Some(step) = self.current_step {
+            let fact = match &outcome {
+                Ok(_) => Fact::RunEnded,
+                Err(failure) => Fact::Paused {
+                    reason: failure.to_string().chars().take(RECORDED_REASON_CHARS).collect(),
+                    down_nodes: self.down_nodes().unwrap_or_default(),
+                },
+            };
+            // Only the report reads this, and shows a run without it as interrupted.
+            let _ = self.record(step, fact);
+        }
+        outcome
+    }
+
+    fn down_nodes(&mut self) -> Result<Vec<BrokerId>, Failure> {
+        let nodes = self.world.inspect(&self.procedure.node_ids())?;
+        Ok(Observation { procedure: self.procedure, nodes, journal: Vec::new(), cluster: None }.down_nodes())
+    }
+
+    fn run_steps(&mut self) -> Result<Outcome, Failure> {
         loop {
             let observed = self.observe()?;
             let next = observed.next(self.options.direction);
@@ -113,11 +142,11 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
                 Next::Irreversible(step) | Next::Operations(step) | Next::Restart { step, .. } => *step,
             };
             if let Some(until) =
-                self.options.until.filter(|_| observed.interrupted_step().is_none() && !self.is_wanted(step))
+                self.options.until.filter(|_| observed.interrupted_step().is_none() && !self.is_wanted(&observed, step))
             {
                 return Ok(Outcome::Reached(until));
             }
-            if let Some(irreversible) = self.end_of_way_back(&observed, &next) {
+            if let Some(irreversible) = observed.end_of_way_back(&next) {
                 return Ok(Outcome::Irreversible(irreversible));
             }
             self.check_nothing_is_reverted(&observed, step, &next)?;
@@ -126,9 +155,12 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
                 if approval.is_some_and(|approval| !self.world.approves(step.name, approval)) {
                     return Ok(Outcome::NeedsApproval(step.name));
                 }
-                self.current_step = Some(step.name);
+                if self.current_step.replace(step.name).is_none() {
+                    self.record(step.name, Fact::RunBegan { user: self.world.user() })?;
+                }
                 self.world.emit(Event::Step { step: step.name, direction: self.options.direction });
                 if approval.is_some() {
+                    self.record(step.name, Fact::Approved)?;
                     // The answer may have taken hours.
                     continue;
                 }
@@ -142,8 +174,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         if self.options.direction == Direction::Back {
             self.record_finalization(observed)?;
         }
-        // The canary creates a topic, and a rehearsal must change nothing.
-        let has_canary = self.procedure.route != Route::Offline && step.name != StepName::Rehearse;
+        // The canary creates a topic. A rehearsal must change nothing, and the last step deletes that topic.
+        let has_canary = self.procedure.route != Route::Offline
+            && !matches!(step.name, StepName::Rehearse | StepName::RemoveLeftovers);
         if has_canary {
             self.check_canary(step)?;
         }
@@ -182,27 +215,8 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         self.record(step.name, Fact::Completed)
     }
 
-    /// Whether a step lies within [`Options::until`].
-    fn is_wanted(&self, step: &Step) -> bool {
-        let position = self.procedure.position(step.name);
-        self.options.until.is_none_or(|until| match self.options.direction {
-            Direction::Forward => position <= self.procedure.position(until),
-            Direction::Back => position >= self.procedure.position(until),
-        })
-    }
-
-    fn end_of_way_back(&self, observed: &Observation<'_>, next: &Next<'_>) -> Option<StepName> {
-        let is_too_old = |id: &BrokerId| {
-            self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
-        };
-        let was_finalized = observed.journal.iter().any(|entry| entry.fact == Fact::WasFinalized);
-        match next {
-            Next::Irreversible(step) => Some(step.name),
-            Next::Restart { setup: Setup::Original, nodes, .. } if was_finalized && nodes.iter().any(is_too_old) => {
-                Some(StepName::Finalize)
-            }
-            _ => None,
-        }
+    fn is_wanted(&self, observed: &Observation<'_>, step: &Step) -> bool {
+        observed.is_within(step, self.options.direction, self.options.until)
     }
 
     fn needs_approval(&self, observed: &Observation<'_>, step: &Step) -> bool {
@@ -246,10 +260,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     fn check_all_nodes_run(&self, observed: &Observation<'_>, next: &Next<'_>) -> Result<(), Failure> {
         let is_finishing = matches!(next, Next::Restart { step, nodes, .. } if nodes.iter().any(|id| observed.nodes[id].is_unfinished_in(step.name)));
         match observed.down_nodes().first() {
-            Some(id) if self.options.direction == Direction::Forward && !is_finishing => Err(Failure::Failed(format!(
-                "The service of {} is not running, and this run has not stopped it. Find the cause, and start it.",
-                self.procedure.node_name(*id)
-            ))),
+            Some(id) if self.options.direction == Direction::Forward && !is_finishing => {
+                Err(not_running(self.procedure, *id))
+            }
             _ => Ok(()),
         }
     }
@@ -270,7 +283,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     fn emit_remaining(&mut self, observed: &Observation<'_>) {
-        let wanted = self.procedure.steps.iter().filter(|step| self.is_wanted(step));
+        let wanted = self.procedure.steps.iter().filter(|step| self.is_wanted(observed, step));
         let restarts: usize = wanted.map(|step| observed.restarts_left(step, self.options.direction)).sum();
         let mut total_ms: u64 = 0;
         let mut count: u64 = 0;

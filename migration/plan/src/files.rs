@@ -23,6 +23,8 @@ pub const CLIENT_FILE_NAME: &str = "controller-client.properties";
 pub const SECRET_FILE_NAME: &str = "controller-secret.properties";
 /// The name of the config provider that reads a broker's file.
 pub const BROKER_PROVIDER: &str = "brokerfile";
+/// The name of the config provider that reads the file with the generated password.
+pub const SECRET_PROVIDER: &str = "secretfile";
 const PASSWORD_KEY: &str = "password";
 const JAAS: &str = "sasl.jaas.config";
 const SUPER_USERS: &str = "super.users";

@@ -8,7 +8,8 @@
 //!
 //! [`operations`] lists what each step does, and [`commands`] has the command lines, for both the runbook and a run. [`state`] is what a
 //! run observes, and [`next`] chooses the next step from that. [`engine`] carries the steps out against a [`world::World`], which is
-//! either the driver in `kedge_run` or a simulation. `docs/decisions/0038-running-a-plan.md` explains the design.
+//! either the driver in `kedge_run` or a simulation. [`forecast`] is its preview, and [`run_report`] its record.
+//! `docs/decisions/0038-running-a-plan.md` explains the design.
 
 pub mod cluster;
 pub mod commands;
@@ -17,6 +18,7 @@ pub mod engine;
 #[cfg(any(test, feature = "test-util"))]
 pub mod example_clusters;
 pub mod files;
+pub mod forecast;
 pub mod layout;
 pub mod monitoring;
 pub mod next;
@@ -24,6 +26,7 @@ pub mod operations;
 pub mod procedure;
 pub mod refusals;
 pub mod routes;
+pub mod run_report;
 pub mod runbook;
 pub mod screen;
 pub mod state;

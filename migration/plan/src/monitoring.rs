@@ -49,7 +49,7 @@ pub struct Warning {
 pub struct ScrapeTarget {
     pub node_id: BrokerId,
     pub host: String,
-    /// None if the node never runs Kedge, so that only the operator knows the port.
+    /// None if the node has an agent or never runs Kedge, so that only the operator knows the port.
     pub url: Option<String>,
     /// What the operator must do before another host can scrape it.
     pub requirement: Option<String>,
@@ -107,6 +107,10 @@ pub fn scrape_targets(layout: &Layout<'_>) -> Vec<ScrapeTarget> {
         }
         if let Some((_, port)) = admin_address(layout, node_id).filter(|(ip, _)| ip == ANY_IPV4 || ip == ANY_IPV6) {
             return ScrapeTarget { node_id, url: url(port), requirement: None, host };
+        }
+        if is_broker && layout.cluster.local_monitoring.values().any(|it| it.contains(&Loss::PartOfJmxExporter)) {
+            // Kedge serves that agent's port.
+            return ScrapeTarget { node_id, url: None, requirement: None, host };
         }
         let port = (FIRST_ADMIN_PORT..).find(|port| taken.insert((host.clone(), *port))).expect("a port is free");
         let listen = address(if host.contains(':') { ANY_IPV6 } else { ANY_IPV4 }, port);

@@ -6,10 +6,14 @@ use kedge_metadata_state::BrokerId;
 
 use crate::{
     procedure::Procedure,
-    state::{ClusterStatus, Direction, Entry, Nodes, Process, Progress, recorded_progress},
+    state::{ClusterStatus, Direction, Entry, Fact, Nodes, Process, Progress, is_finished, recorded_progress},
     steps::{Pace, Restart, Setup, Step, StepName},
 };
 
+/// Older versions of Apache Kafka cannot run on a broker that has seen a finalization.
+const OLDEST_RELEASE_AFTER_FINALIZE: (u8, u8) = (3, 7);
+
+#[derive(Clone)]
 pub struct Observation<'a> {
     pub procedure: &'a Procedure,
     pub nodes: Nodes,
@@ -35,6 +39,9 @@ pub enum Next<'a> {
 
 impl<'a> Observation<'a> {
     pub fn progress(&self, step: &Step) -> Progress {
+        if is_finished(&self.journal) {
+            return Progress::Complete;
+        }
         if let Some(restart) = step.restart {
             return match [Direction::Forward, Direction::Back]
                 .map(|direction| self.pending(step, restart, direction).is_empty())
@@ -61,7 +68,7 @@ impl<'a> Observation<'a> {
     /// Whether the controllers have been started, and have not been stopped again.
     pub fn has_quorum(&self) -> bool {
         self.procedure.steps.iter().any(|step| match step.name {
-            StepName::Prepare => self.progress(step) == Progress::Complete,
+            StepName::Prepare | StepName::StartKraft => self.progress(step) == Progress::Complete,
             StepName::StartControllers => step.nodes.iter().all(|id| self.nodes[id].setup() > Setup::Original),
             _ => false,
         })
@@ -123,6 +130,7 @@ impl<'a> Observation<'a> {
         };
         let Some(step) = step else { return Next::End };
         match (step.restart, direction) {
+            (_, Direction::Back) if step.name == StepName::CleanUp => self.next_back_in_clean_up(step),
             (_, Direction::Back) if step.name.is_irreversible() => Next::Irreversible(step),
             (None, _) => Next::Operations(step),
             (Some(restart), _) => {
@@ -130,6 +138,39 @@ impl<'a> Observation<'a> {
                 Next::Restart { step, setup, nodes: self.candidates(step, restart, direction) }
             }
         }
+    }
+
+    /// Only a node whose restart has not succeeded goes back. The operator may have removed the old files of the others.
+    fn next_back_in_clean_up(&self, step: &'a Step) -> Next<'a> {
+        match self.nodes.iter().find(|(_, node)| node.is_restarting) {
+            Some((id, _)) => Next::Restart { step, setup: self.procedure.setup_before_clean_up(*id), nodes: vec![*id] },
+            None => Next::Irreversible(step),
+        }
+    }
+
+    /// The step at which the way back ends, if it ends before `next`.
+    pub fn end_of_way_back(&self, next: &Next<'_>) -> Option<StepName> {
+        let is_too_old = |id: &BrokerId| {
+            self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
+        };
+        let was_finalized = self.journal.iter().any(|entry| entry.fact == Fact::WasFinalized);
+        match next {
+            Next::Irreversible(step) if step.name == StepName::RemoveLeftovers => Some(StepName::CleanUp),
+            Next::Irreversible(step) => Some(step.name),
+            Next::Restart { setup: Setup::Original, nodes, .. } if was_finalized && nodes.iter().any(is_too_old) => {
+                Some(StepName::Finalize)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a step lies within `until`, the last one to carry out or to take back.
+    pub fn is_within(&self, step: &Step, direction: Direction, until: Option<StepName>) -> bool {
+        let position = self.procedure.position(step.name);
+        until.is_none_or(|until| match direction {
+            Direction::Forward => position <= self.procedure.position(until),
+            Direction::Back => position >= self.procedure.position(until),
+        })
     }
 
     /// The nodes from which a step chooses its next restart. None are left when it is done in this direction.

@@ -15,6 +15,8 @@ pub enum Operation {
     Host(BrokerId, HostOperation),
     /// Waits until every broker has returned to ZooKeeper.
     AwaitRollback,
+    /// Deletes the canary topic, and Kedge's dynamic configs that no node reads any more.
+    RemoveLeftovers,
 }
 
 /// A `kedge` command on the machine of the run.
@@ -47,6 +49,7 @@ pub enum ClusterOperation {
 pub enum HostOperation {
     WriteMigrationFile,
     WriteKraftFile,
+    WriteSelfContainedFile,
     Format,
     CheckOffline,
     Export,
@@ -101,6 +104,7 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
         (Direction::Forward, StepName::CheckBrokers, _) => (hosts(&[H::WriteMigrationFile, H::CheckOffline]), vec![]),
         (Direction::Forward, StepName::Export, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Export])),
         (Direction::Forward, StepName::Adopt, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Adopt])),
+        (Direction::Forward, StepName::RemoveLeftovers, _) => (vec![], vec![Operation::RemoveLeftovers]),
         (Direction::Back, StepName::Prepare, _) => (vec![], cluster(&[C::Dismiss])),
         (Direction::Back, StepName::Migrate, Some(Phase::ZooKeeper)) => {
             (vec![Operation::AwaitRollback], cluster(&[C::MonitorOff]))
@@ -126,6 +130,9 @@ pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] 
         // A broker's settings end with its container, and may have changed since they were checked.
         (StepName::StopBrokers, Setup::Stopped) => &[HostOperation::WriteMigrationFile],
         (StepName::KraftBrokers, Setup::Apache4) => &[HostOperation::WriteKraftFile],
+        (StepName::CleanUp, Setup::SelfContained) => {
+            &[HostOperation::WriteMigrationFile, HostOperation::WriteSelfContainedFile]
+        }
         _ => &[],
     }
 }

@@ -87,17 +87,6 @@ impl Node {
     pub fn runs_in(&self, setup: Setup) -> bool {
         setup > Setup::Stopped || (setup == Setup::Original && self.is_broker())
     }
-
-    /// What it runs in this setup, for messages.
-    pub fn program(&self, setup: Setup) -> String {
-        match (setup, self.apache_release) {
-            _ if !self.runs_in(setup) => "nothing".to_owned(),
-            (Setup::Original, Some((major, minor))) => format!("Apache Kafka {major}.{minor}"),
-            (Setup::Migration, _) if self.keeps_apache_kafka => "Apache Kafka in migration mode".to_owned(),
-            (Setup::Apache4, _) => "Apache Kafka 4".to_owned(),
-            _ => "Kedge".to_owned(),
-        }
-    }
 }
 
 impl Procedure {
@@ -135,6 +124,11 @@ impl Procedure {
         if is_valid { Ok(()) } else { Err(InvalidProcedure::Nodes) }
     }
 
+    /// Appends the steps `clean-up` and `remove-leftovers`. `plan.json` lacks them, because pods have no services or old files.
+    pub fn add_clean_up(&mut self) {
+        self.steps.extend(steps::clean_up(&self.node_ids()));
+    }
+
     pub fn position(&self, name: StepName) -> Option<usize> {
         self.steps.iter().position(|step| step.name == name)
     }
@@ -147,9 +141,32 @@ impl Procedure {
         self.nodes.iter().filter_map(|(id, node)| Some((*id, node.voter_address.as_deref()?)))
     }
 
-    /// The setups that the steps give a node.
+    /// The setups that the steps give a node before the clean-up.
     pub fn setups(&self, id: BrokerId) -> impl Iterator<Item = Setup> {
-        self.steps.iter().filter(move |step| step.nodes.contains(&id)).filter_map(|step| Some(step.restart?.to))
+        let steps = self.steps.iter().filter(move |step| step.name != StepName::CleanUp && step.nodes.contains(&id));
+        steps.filter_map(|step| Some(step.restart?.to))
+    }
+
+    pub fn setup_before_clean_up(&self, id: BrokerId) -> Setup {
+        self.setups(id).max().unwrap_or(Setup::Original)
+    }
+
+    /// What a node runs in this setup, for messages.
+    pub fn program(&self, id: BrokerId, setup: Setup) -> String {
+        let node = &self.nodes[&id];
+        match (setup, node.apache_release) {
+            _ if !node.runs_in(setup) => "nothing".to_owned(),
+            (Setup::Original, Some((major, minor))) => format!("Apache Kafka {major}.{minor}"),
+            (Setup::Migration, _) if node.keeps_apache_kafka => "Apache Kafka in migration mode".to_owned(),
+            (Setup::Apache4, _) => "Apache Kafka 4".to_owned(),
+            (Setup::SelfContained, _) => self.program(id, self.setup_before_clean_up(id)),
+            _ => "Kedge".to_owned(),
+        }
+    }
+
+    /// Such as `broker 1, broker 2`.
+    pub fn node_names(&self, ids: &[BrokerId]) -> String {
+        ids.iter().map(|id| self.node_name(*id)).collect::<Vec<_>>().join(", ")
     }
 
     /// Such as `broker 1`.

@@ -284,6 +284,7 @@ impl Runbook<'_> {
             StepName::StopBrokers => self.stop_brokers(nodes),
             StepName::Export => self.export(nodes[0]),
             StepName::Adopt => self.adopt(nodes),
+            StepName::CleanUp | StepName::RemoveLeftovers => unreachable!("only a run adds them to its plan"),
             StepName::StartKraft => {
                 let is_apache = step.restart.is_some_and(|restart| restart.to == Setup::Apache4);
                 self.start_converted_nodes(nodes, if is_apache { Program::Apache4 } else { Program::Kedge });

@@ -97,6 +97,16 @@ pub struct Entry {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "fact", rename_all = "kebab-case")]
 pub enum Fact {
+    /// A run has begun to act. If neither `Paused` nor `RunEnded` follows, it was interrupted or has lost the journal's host.
+    RunBegan {
+        user: Option<String>,
+    },
+    RunEnded,
+    Paused {
+        reason: String,
+        down_nodes: Vec<BrokerId>,
+    },
+    Approved,
     Began,
     Completed,
     /// The operator has undone a finalization.
@@ -126,9 +136,22 @@ pub fn recorded_progress(journal: &[Entry], step: StepName) -> Progress {
         (Fact::Began, _) => Some(Progress::Begun),
         (Fact::Completed, Direction::Forward) => Some(Progress::Complete),
         (Fact::Completed, Direction::Back) => Some(Progress::NotBegun),
-        (Fact::WasFinalized | Fact::Restarted { .. } | Fact::Canary { .. }, _) => None,
+        _ => None,
     };
     journal.iter().rev().filter(|entry| entry.step == step).find_map(progress).unwrap_or(Progress::NotBegun)
+}
+
+/// Whether the last step is complete. The nodes then belong to the operator, who may have replaced their scripts and units.
+pub fn is_finished(journal: &[Entry]) -> bool {
+    recorded_progress(journal, StepName::RemoveLeftovers) == Progress::Complete
+}
+
+/// What the canaries of all runs have measured.
+pub fn canary_totals(journal: &[Entry]) -> CanaryTotals {
+    CanaryTotals::sum(journal.iter().filter_map(|entry| match &entry.fact {
+        Fact::Canary { totals } => Some(totals),
+        _ => None,
+    }))
 }
 
 /// Whether no step of the journal has left a change, so that another plan can begin.

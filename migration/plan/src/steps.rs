@@ -40,6 +40,8 @@ pub enum Setup {
     /// Apache Kafka 4 with that file.
     #[serde(rename = "apache-4")]
     Apache4,
+    /// The node's last program, with a file that refers to no earlier one, in a service that does not need ZooKeeper.
+    SelfContained,
 }
 
 /// How far the cluster's metadata has come on a live route.
@@ -79,6 +81,8 @@ pub enum StepName {
     Export,
     Adopt,
     StartKraft,
+    CleanUp,
+    RemoveLeftovers,
 }
 
 impl fmt::Display for StepName {
@@ -150,6 +154,8 @@ impl StepName {
             StepName::Export => "Export the metadata",
             StepName::Adopt => "Adopt the metadata on every node",
             StepName::StartKraft => "Start the nodes in KRaft mode",
+            StepName::CleanUp => "Free the nodes from ZooKeeper and the old files",
+            StepName::RemoveLeftovers => "Delete the canary topic and leftover configs",
         }
     }
 
@@ -174,6 +180,7 @@ impl StepName {
             StepName::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
             StepName::UpgradeFeatures => "Afterwards, you cannot return to Kedge.",
             StepName::StartKraft => "Afterwards, only a backup leads back to ZooKeeper.",
+            StepName::CleanUp => "Every node restarts once more. Afterwards, --back changes nothing.",
             _ => return None,
         };
         Some(Approval { is_irreversible: self.is_irreversible(), reason })
@@ -186,7 +193,8 @@ impl StepName {
 
     /// Whether `kedge migrate run --back` ends at this step.
     pub fn is_irreversible(self) -> bool {
-        matches!(self, StepName::Finalize | StepName::UpgradeFeatures | StepName::StartKraft)
+        use StepName as S;
+        matches!(self, S::Finalize | S::UpgradeFeatures | S::StartKraft | S::CleanUp | S::RemoveLeftovers)
     }
 }
 
@@ -272,5 +280,13 @@ pub fn steps(layout: &Layout<'_>) -> Vec<Step> {
         Route::Offline => steps.offline(layout),
         _ => steps.live(layout),
     }
+    steps.0
+}
+
+/// The steps that follow every route. A node whose restart fails goes back to its last setup, which `back_to` cannot name for all.
+pub(crate) fn clean_up(nodes: &[BrokerId]) -> Vec<Step> {
+    let mut steps = Steps::default();
+    steps.restart(StepName::CleanUp, nodes, (Setup::SelfContained, Setup::SelfContained), Pace::Rolling);
+    steps.add(StepName::RemoveLeftovers, &[]);
     steps.0
 }

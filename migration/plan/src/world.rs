@@ -74,6 +74,16 @@ pub enum Event {
     Running {
         command: String,
     },
+    /// What a check has found.
+    Result {
+        command: String,
+        text: String,
+    },
+    /// What the operator should know before approving a step.
+    Evidence {
+        step: StepName,
+        text: String,
+    },
     Warning {
         message: String,
     },
@@ -106,4 +116,13 @@ pub trait World {
     fn execute(&mut self, operation: Operation) -> Result<(), Failure>;
     /// Starts the canary if it is wanted, and returns what it has measured since the last call.
     fn canary(&mut self) -> CanaryTotals;
+    /// Why the canary cannot write at present. None if it can, or does not run.
+    fn canary_problem(&self) -> Option<String> {
+        None
+    }
+
+    /// The login name of the operator, for the report.
+    fn user(&self) -> Option<String> {
+        None
+    }
 }

@@ -60,7 +60,7 @@ pub(crate) async fn prepare(input: Input) -> Result<(Option<ZooKeeperCopy>, Outc
     };
     match encoder {
         Some(_) => findings.uncarried.encoded_configs = unreadable_passwords,
-        None => outcome.unchecked_passwords = unreadable_passwords,
+        None => outcome.unchecked_passwords = unreadable_passwords.len(),
     }
     let problems = problems(&findings);
     outcome.problems = problems.iter().map(ProblemView::from).collect();
@@ -90,17 +90,19 @@ fn problems(findings: &Findings) -> Vec<readiness::Problem> {
     problems
 }
 
-/// Returns how many of the passwords the encoder cannot decode. Without one, that is all of them.
-fn replace_passwords(znodes: &mut Tree, encoder: Option<&PasswordEncoder>) -> usize {
-    let mut unreadable = 0;
+/// Names the passwords that the encoder cannot decode. Without one, that is all of them.
+fn replace_passwords(znodes: &mut Tree, encoder: Option<&PasswordEncoder>) -> BTreeSet<String> {
+    let mut unreadable = BTreeSet::new();
     for path in znodes.below(znodes::BROKER_CONFIGS) {
         let Some(node) = znodes.get(&path).cloned() else { continue };
         let Ok(mut config) = znodes::decode_config(&node.data) else { continue };
         if !config.values().any(|value| is_encoded(value)) {
             continue;
         }
-        for value in config.values_mut().filter(|value| is_encoded(value)) {
-            unreadable += usize::from(encoder.is_none_or(|encoder| encoder.decode(value).is_err()));
+        for (key, value) in config.iter_mut().filter(|(_, value)| is_encoded(value)) {
+            if encoder.is_none_or(|encoder| encoder.decode(value).is_err()) {
+                unreadable.insert(readiness::Uncarried::password(path.rsplit('/').next().unwrap_or_default(), key));
+            }
             PASSWORD.clone_into(value);
         }
         znodes.insert(path, znodes::encode_config(&config), node.stat);

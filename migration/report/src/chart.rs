@@ -10,6 +10,8 @@ const WIDTH: i64 = 1000;
 const HEIGHT: u64 = 100;
 /// A chart of a few seconds would change its scale with every update.
 const SPAN_MIN_MS: i64 = 30_000;
+/// The canary reports once a second.
+const POINT_DISTANCE_MAX_MS: i64 = 2_500;
 
 /// Draws the points, and a vertical line for each entry of the history in that time.
 pub(crate) fn latency(points: &[CanaryPoint], entries: &[HistoryEntry]) -> Markup {
@@ -17,9 +19,10 @@ pub(crate) fn latency(points: &[CanaryPoint], entries: &[HistoryEntry]) -> Marku
     let start_ms = first.at_ms.min(last.at_ms - SPAN_MIN_MS);
     let top_ms = round_up(points.iter().filter_map(|point| point.slowest_ms).max().unwrap_or(0));
     let x = |at_ms: TimestampMs| (at_ms - start_ms) * WIDTH / (last.at_ms - start_ms);
-    // A second without an acknowledgement interrupts the line.
+    // A second without an acknowledgement interrupts the line, and so does a time without measurements.
     let line = |value: fn(&CanaryPoint) -> Option<u64>| -> String {
-        let runs = points.split(|point| value(point).is_none()).filter(|run| !run.is_empty());
+        let measured = points.chunk_by(|earlier, later| later.at_ms - earlier.at_ms <= POINT_DISTANCE_MAX_MS);
+        let runs = measured.flat_map(|run| run.split(|point| value(point).is_none())).filter(|run| !run.is_empty());
         let position = |point: &CanaryPoint| {
             format!("{} {}", x(point.at_ms), HEIGHT - value(point).unwrap_or(0) * HEIGHT / top_ms)
         };
@@ -46,4 +49,15 @@ pub(crate) fn latency(points: &[CanaryPoint], entries: &[HistoryEntry]) -> Marku
 fn round_up(value: u64) -> u64 {
     let steps = (1..10).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
     steps.chain([value]).find(|step| *step >= value).unwrap_or(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_line_has_a_gap_where_nothing_was_measured() {
+        let points = [0, 1, 49, 50].map(|s| CanaryPoint { at_ms: s * 1000, median_ms: Some(5), slowest_ms: Some(10) });
+        assert!(latency(&points, &[]).into_string().contains(r#"d="M0 50L20 50h0M980 50L1000 50h0""#));
+    }
 }

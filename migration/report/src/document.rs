@@ -130,6 +130,10 @@ impl<'a> Report<'a> {
                             "Cluster " (self.cluster_id) " · written at " (date_and_time(self.written_at_ms))
                             " UTC by Kedge " (self.kedge_version)
                         }
+                        p .muted {
+                            "This is the record of one quorum, up to that time. For a migration by kedge migrate run, "
+                            "run-report.html also has the restarts, the pauses, the earlier attempts and the later steps."
+                        }
                     }
                     main {
                         section .wide { h2 { "Summary" } (self.overview()) }

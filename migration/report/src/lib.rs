@@ -20,5 +20,5 @@ mod tables;
 mod tests;
 pub mod view;
 
-/// The style sheet of the dashboard and the report.
-const STYLE: &str = include_str!("style.css");
+/// The style sheet of the dashboard and the reports.
+pub const STYLE: &str = include_str!("style.css");

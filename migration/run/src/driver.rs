@@ -1,14 +1,18 @@
 //! The real hosts, cluster and operator, as the engine sees them.
 //!
 //! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
+//! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step.
 
 mod canary;
 mod cluster;
 mod commands;
+mod ending;
+mod evidence;
 mod hosts;
+mod outage;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     process::Command,
     time::{Duration, Instant},
@@ -22,23 +26,27 @@ use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
     commands::{CommandLine, Value},
     engine::{Engine, Options, Outcome},
+    forecast::{Forecast, forecast},
     next::Observation,
     operations::{ClusterOperation, HostOperation, Operation},
     procedure::Procedure,
-    routes::Route,
-    state::{ClusterStatus, Direction, Entry, Nodes, Progress, recorded_progress},
-    steps::{Approval, Phase, StepName},
+    state::{ClusterStatus, Direction, Entry, NodeStatus, Nodes, Process, Progress, is_finished, recorded_progress},
+    steps::{Approval, Phase, Setup, StepName},
     world::{Action, Event, Failure, World},
 };
 use kedge_report::view;
 use tokio::runtime::Runtime;
 
 use self::{canary::Canary, cluster::Cluster};
+pub use self::{
+    commands::logins,
+    hosts::complete_procedure,
+    outage::{Outage, trouble},
+};
 use crate::{
     child,
-    host::script,
     hosts::Hosts,
-    protocol::{BUNDLE_FILE, Check, KRAFT_FILE, MIGRATION_FILE, Task},
+    protocol::{BUNDLE_FILE, Check, KRAFT_FILE, MIGRATION_FILE, ServiceView, Task},
 };
 
 /// What the operator has asked for.
@@ -51,11 +59,15 @@ pub struct Settings {
     /// The SSH key for the reports.
     pub signing_key: Option<PathBuf>,
     pub logins: LoginArgs,
+    pub outage: Outage,
 }
 
 /// Who watches a run, and approves its steps.
 pub trait Operator {
-    fn show_steps(&mut self, observed: &Observation<'_>);
+    /// `hosts` has the name of each node's host.
+    fn show_steps(&mut self, observed: &Observation<'_>, coming: &Forecast, hosts: &BTreeMap<BrokerId, &str>);
+    /// `name` has the node and its host.
+    fn show_service(&mut self, id: BrokerId, name: &str, service: &ServiceView);
     fn show_event(&mut self, procedure: &Procedure, event: &Event);
     fn approves(&mut self, step: StepName, approval: Approval) -> bool;
 }
@@ -93,12 +105,30 @@ fn is_open(problem: &ProblemView) -> bool {
     !problem.is_any_of(&solved)
 }
 
+/// What a plan's hosts say about it.
+pub enum Opened<'a> {
+    Unfinished(Box<Driver<'a>>),
+    /// With the last run's message. The cluster is not asked, because the files with which the plan logs in may be gone.
+    Finished(String),
+}
+
+/// What the checks before a run have found.
+pub struct Checked {
+    pub journal: Vec<Entry>,
+    pub coming: Forecast,
+    pub down_nodes: Vec<BrokerId>,
+}
+
 impl<'a> Driver<'a> {
     pub fn open(
         settings: &'a Settings,
         procedure: &'a Procedure,
         operator: &'a mut dyn Operator,
-    ) -> Result<Driver<'a>, Failure> {
+    ) -> Result<Opened<'a>, Failure> {
+        let mut hosts = hosts::open(&settings.plan_dir, procedure, settings.options.timeout)?;
+        if procedure.position(StepName::RemoveLeftovers).is_some() && is_finished(&hosts.journal()?) {
+            return Ok(Opened::Finished(ending::finished(&settings.plan_dir)));
+        }
         let options = &procedure.paths.login_options;
         if !options.is_empty() && jvm_options().is_empty() {
             return Err(failed(format!(
@@ -106,12 +136,13 @@ impl<'a> Driver<'a> {
                 options.join(" ")
             )));
         }
-        Ok(Driver {
+        let logins = logins(&settings.logins, &settings.plan_dir, procedure);
+        Ok(Opened::Unfinished(Box::new(Driver {
             settings,
             procedure,
             operator,
-            cluster: Cluster::new(procedure, &commands::logins(settings, procedure)).map_err(failed)?,
-            hosts: hosts::open(&settings.plan_dir, procedure, settings.options.timeout)?,
+            cluster: Cluster::new(procedure, &logins).map_err(failed)?,
+            hosts,
             runtime: kedge_net::runtime::build(tokio::runtime::Builder::new_multi_thread().worker_threads(1))
                 .map_err(failed)?,
             canary: None,
@@ -120,7 +151,7 @@ impl<'a> Driver<'a> {
             last_command: String::new(),
             bundle: None,
             feature_levels: None,
-        })
+        })))
     }
 
     fn engine(&mut self) -> Engine<'a, '_, Self> {
@@ -137,10 +168,12 @@ impl<'a> Driver<'a> {
         self.hosts.repair()
     }
 
-    /// Shows the steps, and checks that they can be run. Changes nothing. Returns the journal.
-    pub fn check(&mut self) -> Result<Vec<Entry>, Failure> {
+    /// Shows the steps, and checks that they can be run. Changes nothing.
+    pub fn check(&mut self) -> Result<Checked, Failure> {
         let observed = self.engine().observe()?;
-        self.operator.show_steps(&observed);
+        let coming = forecast(&observed, self.settings.options.direction, self.settings.options.until);
+        let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
+        self.operator.show_steps(&observed, &coming, &hosts);
         self.check_hosts(&observed)?;
         if self.procedure.has_downtime && !self.settings.accepts_downtime && !self.is_going_back() {
             return Err(failed(
@@ -148,12 +181,31 @@ impl<'a> Driver<'a> {
                  --accept-downtime, or add replicas or voters and write the plan again.",
             ));
         }
-        Ok(observed.journal)
+        Ok(Checked { down_nodes: observed.down_nodes(), journal: observed.journal, coming })
     }
 
     /// Runs the steps.
     pub fn run(&mut self) -> Result<Outcome, Failure> {
-        self.engine().run()
+        let outcome = self.engine().run();
+        let ids = self.procedure.node_ids();
+        if outcome.is_err() && self.inspect(&ids).is_err() {
+            for id in ids {
+                if self.inspect(&[id]).is_err() && !self.settings.outage.has(id) {
+                    let trouble = "is in an unknown state, because its host does not answer".to_owned();
+                    self.settings.outage.set(id, &self.name_and_host(id), Some(trouble));
+                }
+            }
+        }
+        outcome
+    }
+
+    /// Such as `broker 1 on kafka1`.
+    fn name_and_host(&self, id: BrokerId) -> String {
+        format!("{} on {}", self.procedure.node_name(id), self.hosts.assignments()[&id].host.name)
+    }
+
+    fn note_status(&self, id: BrokerId, status: &NodeStatus) {
+        self.settings.outage.set(id, &self.name_and_host(id), trouble(self.procedure, id, status));
     }
 
     fn check_hosts(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
@@ -169,41 +221,18 @@ impl<'a> Driver<'a> {
         if self.is_going_back() {
             ids.retain(|id| observed.returns_to_original(*id, self.settings.options.until));
         }
+        let mut warnings: Vec<(String, Vec<BrokerId>)> = Vec::new();
         for (id, output) in self.hosts.check(&ids, check)? {
-            output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
+            self.operator.show_service(id, &self.name_and_host(id), &output.service);
+            for warning in output.warnings {
+                match warnings.iter_mut().find(|(known, _)| *known == warning) {
+                    Some((_, ids)) => ids.push(id),
+                    None => warnings.push((warning, vec![id])),
+                }
+            }
         }
+        warnings.into_iter().for_each(|(warning, ids)| self.warn(&self.procedure.node_names(&ids), warning));
         Ok(())
-    }
-
-    /// Cleans up after the last step, and says what configuration management has to adopt.
-    pub fn finish(&mut self) -> Result<String, Failure> {
-        let ids = self.procedure.node_ids();
-        if self.procedure.route == Route::Offline {
-            ids.iter().try_for_each(|id| self.task(*id, Task::DeleteBundle).map(drop))?;
-        }
-        let mut text = format!(
-            "The migration is complete, and the cluster no longer uses ZooKeeper. Your configuration management must keep \
-             these start commands, or adopt them (\"After the migration\" in {}):",
-            self.hosts.manual()
-        );
-        for (id, node) in self.inspect(&ids)? {
-            let assignment = &self.hosts.assignments()[&id];
-            let command = script::path(assignment, node.setup())
-                .map_or("unchanged".to_owned(), |path| path.display().to_string());
-            text += &format!(
-                "\n  {} on {}: {}, {command}",
-                self.procedure.node_name(id),
-                assignment.host.name,
-                assignment.node.program(node.setup())
-            );
-        }
-        Ok(text)
-    }
-
-    /// Cleans up after the first step has been taken back.
-    pub fn finish_way_back(&mut self) -> Result<String, Failure> {
-        let left_to_do = self.hosts.restore()?.map(|advice| format!("\n{advice}")).unwrap_or_default();
-        Ok(format!("Every broker runs its original program and file.{left_to_do}"))
     }
 
     fn warn(&mut self, subject: &str, warning: String) {
@@ -245,6 +274,10 @@ impl<'a> Driver<'a> {
         let has_problem = |code| output.problems().into_iter().flatten().any(|problem| problem.is(code));
         let failure = format!("{name} has failed:\n{text}");
         match (operation, output.code) {
+            (C::Rehearse | C::Preflight | C::Verify | C::CheckApache4, Some(0)) => {
+                let text = if text.trim().is_empty() { "No problem was found.".to_owned() } else { text };
+                self.emit(Event::Result { command: name, text });
+            }
             (_, Some(0)) => {}
             // Before Kafka 2.2, and for a partition that lags, the controller's periodic rebalancing has to do it.
             (C::ElectPreferredLeaders, _) | (C::Rehearse | C::Preflight | C::CheckApache4, Some(2)) => {
@@ -277,6 +310,11 @@ impl<'a> Driver<'a> {
         Ok(output.text)
     }
 
+    fn feature_levels(&mut self, id: BrokerId) -> Result<String, Failure> {
+        let levels = self.feature_levels.take().map_or_else(|| self.task(id, Task::ListFeatures), Ok)?;
+        Ok(self.feature_levels.insert(levels).clone())
+    }
+
     fn announce_on(&mut self, id: BrokerId, words: &[String]) {
         self.announce(format!("{}, on {}", kedge_plan::commands::name(words), self.procedure.node_name(id)));
     }
@@ -297,6 +335,12 @@ impl<'a> Driver<'a> {
                 let mut facts = self.runtime.block_on(self.cluster.facts())?;
                 facts.problems.retain(is_open);
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
+            }
+            HostOperation::WriteSelfContainedFile => {
+                let is_converted = self.procedure.setup_before_clean_up(id) >= Setup::KedgeKraft;
+                let facts = (!is_converted).then(|| self.runtime.block_on(self.cluster.facts())).transpose()?;
+                let (cluster, keeps_kedge_keys) = (facts.map(Box::new), self.may_run_kedge(id));
+                self.task(id, Task::WriteSelfContainedFile { cluster, keeps_kedge_keys }).map(drop)
             }
             HostOperation::Format => {
                 self.kedge_on(id, commands.format(&file(MIGRATION_FILE)).words("--ignore-formatted"))
@@ -324,8 +368,7 @@ impl<'a> Driver<'a> {
                 self.kedge_on(id, commands.back_up_voter(&file(KRAFT_FILE), &Value::path(node.files_dir())))
             }
             HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
-                let levels = self.feature_levels.take().map_or_else(|| self.task(id, Task::ListFeatures), Ok)?;
-                self.feature_levels = Some(levels.clone());
+                let levels = self.feature_levels(id)?;
                 let is_preview = operation == HostOperation::PreviewFeatures;
                 let output = self.kedge(&commands.upgrade_features(&levels, is_preview).arguments())?;
                 match output.code {
@@ -360,6 +403,8 @@ impl World for Driver<'_> {
     }
 
     fn approves(&mut self, step: StepName, approval: Approval) -> bool {
+        let text = self.evidence(step);
+        self.emit(Event::Evidence { step, text });
         self.operator.approves(step, approval)
     }
 
@@ -368,11 +413,18 @@ impl World for Driver<'_> {
     }
 
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
-        self.hosts.inspect(ids)
+        let nodes = self.hosts.inspect(ids)?;
+        nodes.iter().for_each(|(id, status)| self.note_status(*id, status));
+        Ok(nodes)
     }
 
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
-        self.hosts.act(id, action)
+        if let Action::Stop(intent) = action {
+            let (intent, process) = (Some(intent), Process::Stopping);
+            self.note_status(id, &NodeStatus { intent, is_restarting: true, is_configured: false, process });
+        }
+        self.hosts.act(id, action)?;
+        if action == Action::Complete { self.inspect(&[id]).map(drop) } else { Ok(()) }
     }
 
     fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
@@ -412,6 +464,7 @@ impl World for Driver<'_> {
         match operation {
             Operation::Cluster(operation) => self.execute_in_cluster(operation),
             Operation::AwaitRollback => self.runtime.block_on(self.cluster.check_rollback_is_complete()),
+            Operation::RemoveLeftovers => self.remove_leftovers(),
             Operation::Host(id, operation) => self.execute_on_host(id, operation),
         }
     }
@@ -426,5 +479,13 @@ impl World for Driver<'_> {
             self.canary = Some(canary);
         }
         self.canary.as_ref().map(Canary::take_totals).unwrap_or_default()
+    }
+
+    fn canary_problem(&self) -> Option<String> {
+        self.canary.as_ref()?.problem()
+    }
+
+    fn user(&self) -> Option<String> {
+        ["SUDO_USER", "USER"].into_iter().find_map(|name| std::env::var(name).ok())
     }
 }

@@ -1,15 +1,23 @@
 //! `kedge migrate host`: the process that acts for a run on the host of one node.
 //!
-//! `node` has the actions and `store` the files that record them. `service` is what `systemd` and `hook` implement. `process` reads
-//! what runs, [`script`] writes what will run, and `service_user` performs tasks with the service's rights. In a container, `pod`
-//! performs them, with the broker's `saved_settings` and `saved_files`.
+//! `node` has the actions and `store` the files that record them. `service` is what the drivers `systemd`, `adopted` and `hook` implement.
+//! `processes`, `process` and `command_line` read what runs. [`script`] writes what will run, with the `jvm_options` and the `log_levels`
+//! of the original. `service_user` performs tasks with the service's rights. In a container, `pod` performs them, with the broker's
+//! `saved_settings` and `saved_files`. `leftovers` lists the old files to which no `references` remain.
 
+mod adopted;
+mod command_line;
 pub mod files;
 mod hook;
 mod jolokia_policy;
+pub(crate) mod jvm_options;
+mod leftovers;
+mod log_levels;
 mod node;
 mod pod;
 mod process;
+mod processes;
+mod references;
 mod saved_files;
 mod saved_settings;
 pub mod script;
@@ -33,6 +41,8 @@ use crate::{
     child::ChildError,
     protocol::{Job, RESPONSE_PREFIX, Request, Response, SESSION_TIMEOUT, TaskOutput, VERSION},
 };
+
+const CONTAINER_ADVICE: &str = "Follow the plan's runbook.md for it, or see docs/run-kubernetes.md";
 
 /// Performs a task in a process that has the user and the environment of the service.
 pub type Perform = fn(&Job) -> Response<TaskOutput>;
@@ -92,6 +102,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
             Ok(Value::Null)
         }
         (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
+        (Request::Detach(detached), _) => service_user::detach(&detached).map(json),
         (Request::Perform(job), _) => perform(&job).map(json).map_err(HostError::Refused),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),
@@ -101,6 +112,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (Request::Act(action), Some(node)) => node.act(action).map(json),
         (Request::Journal, Some(node)) => node.store.read().map(|stored| json(stored.journal)),
         (Request::Record(entry), Some(node)) => node.store.update(|stored| stored.journal.push(entry)).map(json),
+        (Request::Leftovers(configs), Some(node)) => node.leftovers(&configs).map(json),
         (Request::Task(task), Some(node)) => node.perform(task).map(json),
     }
 }

@@ -9,7 +9,7 @@ use kedge_plan::{
 };
 use parking_lot::Mutex;
 
-use crate::protocol::{Assignment, Check, Task, TaskOutput};
+use crate::protocol::{Assignment, Check, Leftovers, Task, TaskOutput};
 
 /// By default, sshd begins to drop connections at ten unauthenticated ones, and all may pass one jump host.
 const PARALLEL_HOSTS: usize = 8;
@@ -31,6 +31,11 @@ pub trait Hosts {
     fn record(&mut self, entry: Entry) -> Result<(), Failure>;
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure>;
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure>;
+
+    /// What each host still needs, and what it no longer does. `configs` has the brokers' dynamic configs.
+    fn leftovers(&mut self, _configs: &str) -> Result<BTreeMap<BrokerId, Leftovers>, Failure> {
+        Ok(BTreeMap::new())
+    }
 
     /// Succeeds if clients are directed to a node that is in sync.
     fn check_ready(&mut self, _id: BrokerId) -> Result<(), Failure> {

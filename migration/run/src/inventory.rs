@@ -18,7 +18,7 @@ const KEYS: [Key; 13] = [
     ("ssh.config", "", "A file for ssh -F. By default, ssh reads your own configuration."),
     ("sudo", "true", "Whether to run Kedge with sudo on the hosts. systemd needs root."),
     ("kedge", "/opt/kedge/bin/kedge", "The kedge binary on the hosts, of the same version as on this machine."),
-    ("unit", "kafka.service", "The systemd unit of a node."),
+    ("unit", "kafka.service", "The systemd unit of a node. A broker that runs without a unit moves into this one."),
     ("hook", "", "A program on the host that stops and starts the node, instead of systemd."),
     ("kafka.home", "/opt/kafka", "The Apache Kafka installation that the brokers run now."),
     ("kafka4.home", "/opt/kafka-4", "Apache Kafka 4, which you unpack on the hosts."),
@@ -152,6 +152,12 @@ impl NodeKeys<'_> {
         }
     }
 
+    /// One of the words in `A or B`, in lower case. As in Kafka's own files, the case of the value does not matter.
+    fn choice(&self, key: &'static str, words: &'static str) -> Result<String, InventoryError> {
+        let is_listed = |value: &str| words.split(" or ").any(|word| word.eq_ignore_ascii_case(value));
+        Ok(self.checked(key, words, is_listed)?.to_lowercase())
+    }
+
     /// A value that no program takes for an option, and no shell for syntax.
     fn name(&self, key: &'static str) -> Result<String, InventoryError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-:@".contains(c);
@@ -174,10 +180,10 @@ impl NodeKeys<'_> {
 
     fn command(&self) -> Result<Vec<String>, InventoryError> {
         let kedge = self.path("kedge")?;
-        let uses_sudo = self.checked("sudo", "true or false", |value| matches!(value, "true" | "false"))? == "true";
+        let uses_sudo = self.choice("sudo", "true or false")? == "true";
         let sudo: &[&str] = if uses_sudo { &["sudo", "-n", "--"] } else { &[] };
         let on_host = [sudo, &[&kedge, "migrate", "host"]].concat();
-        if self.checked("connection", "ssh or local", |value| matches!(value, "ssh" | "local"))? == "local" {
+        if self.choice("connection", "ssh or local")? == "local" {
             return Ok(on_host.into_iter().map(str::to_owned).collect());
         }
         let options = ["BatchMode=yes", "ConnectTimeout=15", "ServerAliveInterval=10", "ServerAliveCountMax=3"];

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::{
     connection::Connection,
     hosts::{Assignments, Hosts, in_parallel},
-    protocol::{Check, Request, Task, TaskOutput},
+    protocol::{Check, Leftovers, Request, Task, TaskOutput},
 };
 
 pub struct Machines {
@@ -82,5 +82,10 @@ impl Hosts for Machines {
 
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
         self.call(id, &Request::Task(task))
+    }
+
+    fn leftovers(&mut self, configs: &str) -> Result<BTreeMap<BrokerId, Leftovers>, Failure> {
+        let ids: Vec<BrokerId> = self.connections.keys().copied().collect();
+        self.call_all(&ids, &Request::Leftovers(configs.to_owned()))
     }
 }

@@ -1,16 +1,17 @@
-//! The messages between a run and `kedge migrate host`. Each is one line of JSON, and an empty line is a heartbeat. Pure.
+//! The messages between a run and `kedge migrate host`. Each is one line of JSON, and an empty line is a heartbeat.
 //!
 //! Some contain secrets, so those have no `Debug`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
-use kedge_plan::{procedure::Node, routes::Route, state::Entry, steps::Setup, world::Action};
+use kedge_plan::{files::BROKER_PROVIDER, procedure::Node, routes::Route, state::Entry, steps::Setup, world::Action};
 use serde::{Deserialize, Serialize};
 
 use crate::inventory::{Host, Service};
@@ -24,6 +25,7 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub const MIGRATION_FILE: &str = "migration.properties";
 pub const KRAFT_FILE: &str = "kraft.properties";
+pub const SELF_CONTAINED_FILE: &str = "server.properties";
 pub const BUNDLE_FILE: &str = "cluster.bundle";
 /// An empty volume in each pod, for the log files of Apache Kafka 4.
 pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
@@ -38,6 +40,7 @@ pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
         Setup::Migration => "start-migration.sh",
         Setup::KedgeKraft => "start-kedge.sh",
         Setup::Apache4 => "start-apache-4.sh",
+        Setup::SelfContained => "start.sh",
     })
 }
 
@@ -46,11 +49,13 @@ pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
 pub struct Assignment {
     pub plan_id: String,
     pub cluster_id: String,
+    /// The cluster's `zookeeper.connect`.
+    pub zookeeper: String,
     pub route: Route,
     pub node_id: BrokerId,
     pub node: Node,
     pub host: Host,
-    /// The setups that the plan gives the node.
+    /// The setups that the plan gives the node before the clean-up.
     pub setups: BTreeSet<Setup>,
     /// The plan's settings for the node.
     pub settings: BTreeMap<String, String>,
@@ -74,6 +79,11 @@ impl Assignment {
         self.node_dir().join("files")
     }
 
+    /// Whether the plan's settings take values from a broker's original file.
+    pub fn refers_to_broker_file(&self) -> bool {
+        self.settings.values().any(|value| value.contains(&format!("${{{BROKER_PROVIDER}:")))
+    }
+
     pub fn file(&self, name: &str) -> String {
         self.files_dir().join(name).display().to_string()
     }
@@ -93,13 +103,26 @@ pub enum Request {
     Journal,
     Record(Entry),
     Task(Task),
+    /// It has the brokers' dynamic configs, which may name files.
+    Leftovers(String),
     /// Each of these two is the only request to a process in a broker's container.
     InPod(Box<PodTask>),
     ForwardSignal,
-    /// From `kedge migrate host` to a copy of itself that runs as the service's user. That starts another with the service's environment,
-    /// which a privileged process must not get.
+    /// From `kedge migrate host` to a copy of itself, which changes to the service's user. That starts another with the service's
+    /// environment, which a privileged process must not get.
     EnterEnvironment(Box<Job>),
     Perform(Box<Job>),
+    /// To such a copy too.
+    Detach(Box<Detached>),
+}
+
+/// A node that runs without a service manager.
+#[derive(Serialize, Deserialize)]
+pub struct Detached {
+    pub launch: Launch,
+    pub script: PathBuf,
+    /// The file for its standard output.
+    pub output: Option<PathBuf>,
 }
 
 /// Work with the user, the environment and the working directory of the node's service.
@@ -109,6 +132,12 @@ pub enum Task {
     Check(Check),
     WriteMigrationFile,
     WriteKraftFile(Box<ClusterFacts>),
+    WriteSelfContainedFile {
+        /// Only if the node's file has not been converted for KRaft mode yet.
+        cluster: Option<Box<ClusterFacts>>,
+        /// The node can still return to Kedge, or runs it.
+        keeps_kedge_keys: bool,
+    },
     /// Runs `kedge` with these arguments.
     Kedge(Vec<String>),
     /// Runs `kedge migrate offline cancel --json` with these arguments. It also succeeds if only other nodes are still adopted.
@@ -121,6 +150,8 @@ pub enum Task {
     DeleteBundle,
     /// The `NAME=LEVEL` of each feature in the installed release of Apache Kafka 4, one on each line.
     ListFeatures,
+    /// That of the installed release of Apache Kafka 4.
+    ReadVersion,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -135,6 +166,26 @@ pub struct TaskOutput {
     pub text: String,
     pub warnings: Vec<String>,
     pub java: JavaNeeds,
+    pub service: ServiceView,
+}
+
+/// What a run changes on a host, for the preview.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ServiceView {
+    /// What manages the node.
+    pub name: String,
+    pub changed_files: Vec<PathBuf>,
+    pub notes: Vec<String>,
+}
+
+/// What the operator can do, and has to do, on a host at the end.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Leftovers {
+    pub removable: Vec<PathBuf>,
+    /// The old files that something still uses, each with that user.
+    pub kept: Vec<String>,
+    pub needs_of_zookeeper: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// What a broker needs from the image of Apache Kafka 4.
@@ -159,15 +210,49 @@ pub struct Launch {
     /// The directory of the broker's own jar, if it ran Apache Kafka.
     #[serde(default)]
     pub libraries_dir: Option<PathBuf>,
+    /// The names of the JVM options that `environment` lacks.
+    #[serde(default)]
+    pub dropped_options: Vec<String>,
+    /// By logger, if the operator has changed any in the broker's Log4j file.
+    #[serde(default)]
+    pub log_levels: BTreeMap<String, String>,
+    /// Why that file cannot be read.
+    #[serde(default)]
+    pub log4j_problem: Option<String>,
 }
 
-#[derive(Serialize, Deserialize)]
+/// A directory as root sees it. In a sandbox, its path may lead nowhere, or to another one.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Anchor {
+    pub path: PathBuf,
+    device_and_inode: (u64, u64),
+}
+
+impl Anchor {
+    /// None unless this process can enter it.
+    pub fn of(path: &Path) -> Option<Anchor> {
+        let metadata = path.join(".").metadata().ok()?;
+        Some(Anchor { path: path.to_owned(), device_and_inode: (metadata.dev(), metadata.ino()) })
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Job {
     pub assignment: Assignment,
     pub launch: Launch,
     /// What the node is meant to run now.
     pub setup: Setup,
     pub task: Task,
+    /// The file with which it runs in that setup. The operator may have named another one than Kedge's.
+    pub current_file: Option<PathBuf>,
+    /// For a check: the part of the node's directory that exists.
+    pub anchor: Option<Anchor>,
+}
+
+impl Job {
+    pub fn new(assignment: Assignment, launch: Launch, setup: Setup, task: Task) -> Job {
+        Job { assignment, launch, setup, task, current_file: None, anchor: None }
+    }
 }
 
 #[derive(Serialize, Deserialize)]

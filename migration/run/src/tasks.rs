@@ -2,6 +2,7 @@
 
 mod apache;
 mod check;
+pub(crate) mod self_contained;
 
 use std::{
     fs,
@@ -41,6 +42,10 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         // A file that the node already uses may have the operator's corrections.
         Task::WriteMigrationFile if job.setup >= Setup::Migration => {}
         Task::WriteKraftFile(_) if job.setup >= Setup::KedgeKraft => {}
+        Task::WriteSelfContainedFile { .. } if job.setup == Setup::SelfContained => {}
+        Task::WriteSelfContainedFile { cluster, keeps_kedge_keys } => {
+            self_contained::write(job, cluster.as_deref(), *keeps_kedge_keys)?;
+        }
         Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
         Task::WriteKraftFile(cluster) => write_kraft_file(&dir, cluster, output)?,
         Task::Kedge(words) => {
@@ -57,6 +62,7 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::DeleteConversion => remove(&bundle).and_then(|()| remove(&dir.join(KRAFT_FILE)))?,
         Task::DeleteBundle => remove(&bundle)?,
         Task::ListFeatures => output.text = apache::feature_levels(job)?.join("\n"),
+        Task::ReadVersion => output.text = apache::check_kafka_4(job)?,
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     fleet::Fleet,
     fleet::NoAnswer,
-    readiness::{Findings, MigrationZnode, Problem, UncarriedCounts},
+    readiness::{Findings, MigrationZnode, Problem, Uncarried},
     reconcile::{CanHold, LogPosition},
     rollback::RollbackCommand,
     undo::{ClusterIdZnode, UndoFindings},
@@ -189,7 +189,7 @@ pub struct Listing {
     /// Its image; partition epochs are dataVersions.
     pub tree: Arc<Image>,
     /// What cannot be carried.
-    pub uncarried: UncarriedCounts,
+    pub uncarried: Uncarried,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
     /// Topics without an id; those in `tree` are made up.

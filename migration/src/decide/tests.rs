@@ -212,7 +212,7 @@ fn joining_waits_for_every_broker_and_controller_and_names_who_is_missing() {
 fn deletion_queued_at_the_claim() -> World {
     let mut world = World::elected();
     world.command_until(start(), DriverState::Seizing);
-    world.findings.uncarried.deletions = 1;
+    world.findings.uncarried.deletions.insert("gone".to_owned());
     world
 }
 
@@ -241,7 +241,7 @@ fn a_deletion_at_the_claim_gives_the_cluster_back_until_it_is_done() {
     assert_eq!(world.controller.controller_id, Some(1));
     // What went ahead of the claim stays in the log, which does not rule.
     assert_eq!(world.raft.features.zk_migration_state, ZkMigrationState::PreMigration);
-    world.findings.uncarried.deletions = 0;
+    world.findings.uncarried.deletions.clear();
     world.run_after(Event::Tick);
     assert_eq!(world.driver.state(), DriverState::Dual);
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
-use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
+use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, Uncarried};
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -146,7 +146,7 @@ impl Worker {
             findings.topics_without_id.extend(topics_without_id);
             findings.topics_without_id.sort();
             findings.topics_without_id.dedup();
-            findings.uncarried = larger(&findings.uncarried, &uncarried);
+            findings.uncarried = union(&findings.uncarried, &uncarried);
             findings.highest_stamp = findings.highest_stamp.max(highest_stamp);
         }
         Ok(Staged { findings, tree })
@@ -273,10 +273,7 @@ fn why(proof: &Proof) -> Vec<String> {
     proof.reasons.iter().cloned().chain(differences).take(DIFFERENCES_TOLD_MAX).collect()
 }
 
-/// Two readers counted; what either saw is there.
-fn larger(a: &UncarriedCounts, b: &UncarriedCounts) -> UncarriedCounts {
-    UncarriedCounts {
-        deletions: a.deletions.max(b.deletions),
-        encoded_configs: a.encoded_configs.max(b.encoded_configs),
-    }
+/// What either of two readers has seen.
+fn union(a: &Uncarried, b: &Uncarried) -> Uncarried {
+    Uncarried { deletions: &a.deletions | &b.deletions, encoded_configs: &a.encoded_configs | &b.encoded_configs }
 }

@@ -28,7 +28,7 @@ status)
     printf 'pid=%s\nscript=%s\n' "$pid" "$script"
     ;;
 stop)
-    # A second signal would make Kedge exit without its controlled shutdown.
+    # The hook is called again after an interruption, and signals each process only once.
     if [ -n "$pid" ] && ! cmp -s "$node.pid" "$node.stopping"; then
         kill "$pid"
         cp "$node.pid" "$node.stopping"

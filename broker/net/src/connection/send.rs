@@ -24,6 +24,8 @@ use crate::{
 
 /// The page cache holds no less of a file.
 const PAGE_BYTES_MIN: u64 = 4096;
+/// So much of a file's end counts as cached where the kernel does not say. A consumer fetches that much from a partition by default.
+const RECENT_BYTES: u64 = 1 << 20;
 /// The parts of a response up to this size are joined without a reallocation.
 const SMALL_RESPONSE_BYTES: usize = 256;
 
@@ -120,12 +122,20 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> 
     Ok(position - range.position)
 }
 
-/// Whether a byte of a file can be read without the disk; yes where the file system does not say. Asking makes the kernel begin to read,
-/// so it is also yes if the disk is done before the call returns.
+/// Whether a byte of a file can be read without the disk. Asking makes the kernel begin to read, so it is also yes if the disk is done
+/// before the call returns.
 fn is_in_memory(file: BorrowedFd<'_>, position: u64) -> bool {
     let mut byte = [0];
-    let read = rustix::io::preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT);
-    read != Err(Errno::AGAIN)
+    match rustix::io::preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT) {
+        Ok(_) => true,
+        Err(Errno::AGAIN) => false,
+        Err(_) => is_near_end(file, position),
+    }
+}
+
+/// Before Linux 4.14, and on some file systems, the kernel does not say what is in memory. What was written last usually is.
+fn is_near_end(file: BorrowedFd<'_>, position: u64) -> bool {
+    rustix::fs::fstat(file).is_ok_and(|stat| stat.st_size as u64 <= position + RECENT_BYTES)
 }
 
 /// The same where there is no plain socket.
@@ -138,9 +148,10 @@ async fn copy_file(stream: &mut Stream, range: FileRange, idle: Duration) -> io:
         let into = &mut buffer[..step];
         let count = match rustix::io::preadv2(file, &mut [IoSliceMut::new(into)], position, ReadWriteFlags::NOWAIT) {
             Ok(count @ 1..) => count,
-            Err(Errno::AGAIN) => may_block(|| rustix::io::pread(file, into, position))?,
-            // The file system does not say what it has in memory.
-            _ => rustix::io::pread(file, into, position)?,
+            other if other != Err(Errno::AGAIN) && is_near_end(file, position) => {
+                rustix::io::pread(file, into, position)?
+            }
+            _ => may_block(|| rustix::io::pread(file, into, position))?,
         };
         if count == 0 {
             return Err(cut_short());
@@ -165,6 +176,15 @@ mod tests {
     use super::*;
 
     const TMPFS: i64 = 0x0102_1994;
+
+    #[test]
+    fn only_the_end_of_a_file_counts_as_cached_if_the_kernel_does_not_say() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        file.as_file().set_len(3 * RECENT_BYTES).unwrap();
+        // The question fails for this descriptor, as it does for all on an old kernel.
+        let silent = std::fs::File::options().write(true).open(file.path()).unwrap();
+        assert_eq!([0, 1, 2].map(|at| is_in_memory(silent.as_fd(), at * RECENT_BYTES)), [false, false, true]);
+    }
 
     #[test]
     fn what_only_the_disk_has_is_told_from_what_is_in_memory() {

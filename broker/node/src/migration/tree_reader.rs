@@ -64,9 +64,13 @@ impl SecondReader for TreeReader {
         let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
         let summary = summary.map_err(NoAnswer::new)?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
-        let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
-        let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
-        findings.uncarried.encoded_configs = encoded.filter(|value| self.encoder.decode(value).is_err()).count();
+        for (entity, config) in &summary.configs {
+            let Some(broker) = entity.strip_prefix("brokers/") else { continue };
+            let unreadable =
+                config.iter().filter(|(_, value)| is_encoded(value) && self.encoder.decode(value).is_err());
+            let names = unreadable.map(|(key, _)| kedge_migration::readiness::Uncarried::password(broker, key));
+            findings.uncarried.encoded_configs.extend(names);
+        }
         Ok(findings)
     }
 

@@ -7,6 +7,7 @@ use kedge_config::{
     ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines,
     jvm_monitoring::{self, Loss},
 };
+use kedge_log::{OsFileSystem, check_reserve};
 use kedge_node::security::{renewal, settings_check::check_settings};
 use kedge_security::tls::ServerTls;
 use kedge_tools::ToolError;
@@ -101,7 +102,7 @@ fn report(
     let loaded = KafkaConfig::from_properties(properties, overrides);
     let loaded = loaded.and_then(|(config, warnings)| {
         check_settings(&config)?;
-        Ok((certificate_problems(&config)?, config, warnings))
+        Ok(([certificate_problems(&config)?, space_problems(&config)].concat(), config, warnings))
     });
     if let Err(error) = &loaded {
         for line in lines.iter_mut().filter(|line| line.key == error.key && line.verdict == Verdict::Honoured) {
@@ -159,6 +160,13 @@ fn report(
     }
 }
 
+/// These are only warnings, because a broker has to start for its retention to free any space.
+fn space_problems(config: &KafkaConfig) -> Vec<String> {
+    let reserve_bytes = u64::try_from(config.kedge_log_dir_reserve_bytes).ok();
+    let full = config.log_dirs.iter().filter_map(|dir| check_reserve(&OsFileSystem, dir, reserve_bytes).err());
+    full.map(|problem| problem.to_string()).collect()
+}
+
 /// The warnings that a start logs about the listeners' certificates.
 fn certificate_problems(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> {
     let mut problems = Vec::new();
@@ -198,6 +206,21 @@ mod tests {
             report(&Properties::parse(&text).unwrap(), &[], name, || "kafka1.example.com".to_owned(), Detail::Changed);
         assert_eq!(problem, None);
         text
+    }
+
+    #[test]
+    fn a_log_directory_below_the_reserve_gets_a_warning() {
+        let dir = tempfile::tempdir().unwrap();
+        let warns = |reserve_bytes: i64| {
+            let text = format!(
+                "zookeeper.connect=zk:2181\nlog.dirs={}\nkedge.log.dir.reserve.bytes={reserve_bytes}",
+                dir.path().display()
+            );
+            let (text, problem) = report(&Properties::parse(&text).unwrap(), &[], "", String::new, Detail::Changed);
+            assert_eq!(problem, None);
+            text.contains("rejects producers below its reserve")
+        };
+        assert_eq!([0, 1, 1 << 60].map(warns), [false, false, true]);
     }
 
     #[test]

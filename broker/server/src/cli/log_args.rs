@@ -7,15 +7,17 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use kedge_config::{
+    java_agents::all_jvm_options,
+    log4j::{self, Levels, Log4jError},
+};
 use kedge_logging::{AUTHORIZER, FlushGuard, LogFiles, LogFormat, LogLevel, LogSettings};
 use kedge_net::clock::SystemClock;
-use kedge_tools::{ToolError, read_properties};
+use kedge_tools::ToolError;
 use tracing::{info, warn};
 
 pub(super) const FILES_DIR_VARIABLE: &str = "KEDGE_LOG_FILES_DIR";
 const MAX_MB_VARIABLE: &str = "KEDGE_LOG_FILES_MAX_MB";
-pub(super) const LOG4J_VARIABLE: &str = "KAFKA_LOG4J_OPTS";
-pub(super) const LOG4J_OPTION: &str = "-Dlog4j.configuration=file:";
 const DEFAULT_LEVEL: &str = "info";
 const DEFAULT_MAX_MB: u32 = 512;
 /// With less, a full queue of lines would not fit into one file.
@@ -64,8 +66,9 @@ impl LogArgs {
     /// Starts the log of this process. `container_level` applies if no other level is given.
     pub(super) fn start(self, container_level: Option<&str>) -> Result<FlushGuard, ToolError> {
         let files = self.files()?;
-        let log4j_options = env::var(LOG4J_VARIABLE).ok().filter(|_| files.is_some());
-        let log4j_level = audit_level_in_log4j(&log4j_options.unwrap_or_default());
+        let variable = |name: &str| env::var(name).ok().filter(|_| files.is_some());
+        let jvm_options = format!("{} {}", variable(log4j::VARIABLE).unwrap_or_default(), all_jvm_options(variable));
+        let log4j_level = audit_level_in_log4j(&jvm_options);
         let audit_level = match log4j_level {
             Ok(Some(level)) => level,
             _ if files.is_some() => LogLevel::Info,
@@ -106,11 +109,7 @@ impl LogArgs {
 
 /// The authorizer's level in the log4j file that these JVM options name, if that level logs allowed requests. Without it, an audit log
 /// would silently lose those lines when Kedge replaces Apache Kafka.
-fn audit_level_in_log4j(options: &str) -> Result<Option<LogLevel>, ToolError> {
-    let Some(path) = options.split_whitespace().rev().find_map(|option| option.strip_prefix(LOG4J_OPTION)) else {
-        return Ok(None);
-    };
-    let properties = read_properties(Path::new(path))?;
-    let name = properties.get(&format!("log4j.logger.{AUTHORIZER}")).and_then(|value| value.split(',').next());
-    Ok(name.and_then(|name| LogLevel::from_name(&name.trim().to_uppercase())).filter(|level| *level > LogLevel::Info))
+fn audit_level_in_log4j(options: &str) -> Result<Option<LogLevel>, Log4jError> {
+    let name = Levels::read(options, Path::new(""))?.map(|levels| levels.in_effect(AUTHORIZER));
+    Ok(name.and_then(LogLevel::from_name).filter(|level| *level > LogLevel::Info))
 }

@@ -194,7 +194,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     };
     // The agents and the log4j file have lines of their own.
     let is_unused =
-        |options: String| !options.contains("-javaagent:") && !options.contains(super::log_args::LOG4J_OPTION);
+        |options: String| !options.contains("-javaagent:") && !options.contains(kedge_config::log4j::FILE_PROPERTY);
     if let Some(line) = environment::for_a_jvm(|name| std::env::var(name).is_ok_and(is_unused)) {
         info!(target: "kafka.server.KafkaConfig", "{line}");
     }

@@ -13,13 +13,14 @@ use std::{
 };
 
 use clap::Args;
+use kedge_config::log4j;
 use kedge_tools::{ToolError, read_properties};
 use rustix::{
     io::Errno,
     process::{Pid, Signal, kill_process},
 };
 
-use super::log_args::{FILES_DIR_VARIABLE, LOG4J_OPTION, LOG4J_VARIABLE};
+use super::log_args::FILES_DIR_VARIABLE;
 
 const USAGE: &str = "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*";
 
@@ -82,8 +83,8 @@ pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), To
     }
     // Apache Kafka's script has the same default.
     let log4j_file = args.tree.join("config/log4j.properties");
-    if std::env::var_os(LOG4J_VARIABLE).is_none_or(|options| options.is_empty()) && log4j_file.is_file() {
-        server.env(LOG4J_VARIABLE, format!("{LOG4J_OPTION}{}", log4j_file.display()));
+    if std::env::var_os(log4j::VARIABLE).is_none_or(|options| options.is_empty()) && log4j_file.is_file() {
+        server.env(log4j::VARIABLE, format!("-D{}=file:{}", log4j::FILE_PROPERTY, log4j_file.display()));
     }
     if !is_daemon {
         note(&args.tree, std::process::id(), &file);

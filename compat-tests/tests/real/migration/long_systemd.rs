@@ -31,3 +31,13 @@ fn a_secured_cluster_reaches_apache_kafka_4_despite_faults() {
 fn a_separate_controller_and_the_offline_route_are_taken_back() {
     run_scenario("plain");
 }
+
+#[test]
+fn brokers_without_a_unit_are_adopted() {
+    run_scenario("adopted");
+}
+
+#[test]
+fn each_kind_of_host_works_or_is_refused() {
+    run_scenario("kinds");
+}

@@ -9,7 +9,7 @@ use kedge_metadata_state::{
     },
     sidecar::ReassignmentRequest,
 };
-use kedge_metadata_store::{MigrationZnode, Progress, Registration, UncarriedCounts};
+use kedge_metadata_store::{MigrationZnode, Progress, Registration, Uncarried};
 use kedge_zookeeper::{
     tree::{Tree, read_broker, read_image, read_migration},
     zk::Stat,
@@ -118,7 +118,7 @@ fn a_real_tree_becomes_an_image() {
     lines.push(format!("next producer id {}", image.next_producer_id));
     lines.push(format!("{} topics queued for deletion", image.sidecar.topic_deletions.len()));
     insta::assert_snapshot!(lines.join("\n"));
-    assert_eq!(read.uncarried, UncarriedCounts { deletions: 1, ..UncarriedCounts::default() });
+    assert_eq!((read.uncarried.deletions.len(), read.uncarried.encoded_configs.len()), (1, 0));
 }
 
 /// Which directory holds a replica is nothing that ZooKeeper knows (docs/decisions/0001).
@@ -162,8 +162,9 @@ fn what_cannot_be_carried_is_counted() {
     }
     let read = read_image(&tree);
     assert!(read.bad.is_empty(), "{:?}", read.bad);
-    let expected = UncarriedCounts { deletions: 1, encoded_configs: 1 };
-    assert_eq!(read.uncarried, expected);
+    let Uncarried { deletions, encoded_configs } = &read.uncarried;
+    assert!(deletions.iter().eq(["gone"]));
+    assert!(encoded_configs.len() == 1 && encoded_configs.iter().all(|name| name.ends_with("password of broker 1")));
     let request =
         |partition| ReassignmentRequest { topic: "__transaction_state".to_owned(), partition, replicas: vec![2] };
     let requests = [request(0), request(2)];

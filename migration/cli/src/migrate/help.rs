@@ -12,6 +12,8 @@ pub(super) const RUN: &str = r"Examples:
   kedge migrate run plan
   # Migrate, or continue after an interruption
   kedge migrate run plan --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
+  # Afterwards, free the nodes from ZooKeeper's units and from the old files
+  kedge migrate run plan --execute --cluster MkU3OEVBNTcwNTJENDM2Qg --approve clean-up
   # Return to the original programs and files
   kedge migrate run plan --back --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
 
@@ -94,6 +96,7 @@ Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcom
 
 pub(super) const STATUS: &str = "Examples:
   kedge migrate status --bootstrap-controller ctl1:9093
+  kedge migrate status --plan plan
   kedge migrate status --from controller.properties --watch";
 
 pub(super) const VERIFY: &str = "Example:

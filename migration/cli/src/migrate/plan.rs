@@ -73,9 +73,25 @@ pub struct PlanArgs {
     json: bool,
 }
 
+/// A secured cluster fails at the first of these that is missing, so that failure names all of them.
+fn with_missing_logins(args: &PlanArgs, error: ToolError) -> ToolError {
+    let needs = [
+        (jvm_options().is_empty(), "KAFKA_OPTS, as the brokers have it, if ZooKeeper needs a login"),
+        (args.cluster.logins().command_config().is_none(), "--command-config FILE, with the login of an administrator"),
+        (args.cluster.from.is_none(), "--from FILE, with a broker's properties file"),
+    ];
+    let missing: String =
+        needs.iter().filter(|(is_missing, _)| *is_missing).map(|(_, need)| format!("\n  {need}")).collect();
+    if missing.is_empty() {
+        error
+    } else {
+        ToolError(format!("{error}\nIf the cluster is secured, this command also needs:{missing}"))
+    }
+}
+
 pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let (places, connect) = args.cluster.resolve()?;
-    let mut cluster = survey::survey(&places, &connect).await?;
+    let mut cluster = survey::survey(&places, &connect).await.map_err(|error| with_missing_logins(args, error))?;
     let from = args.cluster.from.as_deref();
     let broker_file = from.map(read_properties).transpose()?;
     if let Some((path, properties)) = from.zip(broker_file.as_ref()) {

@@ -1,11 +1,16 @@
 //! `kedge migrate run`: the arguments and the output of a run, which `kedge_run` executes.
 //!
-//! `screen` prints the progress, and `report` writes the record.
+//! `preview` shows what will happen, `screen` prints the progress, and `report` writes the record.
 
+mod preview;
 mod report;
 mod screen;
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use clap::Args;
 use kedge_admin::logins::LoginArgs;
@@ -19,12 +24,14 @@ use kedge_plan::{
     world::{Failure, World as _},
 };
 use kedge_report::exit_code::Exit;
-use kedge_run::driver::{Driver, Settings};
+use kedge_run::driver::{self, Checked, Driver, Opened, Outage, Settings};
 
 use self::screen::Screen;
 use crate::execute::ExecuteArgs;
 
 const NEEDS_APPROVAL: Exit = Exit::Answer(5);
+const LOG_FILE: &str = "run.log";
+const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// Arguments of `kedge migrate run`.
 #[derive(Clone, Debug, Args)]
@@ -83,16 +90,14 @@ impl RunArgs {
             has_canary: !self.no_canary,
             signing_key: self.sign.clone(),
             logins: self.logins.clone(),
+            outage: Outage::default(),
         }
     }
 
     /// Reads the plan, and checks that the options fit it.
     fn procedure(&self) -> Result<Procedure, ToolError> {
-        let path = self.plan.join(procedure::FILE_NAME);
-        let text = read_text(&path)
-            .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
-        let procedure: Procedure = serde_json::from_str(&text).map_err(in_file(&path))?;
-        procedure.validate().map_err(in_file(&path))?;
+        let mut procedure = read_plan(&self.plan)?;
+        driver::complete_procedure(&self.plan, &mut procedure)?;
         if let Some(meant) = self.confirmation.cluster.as_ref().filter(|meant| **meant != procedure.cluster_id) {
             return Err(ToolError(format!("this plan is for cluster {}, not {meant}", procedure.cluster_id)));
         }
@@ -104,50 +109,110 @@ impl RunArgs {
     }
 }
 
+pub(super) fn read_plan(dir: &Path) -> Result<Procedure, ToolError> {
+    let path = dir.join(procedure::FILE_NAME);
+    let text = read_text(&path)
+        .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
+    let procedure: Procedure = serde_json::from_str(&text).map_err(in_file(&path))?;
+    procedure.validate().map_err(in_file(&path))?;
+    Ok(procedure)
+}
+
 fn failed(error: impl ToString) -> Failure {
     Failure::Failed(error.to_string())
 }
 
+/// For a run that ends while it acts.
+fn down_nodes(outage: &Outage) -> String {
+    Some(outage.text()).filter(|text| !text.is_empty()).unwrap_or_else(|| "No node is down.\n".to_owned())
+}
+
+fn end_of_way_back(step: StepName) -> String {
+    format!("The way back ends at the step {step}. See \"Rollback with --back\" in docs/run.md.")
+}
+
 /// It blocks, so it must not be called inside an async runtime.
 pub(super) fn main(args: &RunArgs) -> Exit {
-    let mut screen = Screen::new(args.json, args.approve.clone());
+    let settings = args.settings();
+    let mut screen = Screen::new(args.json, settings.options, args.approve.clone());
     let mut has_begun = false;
-    let (exit, message) = run(args, &mut screen, &mut has_begun).unwrap_or_else(|failure| {
-        let advice = match (has_begun, args.back) {
-            (false, _) => "Nothing was changed.",
-            (true, false) => "The run is paused. Repeat the command to continue, or add --back to go back.",
-            (true, true) => "The run is paused. Repeat the command to continue.",
+    let (exit, message) = run(args, &settings, &mut screen, &mut has_begun).unwrap_or_else(|failure| {
+        let (down, advice) = match (has_begun, args.back) {
+            (false, _) => (settings.outage.text(), NOTHING_CHANGED),
+            (true, false) => (
+                down_nodes(&settings.outage),
+                "The run is paused. Repeat the command to continue, or add --back to go back.",
+            ),
+            (true, true) => (down_nodes(&settings.outage), "The run is paused. Repeat the command to continue."),
         };
         let exit = if matches!(failure, Failure::Unknown(_)) { Exit::NoAnswer } else { Exit::Blocked };
-        (exit, format!("{failure}\n{advice}"))
+        (exit, format!("{down}{failure}\n{advice}"))
     });
-    screen.end(exit, &message);
+    screen.output.end(exit, &message);
     exit
 }
 
-fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exit, String), Failure> {
+/// A preview fails where the run would, and while a restart is unfinished.
+fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outage: &Outage) -> (Exit, String) {
+    let options = format!("--execute --cluster {}", procedure.cluster_id);
+    let (exit, verdict) = match (checked.coming.end, args.back) {
+        (Some(step), _) if checked.coming.steps.is_empty() => (Exit::Blocked, end_of_way_back(step)),
+        (_, true) => (Exit::Success, format!("The hosts can go back. To do that, add: {options}")),
+        (_, false) if checked.down_nodes.is_empty() => {
+            (Exit::Success, format!("All hosts have passed their checks. To proceed, add: {options}"))
+        }
+        (_, false) => (Exit::Blocked, format!("Start any node that no run has stopped. To continue, add: {options}")),
+    };
+    (exit, format!("{}{NOTHING_CHANGED} {verdict}", outage.text()))
+}
+
+/// Opens the log, and makes a signal say which nodes are down.
+fn prepare_to_execute(args: &RunArgs, outage: &Outage, screen: &mut Screen) -> Result<(), ToolError> {
+    let path = args.plan.join(LOG_FILE);
+    let command: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+    let log = File::options().create(true).append(true).open(&path);
+    log.and_then(|log| screen.output.begin_log(log, &command.join(" "))).map_err(in_file(&path))?;
+    let (output, outage) = (screen.output.clone(), outage.clone());
+    crate::interrupt::on_termination(move || {
+        let advice = "The run is interrupted. A command that it has started may continue. Repeat the command to go on.";
+        output.interrupted(&format!("{}{advice}", down_nodes(&outage)));
+    });
+    Ok(())
+}
+
+fn run(
+    args: &RunArgs,
+    settings: &Settings,
+    screen: &mut Screen,
+    has_begun: &mut bool,
+) -> Result<(Exit, String), Failure> {
     let procedure = args.procedure().map_err(failed)?;
-    let settings = args.settings();
-    let mut driver = Driver::open(&settings, &procedure, screen)?;
+    if args.confirmation.execute {
+        prepare_to_execute(args, &settings.outage, screen).map_err(failed)?;
+    }
+    let mut driver = match Driver::open(settings, &procedure, screen)? {
+        Opened::Unfinished(driver) => driver,
+        Opened::Finished(_) if args.back => return Ok((Exit::Blocked, end_of_way_back(StepName::CleanUp))),
+        Opened::Finished(message) => return Ok((Exit::Success, format!("{NOTHING_CHANGED} {message}"))),
+    };
     if args.confirmation.execute
         && let Some(repair) = driver.lock()?
     {
         return Ok((Exit::Blocked, repair));
     }
-    let journal = driver.check()?;
+    let checked = driver.check()?;
     if !args.confirmation.execute {
-        let proceed = format!("Nothing was changed. To proceed, add: --execute --cluster {}", procedure.cluster_id);
-        return Ok((Exit::Success, format!("All hosts have passed their checks. {proceed}")));
+        return Ok(end_of_preview(args, &procedure, &checked, &settings.outage));
     }
     // A wrong key or a read-only directory must not fail the run at its end.
-    report::write(args, &procedure, &journal).map_err(failed)?;
+    report::write(args, &procedure, &checked.journal).map_err(failed)?;
     *has_begun = true;
-    crate::interrupt::explain_on_interrupt("the preview, without --execute");
     let outcome = driver.run();
     let summary = driver.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
         Outcome::Complete if args.back => (Exit::Success, driver.finish_way_back()?),
-        Outcome::Complete => (Exit::Success, driver.finish()?),
+        // The migration itself is complete, whenever the operator chooses to clean up.
+        Outcome::Complete | Outcome::NeedsApproval(StepName::CleanUp) => (Exit::Success, driver.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
         Outcome::NeedsApproval(step) => {
             let reason = step.approval().map_or("", |approval| approval.reason);
@@ -156,9 +221,7 @@ fn run(args: &RunArgs, screen: &mut Screen, has_begun: &mut bool) -> Result<(Exi
                 format!("The step {step} needs your approval. {reason}\nTo continue, add: --approve {step}"),
             )
         }
-        Outcome::Irreversible(step) => {
-            (Exit::Blocked, format!("The way back ends at the step {step}. See \"Go back\" in docs/run.md."))
-        }
+        Outcome::Irreversible(step) => (Exit::Blocked, end_of_way_back(step)),
     };
-    Ok((exit, format!("{}\n{message}", summary?)))
+    Ok((exit, format!("{}{}\n{message}", settings.outage.text(), summary?)))
 }

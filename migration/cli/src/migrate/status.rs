@@ -4,11 +4,13 @@ pub(super) mod health;
 
 use std::{
     io::{IsTerminal as _, Write},
+    path::{Path, PathBuf},
     time::Duration,
 };
 
 use clap::Args;
-use kedge_client::tool::ToolError;
+use kedge_admin::{places::Places, quorum::voters_known_to};
+use kedge_client::{servers, tool::ToolError};
 use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use kedge_migration::{
     decide::{BrokerKind, BrokerStatus},
@@ -44,6 +46,12 @@ const WAY: [MigrationState; 6] = [
 pub struct StatusArgs {
     #[command(flatten)]
     places: ConnectionArgs,
+    /// The directory of a plan, which has the controllers' addresses and the files to log in.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["bootstrap_controller", "bootstrap_server"])]
+    plan: Option<PathBuf>,
+    /// Brokers to ask for the controllers' addresses, separated by commas.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "bootstrap_controller")]
+    bootstrap_server: Option<String>,
     /// Prints the status every second, and on a terminal redraws it in place. Stops when the migration is final,
     /// or if the cluster has no migration.
     #[arg(long)]
@@ -57,11 +65,37 @@ pub struct StatusArgs {
     exit_code: bool,
 }
 
+/// Where the command that the screen suggests comes from.
+#[derive(Clone, Copy)]
+enum Advice<'a> {
+    /// The state's own next step, with these options.
+    ByHand(&'a [String]),
+    /// A run carries out the steps of this plan.
+    Run(&'a Path),
+}
+
+impl StatusArgs {
+    async fn resolve(&self) -> Result<Places, ToolError> {
+        if let Some(dir) = &self.plan {
+            let plan = super::run::read_plan(dir)?;
+            let mut places = Places::read(None, &kedge_run::driver::logins(&self.places.logins, dir, &plan))?;
+            places.controllers = plan.voters().map(|(_, address)| address.to_owned()).collect();
+            return Ok(places);
+        }
+        let mut places = self.places.resolve()?;
+        if let Some(brokers) = &self.bootstrap_server {
+            places.controllers = voters_known_to(&places.logins, &servers::resolve(brokers)?).await?;
+        }
+        Ok(places)
+    }
+}
+
 /// Asks the active controller and shows what it says.
 pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
-    let places = args.places.resolve()?;
+    let places = args.resolve().await?;
     let controllers = places.find_controllers()?;
     let options = args.places.logins.options();
+    let advice = args.plan.as_deref().map_or(Advice::ByHand(&options), Advice::Run);
     let redraws = args.watch && std::io::stdout().is_terminal();
     loop {
         let active = match controllers.find_active().await {
@@ -78,8 +112,8 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit,
         match (args.json, args.watch) {
             (true, true) => writeln!(out, "{}", serde_json::to_string(&status).expect("string keys only"))?,
             (true, false) => print_json(out, &status)?,
-            (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN, &options))?,
-            (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
+            (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN, advice))?,
+            (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, advice))?,
         }
         if !args.watch || status.state == MigrationState::Final || status.is_created_in_kraft {
             return Ok(if args.exit_code {
@@ -96,8 +130,8 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit,
     }
 }
 
-/// The screen: plain text, at most 80 columns, with at most `rows` brokers in each table. The suggested command gets `options`.
-fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize, options: &[String]) -> String {
+/// The screen: plain text, at most 80 columns, with at most `rows` brokers in each table.
+fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize, advice: Advice<'_>) -> String {
     if status.is_created_in_kraft {
         return without_migration(status);
     }
@@ -143,7 +177,14 @@ fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize, options: &[St
         let skipped = status.timeline.len().saturating_sub(TIMELINE_SHOWN);
         status.timeline.iter().skip(skipped).for_each(|entry| text.push_str(&timeline_line(entry)));
     }
-    let next = summary::next_step(status).with_options(options);
+    let next = match advice {
+        Advice::ByHand(options) => summary::next_step(status).with_options(options),
+        Advice::Run(_) if matches!(status.state, MigrationState::Blocked(_)) => summary::next_step(status),
+        Advice::Run(plan) => summary::NextStep {
+            advice: "Leave the next steps to the run. This command shows them.".to_owned(),
+            command: format!("kedge migrate run {}", view::quoted(&plan.to_string_lossy())),
+        },
+    };
     text + &view::wrapped("next     ", &next.advice) + &view::command("         ", &next.command)
 }
 
@@ -332,7 +373,7 @@ mod tests {
     const NOW_MS: i64 = 1_763_719_754_000;
 
     fn screen(status: &MigrationStatus, now_ms: i64) -> String {
-        screen_with(status, now_ms, usize::MAX, &[])
+        screen_with(status, now_ms, usize::MAX, Advice::ByHand(&[]))
     }
 
     #[test]
@@ -410,7 +451,7 @@ mod tests {
         let mut dual = status("dual");
         let healthy = dual.brokers[&1].clone();
         dual.brokers = (1..=300).map(|id| (id, BrokerStatus { is_alive: id != 217, ..healthy.clone() })).collect();
-        let text = screen_with(&dual, NOW_MS, BROKERS_REDRAWN, &[]);
+        let text = screen_with(&dual, NOW_MS, BROKERS_REDRAWN, Advice::ByHand(&[]));
         assert!(text.lines().count() < 24 && text.contains(" 217 ") && text.contains("and 292 more"), "{text}");
     }
 

@@ -6,14 +6,36 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
 
-use super::Engine;
+use super::{CHECK_TIMEOUT, Engine, not_running};
 use crate::{
     next::Observation,
     operations::{self, ClusterOperation, Operation},
-    state::{Fact, Intent, NodeStatus, Process, ProcessId},
+    procedure::Procedure,
+    state::{Direction, Fact, Intent, NodeStatus, Process, ProcessId, canary_totals},
     steps::{Pace, Phase, Setup, Step, StepName},
     world::{Action, Event, Failure, World},
 };
+
+/// After this time, a wait for the cluster also asks every host whether its node still runs.
+const LONG_WAIT: Duration = Duration::from_secs(5);
+
+/// A node that has failed outside a restart, if a wait that `began` then has become long. It is the likely cause.
+fn failed_node(procedure: &Procedure, world: &mut impl World, began: Duration) -> Result<Option<BrokerId>, Failure> {
+    if world.elapsed() - began < LONG_WAIT {
+        return Ok(None);
+    }
+    let has_failed = |(id, node): &(BrokerId, NodeStatus)| {
+        procedure.nodes[id].runs_in(node.setup()) && node.process == Process::None && !node.is_restarting
+    };
+    Ok(world.inspect(&procedure.node_ids())?.into_iter().find(has_failed).map(|(id, _)| id))
+}
+
+fn caused_by(procedure: &Procedure, failed: Option<BrokerId>, failure: Failure) -> Failure {
+    match failed {
+        Some(id) => failure.about(&format!("{} is not running", procedure.node_name(id))),
+        None => failure,
+    }
+}
 
 impl<W: World> Engine<'_, '_, W> {
     pub(super) fn restart(
@@ -54,6 +76,9 @@ impl<W: World> Engine<'_, '_, W> {
             });
             self.world.sleep(quiet_period);
             self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
+        }
+        if !is_together && self.options.direction == Direction::Forward {
+            self.wait_for_canary()?;
         }
         let duration_ms = (self.world.elapsed() - began).as_millis() as u64;
         self.record(step.name, Fact::Restarted { nodes: batch.clone(), setup, duration_ms })?;
@@ -107,6 +132,8 @@ impl<W: World> Engine<'_, '_, W> {
     }
 
     fn wait_until_safe(&mut self, id: BrokerId, process: Process, has_quorum: bool) -> Result<(), Failure> {
+        let (procedure, began) = (self.procedure, self.world.elapsed());
+        let is_new_forward = self.options.direction == Direction::Forward && process != Process::Stopping;
         self.wait(self.options.timeout, |world| match world.check_restart(id, has_quorum) {
             // An earlier run has stopped it, and the cluster may have to wait for its return.
             Err(Failure::NotYet(_))
@@ -114,7 +141,21 @@ impl<W: World> Engine<'_, '_, W> {
             {
                 Ok(())
             }
+            Err(reason @ Failure::NotYet(_)) => match failed_node(procedure, world, began)? {
+                Some(failed) if is_new_forward => Err(not_running(procedure, failed)),
+                failed => Err(caused_by(procedure, failed, reason)),
+            },
             result => result.map(drop),
+        })
+    }
+
+    /// A broker can be in sync and still reject every producer. A canary that has never written proves nothing.
+    fn wait_for_canary(&mut self) -> Result<(), Failure> {
+        self.wait(CHECK_TIMEOUT, |world| match world.canary_problem() {
+            Some(problem) if canary_totals(&world.journal()?).acknowledged > 0 => {
+                Err(Failure::NotYet(format!("the canary can no longer write: {problem}")))
+            }
+            _ => Ok(()),
         })
     }
 
@@ -130,10 +171,9 @@ impl<W: World> Engine<'_, '_, W> {
 
     fn start(&mut self, id: BrokerId, intent: Intent, was_stopped: bool) -> Result<(), Failure> {
         let status = self.wait_for_service(id, |node| !node.needs_stop_for(intent.setup))?;
-        let node = &self.procedure.nodes[&id];
         // Kubernetes starts the next pod without being asked.
-        if (was_stopped || status.process == Process::None) && node.runs_in(intent.setup) {
-            self.world.emit(Event::Starting { node_id: id, program: node.program(intent.setup) });
+        if (was_stopped || status.process == Process::None) && self.procedure.nodes[&id].runs_in(intent.setup) {
+            self.world.emit(Event::Starting { node_id: id, program: self.procedure.program(id, intent.setup) });
         }
         self.world.act(id, Action::Start(intent))
     }
@@ -175,6 +215,7 @@ impl<W: World> Engine<'_, '_, W> {
         let procedure = self.procedure;
         let ids: Vec<BrokerId> = processes.keys().copied().collect();
         let mut waiting = ids.clone();
+        let began = self.world.elapsed();
         self.wait(self.options.timeout, |world| {
             for (id, node) in world.inspect(&ids)? {
                 let first = processes.get_mut(&id).expect("it was asked for");
@@ -190,16 +231,20 @@ impl<W: World> Engine<'_, '_, W> {
                     }
                     Process::Running(_, process) if *first.get_or_insert(process) == process => {}
                     _ => {
-                        let program = procedure.nodes[&id].program(setup);
+                        let program = procedure.program(id, setup);
                         return Err(Failure::Failed(format!(
-                            "{program} has exited on {name}. Its log on {} has the cause; see journalctl -u UNIT, or kubectl logs \
-                             and kubectl describe pod. docs/run.md says where its start script and its properties file are.", procedure.nodes[&id].host
+                            "{program} has exited on {name}, or its service has failed before starting it. The log on {} has the cause; see \
+                             journalctl -u UNIT, or kubectl logs and kubectl describe pod. docs/run.md says where its start \
+                             script and its properties file are.",
+                            procedure.nodes[&id].host
                         )));
                     }
                 }
             }
             while let Some(id) = waiting.last() {
-                world.check_in_sync(*id, has_quorum)?;
+                if let Err(failure) = world.check_in_sync(*id, has_quorum) {
+                    return Err(caused_by(procedure, failed_node(procedure, world, began)?, failure));
+                }
                 // The return to the original program must not wait for a fault that it is meant to end.
                 if setup != Setup::Original {
                     world.check_ready(*id)?;

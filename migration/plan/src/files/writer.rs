@@ -8,11 +8,11 @@ use kedge_config::{
 };
 use kedge_metadata_state::BrokerId;
 
-use super::{AUTHORIZER, BROKER_PROVIDER, CLIENT_FILE_NAME, JAAS, PASSWORD_KEY, SECRET_FILE_NAME, SUPER_USERS};
+use super::{
+    AUTHORIZER, BROKER_PROVIDER, CLIENT_FILE_NAME, JAAS, PASSWORD_KEY, SECRET_FILE_NAME, SECRET_PROVIDER, SUPER_USERS,
+};
 use crate::{controller_listener::Credentials, layout::Layout, routes::Route};
 
-/// The name of the config provider that reads the file with the generated password.
-const SECRET_PROVIDER: &str = "secretfile";
 const PROVIDERS: &str = "config.providers";
 const PROVIDER_PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";

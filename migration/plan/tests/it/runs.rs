@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use kedge_plan::{
     engine::{Engine, Options, Outcome},
+    forecast::forecast,
     procedure::Procedure,
     routes::Route,
-    state::Direction,
+    state::{Direction, Fact},
     steps::{Phase, Setup, StepName},
     world::{Failure, World as _},
 };
@@ -293,4 +294,110 @@ fn settings_that_changed_after_the_check_are_saved_before_an_offline_stop() {
     world.hosts.values_mut().for_each(|host| host.has_saved_settings = false);
     run(&plan, until(StepName::StopBrokers), &mut world).unwrap();
     assert!(world.hosts.values().all(|host| host.has_saved_settings));
+}
+
+fn with_clean_up(route: Route) -> Procedure {
+    let mut plan = procedure(route, 4);
+    plan.add_clean_up();
+    plan
+}
+
+fn before_clean_up(plan: &Procedure) -> Simulation<'_> {
+    let mut world = Simulation::new(plan, 11);
+    world.unapproved = Some(StepName::CleanUp);
+    assert_eq!(run(plan, FORWARD, &mut world), Ok(Outcome::NeedsApproval(StepName::CleanUp)));
+    world.unapproved = None;
+    world
+}
+
+#[test]
+fn a_clean_up_that_is_killed_anywhere_restarts_each_node_once() {
+    for route in ROUTES {
+        let plan = with_clean_up(route);
+        for mut world in killed(&plan, FORWARD, before_clean_up(&plan)) {
+            assert!(matches!(run(&plan, BACK, &mut world.clone()), Ok(Outcome::Irreversible(_))));
+            assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
+            for host in world.hosts.values() {
+                assert_eq!((host.configured, host.starts), (Setup::SelfContained, planned_starts(&plan) + 1));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_node_that_does_not_start_in_the_clean_up_goes_back_to_its_last_setup() {
+    let plan = with_clean_up(Route::Combined);
+    let mut world = before_clean_up(&plan);
+    world.broken_setup = Some(Setup::SelfContained);
+    assert_fails(run(&plan, FORWARD, &mut world), "Apache Kafka 4 has exited");
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::UpgradeFeatures)));
+    assert!(world.hosts.values().all(|host| host.process.is_some_and(|it| it.setup == Setup::Apache4)));
+}
+
+#[test]
+fn a_finished_plan_leaves_the_nodes_to_the_operator() {
+    let plan = with_clean_up(Route::Combined);
+    let mut world = before_clean_up(&plan);
+    assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
+    world.host(1).configured = Setup::Original;
+    world.boot(1);
+    world.host(2).process = None;
+    let moments = world.moments;
+    assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::CleanUp)));
+    assert_eq!(world.moments, moments);
+}
+
+#[test]
+fn a_broker_that_dies_during_a_wait_is_named_at_once() {
+    let plan = procedure(Route::Combined, 4);
+    let mut world = Simulation::new(&plan, 12);
+    let never = world.now + FORWARD.timeout * 2;
+    world.host(4).process.as_mut().unwrap().in_sync_at = never;
+    world.on_sleep = |world| world.host(4).process = None;
+    let began = world.now;
+    assert_fails(run(&plan, FORWARD, &mut world), "broker 4 is not running");
+    assert!(world.now - began < Duration::from_secs(10));
+    assert!(matches!(&world.journal.last().unwrap().fact, Fact::Paused { down_nodes, .. } if *down_nodes == [4]));
+}
+
+#[test]
+fn a_broker_that_rejects_the_canary_keeps_the_next_from_stopping() {
+    let plan = procedure(Route::Combined, 4);
+    let mut world = Simulation::new(&plan, 13);
+    (world.acknowledged_records, world.full_setup) = (1, Some(Setup::Migration));
+    for _ in 0..2 {
+        assert_fails(run(&plan, FORWARD, &mut world), "the canary can no longer write: full");
+        assert_eq!(world.stop_order.len(), 1);
+    }
+    assert_ends(&plan, BACK, &mut world);
+}
+
+#[test]
+fn the_forecast_has_the_restarts_and_the_end_of_the_run_that_follows() {
+    for route in ROUTES {
+        let plan = with_clean_up(route);
+        for (start, options) in
+            killed(&plan, FORWARD, Simulation::new(&plan, 14)).flat_map(|it| [(it.clone(), FORWARD), (it, BACK)])
+        {
+            let mut world = start.clone();
+            let observed = Engine::new(&plan, options, &mut world).observe().unwrap();
+            let expected = forecast(&observed, options.direction, None);
+            let outcome = run(&plan, options, &mut world).unwrap();
+            assert_eq!(outcome, expected.end.map_or(Outcome::Complete, Outcome::Irreversible));
+            let mut forecast_restarts = Vec::new();
+            for step in &expected.steps {
+                forecast_restarts.extend(step.restarts.iter().map(|(id, setup)| (*id, *setup)));
+            }
+            let mut restarts = Vec::new();
+            for entry in &world.journal[start.journal.len()..] {
+                if let Fact::Restarted { nodes, setup, .. } = &entry.fact {
+                    restarts.extend(nodes.iter().map(|id| (*id, *setup)));
+                }
+            }
+            forecast_restarts.sort();
+            restarts.sort();
+            assert_eq!(forecast_restarts, restarts, "{route:?} {:?}", options.direction);
+        }
+    }
 }

@@ -65,7 +65,7 @@ pub(crate) struct Simulation<'a> {
     pub hosts: BTreeMap<i32, Host>,
     /// The replicas of each broker's partitions.
     partitions: BTreeMap<i32, Vec<[i32; 3]>>,
-    journal: Vec<Entry>,
+    pub journal: Vec<Entry>,
     pub phase: Phase,
     is_prepared: bool,
     is_exported: bool,
@@ -82,7 +82,10 @@ pub(crate) struct Simulation<'a> {
     pub broken_setup: Option<Setup>,
     pub on_sleep: fn(&mut Simulation<'_>),
     pub stop_order: Vec<i32>,
+    pub acknowledged_records: u64,
     pub lost_records: u64,
+    /// A process with this setup rejects producers.
+    pub full_setup: Option<Setup>,
     /// For example, a sidecar of every pod is failing.
     pub is_never_ready: bool,
     pub dns_cache_time: Duration,
@@ -126,7 +129,9 @@ impl<'a> Simulation<'a> {
             broken_setup: None,
             on_sleep: |_| (),
             stop_order: Vec::new(),
+            acknowledged_records: 0,
             lost_records: 0,
+            full_setup: None,
             is_never_ready: false,
             dns_cache_time: Duration::ZERO,
         };
@@ -200,7 +205,7 @@ impl<'a> Simulation<'a> {
             self.active = self
                 .voters()
                 .into_iter()
-                .find(|it| *it != id && self.runs(*it, Setup::Apache4))
+                .find(|it| *it != id && (self.runs(*it, Setup::Apache4) || self.runs(*it, Setup::SelfContained)))
                 .expect("no voter can lead");
         }
         self.host(id).process.as_mut().unwrap().exits_at = Some(self.now + STOP_TIME);
@@ -217,6 +222,7 @@ impl<'a> Simulation<'a> {
             }
             (Setup::Apache4, Route::ApacheBrokers) => self.phase >= Phase::Dual,
             (Setup::Apache4 | Setup::KedgeKraft, _) => self.phase >= Phase::Final,
+            (Setup::SelfContained, route) => self.is_upgraded || route == Route::Offline,
             (Setup::Stopped | Setup::Migration, _) => true,
         };
         assert!(is_allowed, "node {id} cannot run {setup:?} in {:?}", self.phase);
@@ -394,6 +400,11 @@ impl World for Simulation<'_> {
     }
 
     fn canary(&mut self) -> CanaryTotals {
-        CanaryTotals { lost: std::mem::take(&mut self.lost_records), ..Default::default() }
+        let acknowledged = std::mem::take(&mut self.acknowledged_records);
+        CanaryTotals { acknowledged, lost: std::mem::take(&mut self.lost_records), ..Default::default() }
+    }
+
+    fn canary_problem(&self) -> Option<String> {
+        self.hosts.keys().find(|id| self.full_setup.is_some_and(|it| self.runs(**id, it))).map(|_| "full".to_owned())
     }
 }

@@ -104,7 +104,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    async fn migration_status(&self) -> Result<MigrationStatus, Failure> {
+    pub(super) async fn migration_status(&self) -> Result<MigrationStatus, Failure> {
         let controllers = self.places.find_controllers().map_err(failed)?;
         Ok(controllers.find_active().await.map_err(|error| self.not_yet(error))?.status)
     }

@@ -1,6 +1,6 @@
 //! Gives the plan's commands the values of this run and of its hosts.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use kedge_admin::logins::LoginArgs;
 use kedge_net::clock::{Clock as _, SystemClock};
@@ -14,18 +14,18 @@ use super::Settings;
 use crate::protocol::{Assignment, MIGRATION_FILE};
 
 /// The client files of the command line, or else those of the plan.
-pub(super) fn logins(settings: &Settings, procedure: &Procedure) -> LoginArgs {
-    let mut logins = settings.logins.clone();
+pub fn logins(given: &LoginArgs, plan_dir: &Path, procedure: &Procedure) -> LoginArgs {
+    let mut logins = given.clone();
     logins.command_config = logins.command_config.or(procedure.paths.command_config.as_ref().map(PathBuf::from));
     logins.command_config = logins.command_config();
     logins.controller_config =
-        logins.controller_config.or(procedure.has_client_file.then(|| settings.plan_dir.join(CLIENT_FILE_NAME)));
+        logins.controller_config.or(procedure.has_client_file.then(|| plan_dir.join(CLIENT_FILE_NAME)));
     logins
 }
 
 /// The commands have the current time, so they must not be kept.
 pub(super) fn current(settings: &Settings, procedure: &Procedure) -> Commands {
-    let logins = logins(settings, procedure);
+    let logins = logins(&settings.logins, &settings.plan_dir, procedure);
     let brokers: Vec<&str> = procedure.nodes.values().filter_map(|node| node.broker_address.as_deref()).collect();
     let controllers: Vec<&str> = procedure.voters().map(|(_, address)| address).collect();
     Commands {

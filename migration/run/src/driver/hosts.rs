@@ -19,6 +19,15 @@ use crate::{
 
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(300);
 
+/// Adds the steps that the kind of hosts in the inventory needs.
+pub fn complete_procedure(plan_dir: &Path, procedure: &mut Procedure) -> Result<(), ToolError> {
+    let path = plan_dir.join(inventory::FILE_NAME);
+    if kubernetes::inventory::read(&read_properties(&path)?, procedure).map_err(in_file(&path))?.is_none() {
+        procedure.add_clean_up();
+    }
+    Ok(())
+}
+
 pub(super) fn open(plan_dir: &Path, procedure: &Procedure, timeout: Duration) -> Result<Box<dyn Hosts>, Failure> {
     let path = plan_dir.join(inventory::FILE_NAME);
     let file = read_properties(&path).map_err(failed)?;
@@ -55,6 +64,7 @@ fn assignments(
         let assignment = Assignment {
             plan_id: procedure.id.clone(),
             cluster_id: procedure.cluster_id.clone(),
+            zookeeper: procedure.zookeeper.clone(),
             route: procedure.route,
             node_id,
             node,

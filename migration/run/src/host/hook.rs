@@ -11,7 +11,10 @@ use super::{
     HostError, refuse,
     service::{CALL_TIMEOUT, Driver, ServiceStatus},
 };
-use crate::{child, protocol::Launch};
+use crate::{
+    child,
+    protocol::{Launch, ServiceView},
+};
 
 pub(super) struct Hook {
     pub program: PathBuf,
@@ -46,7 +49,11 @@ impl Driver for Hook {
         self.call("configure", script).map(drop)
     }
 
-    fn start(&self) -> Result<(), HostError> {
+    fn start(&self, _: &Launch) -> Result<(), HostError> {
         self.call("start", None).map(drop)
+    }
+
+    fn view(&self) -> ServiceView {
+        ServiceView { name: format!("the hook {}", self.program.display()), ..ServiceView::default() }
     }
 }

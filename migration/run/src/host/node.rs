@@ -2,7 +2,7 @@
 
 use std::{
     os::unix::fs::{MetadataExt as _, lchown},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use kedge_plan::{
@@ -13,18 +13,23 @@ use kedge_plan::{
 
 use super::{
     HostError,
-    files::{Access, create_dir, replace_file},
+    adopted::Adopted,
+    files::{create_dir, read_optional},
     hook::Hook,
+    leftovers,
     process::NodeProcess,
     refuse, script,
     service::Driver,
     service_user,
-    store::Store,
-    systemd::Systemd,
+    store::{Store, Stored},
+    systemd::{Owner, Systemd},
 };
 use crate::{
     inventory::Service,
-    protocol::{Assignment, Job, KRAFT_FILE, Launch, MIGRATION_FILE, Task, TaskOutput},
+    protocol::{
+        Anchor, Assignment, Check, Job, KRAFT_FILE, Launch, Leftovers, MIGRATION_FILE, SELF_CONTAINED_FILE, Task,
+        TaskOutput,
+    },
 };
 
 pub(super) struct Node {
@@ -33,14 +38,21 @@ pub(super) struct Node {
     pub store: Store,
 }
 
+fn open_driver(assignment: &Assignment) -> Result<Box<dyn Driver>, HostError> {
+    Ok(match &assignment.host.service {
+        Service::Systemd { unit } if !assignment.node.is_broker() => Box::new(Systemd::open(unit, Owner::Controller)?),
+        Service::Systemd { unit } => match Adopted::open(assignment, unit)? {
+            Some(adopted) => Box::new(adopted),
+            None => Box::new(Systemd::open(unit, Owner::Broker)?),
+        },
+        Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
+        Service::Pod => return refuse("a pod has no service of its own"),
+    })
+}
+
 impl Node {
     pub(super) fn open(assignment: Assignment) -> Result<Node, HostError> {
-        let driver: Box<dyn Driver> = match &assignment.host.service {
-            Service::Systemd { unit } => Box::new(Systemd::open(unit, assignment.node.is_broker())?),
-            Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
-            Service::Pod => return refuse("a pod has no service of its own"),
-        };
-        let node = Node { store: Store::open(&assignment)?, assignment, driver };
+        let node = Node { driver: open_driver(&assignment)?, store: Store::open(&assignment)?, assignment };
         if let Some(script) = node.driver.status()?.script
             && (!script.starts_with(node.assignment.node_dir()) || node.store.read()?.intent.is_none())
         {
@@ -52,28 +64,43 @@ impl Node {
         Ok(node)
     }
 
-    fn setup_of(&self, process: &NodeProcess) -> Setup {
+    fn script_text(&self, setup: Setup) -> Result<Option<String>, HostError> {
+        script::path(&self.assignment, setup).map_or(Ok(None), |path| read_optional(&path))
+    }
+
+    /// The operator may have named another file in the script of the `intended` setup.
+    fn setup_of(&self, process: &NodeProcess, intended: Setup) -> Result<Setup, HostError> {
         let line = &process.command_line;
         let uses = |name: &str| line.file == Some(self.assignment.files_dir().join(name));
-        match line.is_java {
+        let is_named = self
+            .script_text(intended)?
+            .zip(line.file.as_ref())
+            .is_some_and(|(text, file)| script::starts_with_file(&text, file));
+        Ok(match line.is_java {
+            is_java if is_named && is_java != script::runs_kedge(&self.assignment, intended) => intended,
+            _ if uses(SELF_CONTAINED_FILE) => Setup::SelfContained,
             true if uses(KRAFT_FILE) => Setup::Apache4,
             false if uses(KRAFT_FILE) => Setup::KedgeKraft,
             _ if uses(MIGRATION_FILE) => Setup::Migration,
             _ => Setup::Original,
-        }
+        })
     }
 
     pub(super) fn inspect(&self) -> Result<NodeStatus, HostError> {
         let stored = self.store.read()?;
         let service = self.driver.status()?;
         let process = match NodeProcess::find(&service.pids)? {
-            Some(process) if stored.stopping == Some(process.id) => Process::Stopping,
-            Some(process) => Process::Running(self.setup_of(&process), process.id),
+            Some(process) if stored.stopping == Some(process.id()) => Process::Stopping,
+            Some(process) => Process::Running(self.setup_of(&process, stored.setup())?, process.id()),
             None if service.is_changing || !service.pids.is_empty() => Process::Changing,
             None => Process::None,
         };
         let is_configured = service.script == script::path(&self.assignment, stored.setup());
         Ok(NodeStatus { intent: stored.intent, is_restarting: stored.is_restarting, is_configured, process })
+    }
+
+    fn process(&self) -> Result<Option<NodeProcess>, HostError> {
+        NodeProcess::find(&self.driver.status()?.pids)
     }
 
     /// It is read from the original process for as long as that is meant to run.
@@ -82,11 +109,10 @@ impl Node {
             return service_user::new_controller(&self.assignment);
         }
         let stored = self.store.read()?;
-        let is_original = stored.setup() == Setup::Original && !stored.is_restarting;
-        match (NodeProcess::find(&self.driver.status()?.pids)?, stored.launch) {
-            (Some(process), _) if is_original => process.launch(),
-            (_, Some(launch)) => Ok(launch),
-            (_, None) => refuse("its service has no running broker. Start the broker, or check the inventory"),
+        match (self.process()?, stored.is_untouched(), stored.launch) {
+            (Some(process), true, _) => process.launch(),
+            (_, _, Some(launch)) => Ok(launch),
+            (_, _, None) => refuse("its service has no running broker. Start the broker, or check the inventory"),
         }
     }
 
@@ -94,26 +120,53 @@ impl Node {
         self.store.check_lock()?;
         match action {
             Action::Stop(intent) => {
-                self.begin(intent, NodeProcess::find(&self.driver.status()?.pids)?)?;
+                self.begin(intent, self.process()?)?;
                 self.driver.stop()
             }
             Action::Start(intent) => self.start(intent),
-            Action::Complete => self.store.update(|stored| stored.is_restarting = false),
+            Action::Complete => {
+                // A dependent may have given up while the node was starting.
+                let has_started_all = self.start_dependents(&self.store.read()?)?;
+                self.store.update(|stored| {
+                    stored.is_restarting = false;
+                    stored.dependents.retain(|_| !has_started_all);
+                })
+            }
         }
+    }
+
+    /// False if the node is meant to stay stopped. Its dependents then stay recorded.
+    fn start_dependents(&self, stored: &Stored) -> Result<bool, HostError> {
+        let runs = self.assignment.node.runs_in(stored.setup());
+        self.driver.unit().iter().try_for_each(|unit| unit.start_dependents(&stored.dependents, runs))?;
+        Ok(runs)
+    }
+
+    /// The file with which the node runs, unless that is the original one.
+    fn current_file(&self, setup: Setup) -> Result<Option<PathBuf>, HostError> {
+        let Some(process) = self.process()?.filter(|_| setup >= Setup::Migration) else { return Ok(None) };
+        Ok(process.command_line.file.clone().filter(|_| self.setup_of(&process, setup).is_ok_and(|it| it == setup)))
     }
 
     fn begin(&self, intent: Intent, stopping: Option<NodeProcess>) -> Result<Launch, HostError> {
         let launch = self.launch()?;
-        // The operator may have corrected the script after a failed start.
-        let is_new = self.store.read()?.setup() != intent.setup;
-        if let Some(path) = script::path(&self.assignment, intent.setup).filter(|path| is_new || !path.exists()) {
-            replace_file(&path, script::text(&self.assignment, &launch, intent.setup), Access::User(launch.uid))?;
+        let former = self.store.read()?.setup();
+        // The operator may have corrected a script after a failed start.
+        let is_new = former != intent.setup && former != Setup::SelfContained;
+        if script::path(&self.assignment, intent.setup).is_some_and(|path| is_new || !path.exists()) {
+            let current = self
+                .script_text(former)?
+                .map(|text| Ok::<_, HostError>((text, self.current_file(former)?)))
+                .transpose()?;
+            script::write(&self.assignment, &launch, intent.setup, current)?;
         }
+        let dependents = self.driver.unit().map(Systemd::dependents).transpose()?.unwrap_or_default();
         self.store.update(|stored| {
             stored.intent = Some(intent);
             stored.is_restarting = true;
-            stored.stopping = stopping.map(|process| process.id);
+            stored.stopping = stopping.map(|process| process.id());
             stored.launch = Some(launch.clone());
+            stored.dependents.extend(dependents);
         })?;
         Ok(launch)
     }
@@ -123,29 +176,70 @@ impl Node {
             return refuse("something else has started its service again");
         }
         let launch = self.begin(intent, None)?;
+        match self.driver.unit() {
+            Some(unit) if intent.setup == Setup::SelfContained => unit.remove_zookeeper(&self.assignment.zookeeper)?,
+            Some(unit) => unit.restore_zookeeper()?,
+            None => {}
+        }
         self.driver.configure(script::path(&self.assignment, intent.setup).as_deref(), &launch)?;
         let status = self.inspect()?;
         if !status.is_configured {
             return refuse("its service has not taken the new start command");
         }
         if status.process == Process::None && self.assignment.node.runs_in(intent.setup) {
-            self.driver.start()
-        } else {
-            Ok(())
+            self.driver.start(&launch)?;
         }
+        self.start_dependents(&self.store.read()?).map(drop)
     }
 
     pub(super) fn perform(&self, task: Task) -> Result<TaskOutput, HostError> {
-        let launch = self.launch()?;
         let setup = self.store.read()?.setup();
-        if !matches!(task, Task::Check(_)) {
-            self.store.check_lock()?;
-            create_dir_for(&launch, &self.assignment.files_dir())?;
-            if let Some(dir) = &self.assignment.node.controller_dir {
-                create_dir_for(&launch, Path::new(dir))?;
-            }
+        let mut job = Job::new(self.assignment.clone(), self.launch()?, setup, task);
+        if let Task::Check(check) = job.task {
+            return self.check(check, job);
         }
-        service_user::perform(Job { assignment: self.assignment.clone(), launch, setup, task })
+        self.store.check_lock()?;
+        create_dir_for(&job.launch, &self.assignment.files_dir())?;
+        if let Some(dir) = &self.assignment.node.controller_dir {
+            create_dir_for(&job.launch, Path::new(dir))?;
+        }
+        job.current_file = self.current_file(setup)?;
+        service_user::perform(job)
+    }
+
+    /// The way back restores a service that has worked, so nothing about that service refuses it.
+    fn check(&self, check: Check, mut job: Job) -> Result<TaskOutput, HostError> {
+        let unit = self.driver.unit().filter(|_| !check.is_going_back);
+        let is_untouched = self.store.read()?.is_untouched();
+        unit.iter().try_for_each(|unit| unit.check_restart(is_untouched))?;
+        let boot_warnings = if check.is_going_back { Vec::new() } else { self.driver.boot_warnings(&job.launch)? };
+        job.anchor = self.assignment.files_dir().ancestors().find_map(Anchor::of);
+        let mut output = match unit {
+            Some(unit) => unit.perform_check(job)?,
+            None => service_user::perform(job)?,
+        };
+        let notes = std::mem::take(&mut output.service.notes);
+        output.service = self.driver.view();
+        output.service.changed_files.push(self.assignment.node_dir().join(""));
+        output.service.notes.extend(notes);
+        output.warnings.extend(boot_warnings);
+        unit.iter().try_for_each(|unit| unit.review(&self.assignment.zookeeper, &mut output))?;
+        Ok(output)
+    }
+
+    /// `configs` has the brokers' dynamic configs. Before the clean-up, no file is listed.
+    pub(super) fn leftovers(&self, configs: &str) -> Result<Leftovers, HostError> {
+        let (stored, unit) = (self.store.read()?, self.driver.unit());
+        let launch = self.launch()?;
+        let mut leftovers = match stored.setup() {
+            Setup::SelfContained => leftovers::list(&self.assignment, &launch, unit, configs)?,
+            _ => Leftovers::default(),
+        };
+        if let Some(needs) = unit.map(|unit| unit.needs_of_zookeeper(&self.assignment.zookeeper)).transpose()? {
+            leftovers.needs_of_zookeeper = [needs.removable, needs.others].concat();
+        }
+        leftovers.warnings = self.driver.boot_warnings(&launch)?;
+        Ok(leftovers)
     }
 }
 

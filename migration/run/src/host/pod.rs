@@ -11,8 +11,8 @@ use super::{
     HostError,
     files::{Access, create_dir, read_optional, replace_file},
     json,
-    process::{self, NodeProcess},
-    refuse,
+    process::NodeProcess,
+    processes, refuse,
     saved_files::SavedFiles,
     saved_settings, script, service_user,
 };
@@ -21,15 +21,15 @@ use crate::protocol::{Assignment, Job, KRAFT_FILE, Launch, PodTask, Task, TaskOu
 const LAUNCH_FILE: &str = "launch.json";
 
 fn find_broker() -> Result<Option<NodeProcess>, HostError> {
-    NodeProcess::find(&process::all()?)
+    NodeProcess::find(&processes::all()?)
 }
 
 /// Kubernetes signals only the first process, which may be a shell that passes nothing on.
 pub(super) fn forward_signal() -> Result<(), HostError> {
-    let broker = find_broker()?.filter(|it| it.command_line.is_java && it.id.pid != 1);
+    let broker = find_broker()?.filter(|it| it.command_line.is_java && it.id().pid != 1);
     // By now, this may be the next pod of the same name.
     let is_original = |it: &NodeProcess| it.command_line.file.as_ref().is_some_and(|file| !file.ends_with(KRAFT_FILE));
-    let Some(pid) = broker.filter(is_original).and_then(|it| Pid::from_raw(it.id.pid.try_into().ok()?)) else {
+    let Some(pid) = broker.filter(is_original).and_then(|it| Pid::from_raw(it.id().pid.try_into().ok()?)) else {
         return Ok(());
     };
     kill_process(pid, Signal::TERM).map_err(|error| HostError::Refused(error.to_string()))
@@ -55,7 +55,7 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
         std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     launch.environment = own.chain(launch.environment).collect();
     launch.environment.insert("TMPDIR".to_owned(), temporary.path().display().to_string());
-    let mut output = service_user::enter_environment(Box::new(Job { assignment, launch, setup, task }))?;
+    let mut output = service_user::enter_environment(Box::new(Job::new(assignment, launch, setup, task)))?;
     output.warnings.extend(warnings.into_iter().chain(saved.warning()));
     Ok(output)
 }

@@ -61,6 +61,8 @@ pub(super) fn save(
         properties_file: Some(saved.write(Path::new("server.properties"), text.as_bytes())?),
         overrides: BTreeMap::new(),
         libraries_dir: None,
+        // A pod has no installation yet into whose Log4j file they could be merged.
+        log_levels: BTreeMap::new(),
         ..launch
     })
 }

@@ -6,15 +6,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_config::java_agents::JavaAgent;
+use kedge_config::{java_agents::JavaAgent, log4j};
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
 
+use super::{
+    HostError,
+    command_line::LOG_FILES_DIR_VARIABLE,
+    files::{Access, replace_file},
+    log_levels, refuse,
+};
 use crate::{
     inventory::Service,
-    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE, script_name},
+    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE, SELF_CONTAINED_FILE, script_name},
 };
 
+const LOG_LEVELS_FILE: &str = "log-levels.properties";
+/// The Log4j 2 file of Apache Kafka 4, and of Confluent Platform 8.
+const LOG4J2_FILES: [&str; 2] = ["config/log4j2.yaml", "etc/kafka/log4j2.yaml"];
 /// The variables that belong to one process. Apache Kafka's scripts add `-daemon` to `EXTRA_ARGS`.
 const NOT_COPIED: [&str; 15] = [
     "_",
@@ -56,6 +65,7 @@ pub fn apache_script(home: &Path, name: &str) -> PathBuf {
 pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
     match setup {
         Setup::Apache4 => Some(&assignment.host.kafka_4_home),
+        Setup::SelfContained if assignment.setups.contains(&Setup::Apache4) => Some(&assignment.host.kafka_4_home),
         Setup::Migration if assignment.node.keeps_apache_kafka => Some(&assignment.host.kafka_home),
         _ => None,
     }
@@ -71,13 +81,30 @@ pub fn parse_apache_version(output: &str) -> Option<(u8, u8)> {
     output.lines().find_map(|line| {
         let mut numbers = line.split('.').map(|number| number.parse::<u8>().ok());
         let major = numbers.next()??;
-        Some((if line.contains("-ccs") { major.checked_sub(4)? } else { major }, numbers.next()??))
+        let is_confluent = line.contains("-ccs") || line.contains("-ce");
+        Some((if is_confluent { major.checked_sub(4)? } else { major }, numbers.next()??))
     })
 }
 
+/// The names of the files `kafka_SCALA-VERSION.jar` in a directory.
+fn broker_jars(dir: &Path) -> impl Iterator<Item = String> + use<> {
+    let names = dir.read_dir().into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    names.filter(|name| name.starts_with("kafka_") && name.ends_with(".jar"))
+}
+
 pub fn has_broker_jar(dir: &Path) -> bool {
-    let mut names = dir.read_dir().into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    names.any(|name| name.starts_with("kafka_") && name.ends_with(".jar"))
+    broker_jars(dir).next().is_some()
+}
+
+/// The version of an installation. Its start script is not asked, because an edited one may claim the running broker's JMX port.
+pub fn installed_version(home: &Path) -> Option<(u8, u8)> {
+    let mut jars = ["libs", "share/java/kafka"].iter().flat_map(|dir| broker_jars(&home.join(dir)));
+    jars.find_map(|name| parse_apache_version(name.split_once('-')?.1))
+}
+
+/// The installation's own Log4j 2 file, into which the former levels are merged.
+pub fn log4j2_file(home: &Path) -> Option<PathBuf> {
+    LOG4J2_FILES.iter().map(|name| home.join(name)).find(|path| path.exists())
 }
 
 /// Apache Kafka's scripts append their installation to an exported `CLASSPATH`, relative to their own directory.
@@ -90,10 +117,18 @@ fn plugins(class_path: &str, launch: &Launch) -> String {
     class_path.split(':').filter(|entry| !entry.is_empty() && !is_installation(entry)).collect::<Vec<_>>().join(":")
 }
 
+fn is_shell_name(name: &str) -> bool {
+    name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
+pub(super) fn exports(variables: &BTreeMap<String, String>) -> String {
+    // A shell may refuse to set these two.
+    let variables =
+        variables.iter().filter(|(name, _)| is_shell_name(name) && !["BASHOPTS", "SHELLOPTS"].contains(&name.as_str()));
+    variables.map(|(name, value)| format!("export {name}={}\n", quoted(value))).collect()
+}
+
 pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BTreeMap<String, String> {
-    let is_shell_name = |name: &str| {
-        name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-    };
     let mut variables = launch.environment.clone();
     variables.retain(|name, _| is_shell_name(name) && !NOT_COPIED.contains(&name.as_str()));
     // Kedge serves the ports of the agents in this variable, and `kedge server` ignores its flags.
@@ -107,11 +142,19 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
         // An empty value stays, because it overrides that of the unit.
         *class_path = plugins(class_path, launch);
     }
-    if setup == Setup::Apache4 {
+    if let Some(filter) = log_levels::for_kedge(&launch.log_levels).filter(|_| runs_kedge(assignment, setup)) {
+        variables.entry("KEDGE_LOG".to_owned()).or_insert(filter);
+    }
+    if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) {
         // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
-        variables.insert("KAFKA_LOG4J_OPTS".to_owned(), String::new());
+        let base = log4j2_file(&assignment.host.kafka_4_home).filter(|_| !launch.log_levels.is_empty());
+        let url = |path: &Path| format!("file:{}", path.display()).replace(' ', "%20");
+        let levels = assignment.node_dir().join(LOG_LEVELS_FILE);
+        let option = base.map(|base| format!("-Dlog4j2.configurationFile={},{}", url(&base), url(&levels)));
+        variables.insert(log4j::VARIABLE.to_owned(), option.unwrap_or_default());
         // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
-        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| assignment.file("logs"));
+        let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
+        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file("logs")));
         if let Some(home) = &assignment.host.kafka_4_java_home {
             variables.insert("JAVA_HOME".to_owned(), home.clone());
             // Java 17 does not start with Java 8's options for the GC log, and the check of the host leaves them out.
@@ -127,9 +170,13 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         return text + "echo 'This broker is stopped for its conversion to KRaft. Continue with kedge migrate run.'\n";
     }
     let word = |path: &Path| quoted(&path.to_string_lossy());
-    text.extend(
-        environment(assignment, launch, setup).iter().map(|(name, value)| format!("export {name}={}\n", quoted(value))),
-    );
+    text += &exports(&environment(assignment, launch, setup));
+    if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) && !launch.environment.contains_key("LOG_DIR") {
+        text += &format!(
+            "# Its JVM does not start without its GC log.\n[ -w \"$LOG_DIR\" ] || LOG_DIR={}\n",
+            quoted(&assignment.file("logs"))
+        );
+    }
     let program = match apache_home(assignment, setup) {
         Some(home) if assignment.host.service == Service::Pod => {
             text += &format!("home={}\n{FIND_KAFKA_4}", word(home));
@@ -138,11 +185,78 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         Some(home) => word(&apache_script(home, "kafka-server-start")),
         None => format!("{} server", word(&assignment.host.kedge)),
     };
-    let file = quoted(&assignment.file(if setup == Setup::Migration { MIGRATION_FILE } else { KRAFT_FILE }));
+    let file = quoted(&assignment.file(file_name(setup)));
     text + &format!(
         "# The metadata log contains credentials.\numask g-w,o-rwx\ncd {} || exit\nexec {program} {file}\n",
         word(&launch.working_dir)
     )
+}
+
+/// The properties file of a setup in which a node runs.
+pub fn file_name(setup: Setup) -> &'static str {
+    match setup {
+        Setup::SelfContained => SELF_CONTAINED_FILE,
+        Setup::KedgeKraft | Setup::Apache4 => KRAFT_FILE,
+        Setup::Original | Setup::Stopped | Setup::Migration => MIGRATION_FILE,
+    }
+}
+
+/// The position of the argument `file` in the last command of a script.
+fn find_file(text: &str, file: &Path) -> Option<std::ops::Range<usize>> {
+    let (command, name) = (text.rfind("\nexec ")?, file.to_string_lossy());
+    [quoted(&name), format!("\"{name}\""), format!("'{name}'")].iter().find_map(|word| {
+        let start = command + text[command..].find(&format!(" {word}"))? + 1;
+        let end = start + word.len();
+        text[end..].chars().next().is_none_or(char::is_whitespace).then_some(start..end)
+    })
+}
+
+pub(super) fn starts_with_file(text: &str, file: &Path) -> bool {
+    find_file(text, file).is_some()
+}
+
+/// The self-contained script is the node's current one with another file, so that it keeps the operator's corrections.
+fn self_contained(
+    assignment: &Assignment,
+    launch: &Launch,
+    mut text: String,
+    file: Option<PathBuf>,
+) -> Result<String, HostError> {
+    let mut files = file.into_iter().chain([KRAFT_FILE, MIGRATION_FILE].map(|name| assignment.files_dir().join(name)));
+    let Some(argument) = files.find_map(|file| find_file(&text, &file)) else {
+        return refuse("the last exec of its start script does not name the properties file with which it runs");
+    };
+    text.replace_range(argument, &quoted(&assignment.file(SELF_CONTAINED_FILE)));
+    // The old scripts have named their files through their own directory, which the operator may now remove.
+    let home =
+        launch.libraries_dir.as_ref().and_then(|dir| Some(dir.to_str()?.strip_suffix("bin/../libs")?.to_owned()));
+    if let Some(home) = home.filter(|home| !Path::new(home).join("bin").is_symlink()) {
+        let relative = Path::new(&home).strip_prefix(&launch.working_dir).map(|path| path.join(""));
+        let relative =
+            relative.iter().flat_map(|path| [":", "=", "./"].map(|before| format!("{before}{}", path.display())));
+        for prefix in relative.collect::<Vec<_>>().into_iter().chain([home]) {
+            text = text.replace(&format!("{prefix}bin/../"), &prefix);
+        }
+    }
+    Ok(text)
+}
+
+/// Writes the script of a setup. `current` has the text of the script that the node uses, and the file with which it runs.
+pub(super) fn write(
+    assignment: &Assignment,
+    launch: &Launch,
+    setup: Setup,
+    current: Option<(String, Option<PathBuf>)>,
+) -> Result<(), HostError> {
+    let text = match current.filter(|_| setup == Setup::SelfContained) {
+        Some((text, file)) => self_contained(assignment, launch, text, file)?,
+        None => text(assignment, launch, setup),
+    };
+    if setup == Setup::Apache4 && !launch.log_levels.is_empty() {
+        let path = assignment.node_dir().join(LOG_LEVELS_FILE);
+        replace_file(&path, log_levels::for_apache_4(&launch.log_levels), Access::Everyone)?;
+    }
+    replace_file(&path(assignment, setup).expect("it is not the original setup"), text, Access::User(launch.uid))
 }
 
 #[cfg(test)]
@@ -159,7 +273,7 @@ mod tests {
             parse_apache_version("[2025-01-01 10:00:00,000] INFO Registered kafka.utils.Log4j\n4.4.0\n"),
             Some((4, 4))
         );
-        assert_eq!(parse_apache_version("7.9.1-ccs"), Some((3, 9)));
+        assert_eq!(["7.9.1-ccs", "7.9.1-ce.jar"].map(parse_apache_version), [Some((3, 9)); 2]);
         assert_eq!(parse_apache_version("USAGE: kafka-server-start.sh"), None);
     }
 
@@ -178,7 +292,25 @@ mod tests {
             route: plan.route,
             plan_id: plan.id,
             cluster_id: plan.cluster_id,
+            zookeeper: plan.zookeeper,
         }
+    }
+
+    #[test]
+    fn the_self_contained_script_keeps_corrections_and_avoids_the_old_scripts_directory() {
+        let (libraries_dir, working_dir) = (Some("/opt/k/bin/../libs".into()), "/opt/k".into());
+        let launch = Launch { libraries_dir, working_dir, ..Launch::default() };
+        let current = "export A='-Da=file:/opt/k/bin/../config/a -Db=bin/../config/b -Dc=/usr/bin/../c'\nexec kedge server \"/my file\" --x\n";
+        let text = self_contained(&broker(), &launch, current.to_owned(), Some("/my file".into())).unwrap();
+        let file = broker().file(SELF_CONTAINED_FILE);
+        assert_eq!(
+            text,
+            format!(
+                "export A='-Da=file:/opt/k/config/a -Db=config/b -Dc=/usr/bin/../c'\nexec kedge server {file} --x\n"
+            )
+        );
+        assert!(!starts_with_file(&text, Path::new(SELF_CONTAINED_FILE)));
+        assert!(self_contained(&broker(), &launch, current.to_owned(), Some("/my".into())).is_err());
     }
 
     #[test]

@@ -5,12 +5,13 @@ use std::{
     time::Duration,
 };
 
-use super::HostError;
-use crate::protocol::Launch;
+use super::{HostError, systemd::Systemd};
+use crate::protocol::{Launch, ServiceView};
 
 /// For a call of systemctl or of a hook. Neither waits for the node.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 
+#[derive(Default)]
 pub(super) struct ServiceStatus {
     pub pids: Vec<u32>,
     /// A start or a stop is pending, even if there is no process.
@@ -26,5 +27,17 @@ pub(super) trait Driver {
     /// Makes the service start this script from now on, also after a reboot. None restores the original.
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError>;
     /// Called only when the service has no process.
-    fn start(&self) -> Result<(), HostError>;
+    fn start(&self, launch: &Launch) -> Result<(), HostError>;
+    /// For the preview.
+    fn view(&self) -> ServiceView;
+
+    /// The unit in which the new programs run.
+    fn unit(&self) -> Option<&Systemd> {
+        None
+    }
+
+    /// What the operator has to do, so that a reboot starts the right program and no other.
+    fn boot_warnings(&self, _: &Launch) -> Result<Vec<String>, HostError> {
+        Ok(Vec::new())
+    }
 }

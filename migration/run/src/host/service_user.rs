@@ -1,14 +1,23 @@
-//! Performs tasks with the user, the groups and the environment of a node's service.
+//! Performs tasks, and starts processes, with the user, the groups and the environment of a node's service.
 
-use std::{process::Command, time::Duration};
+use std::{
+    fs::File,
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
 
-use kedge_plan::{routes::Route, steps::Setup};
-use rustix::process::geteuid;
+use kedge_plan::{routes::Route, state::ProcessId, steps::Setup};
+use rustix::{
+    process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit, setsid},
+    thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
+};
+use serde::de::DeserializeOwned;
 
-use super::{HostError, json, refuse, script, service::CALL_TIMEOUT};
+use super::{HostError, json, processes::ProcessInfo, refuse, script, service::CALL_TIMEOUT};
 use crate::{
     child,
-    protocol::{Assignment, Job, Launch, Request, TaskOutput, parse_response},
+    protocol::{Assignment, Detached, Job, Launch, Request, TaskOutput, parse_response},
 };
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -36,23 +45,30 @@ pub(super) fn new_controller(assignment: &Assignment) -> Result<Launch, HostErro
 }
 
 pub(super) fn perform(job: Job) -> Result<TaskOutput, HostError> {
-    let Launch { uid, gid, groups, .. } = &job.launch;
+    call(Command::new(&job.assignment.host.kedge), &Request::EnterEnvironment(Box::new(job)))
+}
+
+/// Gives up the rights of root for good, so only a process that serves one request may call it. Linux keeps the user for each thread. A
+/// child process gets that of the calling thread, and the process's only other thread just reads the requests.
+fn become_user(Launch { uid, gid, groups, .. }: &Launch) -> Result<(), HostError> {
     if geteuid().as_raw() == *uid {
-        return enter_environment(Box::new(job));
+        return Ok(());
     }
     if !geteuid().is_root() {
         return refuse(format!(
             "its service runs as the user {uid}; log in as that user, or set sudo=true in the inventory"
         ));
     }
-    let groups: Vec<String> = groups.iter().chain([gid]).map(u32::to_string).collect();
-    let mut command = Command::new("setpriv");
-    command.args([format!("--reuid={uid}"), format!("--regid={gid}"), format!("--groups={}", groups.join(","))]);
-    command.arg(&job.assignment.host.kedge).env_clear().env("PATH", DEFAULT_PATH);
-    call(command, &Request::EnterEnvironment(Box::new(job)))
+    let groups: Vec<Gid> = groups.iter().chain([gid]).map(|id| Gid::from_raw(*id)).collect();
+    let (user, group) = (Uid::from_raw(*uid), Gid::from_raw(*gid));
+    set_thread_groups(&groups)
+        .and_then(|()| set_thread_res_gid(group, group, group))
+        .and_then(|()| set_thread_res_uid(user, user, user))
+        .or_else(|error| refuse(format!("cannot change to the user {uid}: {error}")))
 }
 
 pub(super) fn enter_environment(job: Box<Job>) -> Result<TaskOutput, HostError> {
+    become_user(&job.launch)?;
     let dir = &job.launch.working_dir;
     std::env::set_current_dir(dir).map_err(HostError::at(dir))?;
     let mut command = Command::new(&job.assignment.host.kedge);
@@ -60,9 +76,26 @@ pub(super) fn enter_environment(job: Box<Job>) -> Result<TaskOutput, HostError> 
     call(command, &Request::Perform(job))
 }
 
-/// There is no timeout, because the lock has to last as long as the task.
-fn call(mut command: Command, request: &Request) -> Result<TaskOutput, HostError> {
-    let output = child::run(command.args(["migrate", "host"]), json(request).to_string().into_bytes(), Duration::MAX)?;
+/// Starts a script in a new session. It outlives this process, and the connection of the run.
+pub(super) fn detach(Detached { launch, script, output }: &Detached) -> Result<Option<ProcessId>, HostError> {
+    let limit = Some(launch.open_files_max);
+    setsid().and_then(|_| setrlimit(Resource::Nofile, Rlimit { current: limit, maximum: limit })).or_else(|error| {
+        refuse(format!("cannot start a session with {} open files: {error}", launch.open_files_max))
+    })?;
+    become_user(launch)?;
+    // A script that ran as root may have opened the original output.
+    let append = |path: &Path| File::options().create(true).append(true).open(path).map_err(HostError::at(path));
+    let spare = script.with_file_name("files").join("output.log");
+    let log = output.as_deref().and_then(|path| append(path).ok()).map_or_else(|| append(&spare), Ok)?;
+    let mut command = Command::new("/bin/sh");
+    command.arg(script).env_clear().stdin(Stdio::null()).stderr(log.try_clone().map_err(HostError::at(script))?);
+    let pid = command.stdout(log).spawn().map_err(HostError::at(script))?.id();
+    Ok(ProcessInfo::read(pid)?.map(|process| process.id))
+}
+
+/// Sends one request to `kedge`. There is no timeout, because the lock has to last as long as the task.
+pub(super) fn call<T: DeserializeOwned>(mut kedge: Command, request: &Request) -> Result<T, HostError> {
+    let output = child::run(kedge.args(["migrate", "host"]), json(request).to_string().into_bytes(), Duration::MAX)?;
     match output.stdout.lines().find_map(parse_response) {
         Some(response) => response.map_err(HostError::Refused),
         None => refuse(format!("the service's user cannot run Kedge: {}", output.stderr.trim())),

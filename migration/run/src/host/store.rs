@@ -1,11 +1,13 @@
 //! The lock of a node, and the file that records what runs have done to it.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
+use kedge_log::META_PROPERTIES;
 use kedge_plan::{
     state::{Entry, Intent, ProcessId, is_taken_back},
     steps::Setup,
@@ -35,6 +37,9 @@ pub(super) struct Stored {
     pub is_restarting: bool,
     pub stopping: Option<ProcessId>,
     pub launch: Option<Launch>,
+    /// The units that have stopped with the node, and have to be started again.
+    #[serde(default)]
+    pub dependents: BTreeSet<String>,
     pub journal: Vec<Entry>,
 }
 
@@ -43,9 +48,14 @@ impl Stored {
         self.intent.map_or(Setup::Original, |intent| intent.setup)
     }
 
+    /// Whether the node is meant to run as it did before the plan.
+    pub(super) fn is_untouched(&self) -> bool {
+        self.setup() == Setup::Original && !self.is_restarting
+    }
+
     /// Whether another plan can start from here.
     fn is_original(&self) -> bool {
-        self.setup() == Setup::Original && !self.is_restarting && is_taken_back(&self.journal)
+        self.is_untouched() && is_taken_back(&self.journal)
     }
 }
 
@@ -119,6 +129,13 @@ impl Store {
 /// A preview writes nothing, but has to fail where the run would.
 fn check_can_create(dir: &Path) -> Result<(), HostError> {
     let Some(parent) = dir.ancestors().find(|path| path.exists()).filter(|path| *path != dir) else { return Ok(()) };
+    let real = parent.canonicalize().map_err(HostError::at(parent))?;
+    if let Some(log_dir) = real.ancestors().find(|path| path.join(META_PROPERTIES).exists()) {
+        return refuse(format!(
+            "{} is a log directory, and no broker starts with other directories in it; change directory in the inventory",
+            log_dir.display()
+        ));
+    }
     fs::access(parent, fs::Access::WRITE_OK | fs::Access::EXEC_OK).or_else(|error| {
         refuse(format!(
             "cannot create {}: {error}. Create the inventory's directory for this user, or change directory or sudo there",
@@ -141,5 +158,16 @@ mod tests {
         // Unlike missing permissions, a file in the way also stops root.
         File::create(parent).unwrap();
         assert!(check_can_create(&dir).unwrap_err().to_string().contains("the inventory's directory"));
+    }
+
+    #[test]
+    fn a_directory_inside_a_log_directory_is_refused_behind_a_link_too() {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("data")).unwrap();
+        File::create(root.path().join("data").join(META_PROPERTIES)).unwrap();
+        std::os::unix::fs::symlink("data", root.path().join("link")).unwrap();
+        for dir in ["data/run/node-1", "link/run/node-1"] {
+            assert!(check_can_create(&root.path().join(dir)).unwrap_err().to_string().contains("is a log directory"));
+        }
     }
 }

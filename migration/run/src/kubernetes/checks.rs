@@ -78,6 +78,10 @@ impl StatefulSet {
                 outputs.entry(*id).or_default().warnings.push(ONLY_VERSION_CHECKED.to_owned());
             }
         }
+        let original = self.workload.original(snapshot.template())?;
+        if let Some(warning) = super::images::check_original_images(&self.kubectl, &original)? {
+            ids.iter().for_each(|id| outputs.entry(*id).or_default().warnings.push(warning.clone()));
+        }
         Ok(outputs)
     }
 

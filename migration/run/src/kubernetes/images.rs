@@ -1,6 +1,9 @@
 //! Tries the new images in a temporary pod, which has the brokers' user, variables and scheduling, but none of their data.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use kedge_plan::world::Failure;
 use serde_json::{Value, json};
@@ -21,6 +24,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Ends the pod of a run that was killed.
 const LIFETIME_SECONDS: u64 = 900;
+const PULL_ERRORS: [&str; 3] = ["ErrImagePull", "ImagePullBackOff", "RegistryUnavailable"];
 const POD_FIELDS: [&str; 7] = [
     "automountServiceAccountToken",
     "enableServiceLinks",
@@ -87,6 +91,64 @@ fn manifest(workload: &Workload, template: &Value, user: User) -> Value {
     spec["restartPolicy"] = "Never".into();
     spec["activeDeadlineSeconds"] = LIFETIME_SECONDS.into();
     json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "kedge-run-check-"}, "spec": spec})
+}
+
+/// A pod that only pulls the images of a template. Some have no shell, so whether a container then starts does not matter.
+fn pull_manifest(template: &Value) -> Value {
+    let containers = ["initContainers", "containers"].iter().flat_map(|key| items(&template["spec"][key]));
+    let pull = |container: &Value| {
+        let mut copy = pick(container, &["name", "image", "securityContext"]);
+        copy["imagePullPolicy"] = "Always".into();
+        copy["command"] = json!(["/bin/sh", "-c", ":"]);
+        copy["resources"] = json!({"limits": {"cpu": "50m", "memory": "32Mi"}});
+        copy
+    };
+    let mut spec = pick(&template["spec"], &POD_FIELDS);
+    spec["affinity"] = pick(&template["spec"]["affinity"], &["nodeAffinity"]);
+    spec["containers"] = containers.map(pull).collect();
+    spec["restartPolicy"] = "Never".into();
+    spec["activeDeadlineSeconds"] = LIFETIME_SECONDS.into();
+    json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "kedge-run-pull-"}, "spec": spec})
+}
+
+/// The images that the pod has failed to pull. None while it is still trying one.
+fn failed_pulls(pod: &Value) -> Option<BTreeSet<&str>> {
+    let mut failed = BTreeSet::new();
+    for container in items(&pod["spec"]["containers"]) {
+        match lifecycle(pod, text(&container["name"])) {
+            Lifecycle::Starting => return None,
+            Lifecycle::Failed(reason) if PULL_ERRORS.iter().any(|error| reason.starts_with(error)) => {
+                failed.insert(text(&container["image"]));
+            }
+            _ => {}
+        }
+    }
+    Some(failed)
+}
+
+/// A cluster may run on images that only its nodes' caches still have. Returns a warning if it does, or if that is unknown.
+pub(super) fn check_original_images(kubectl: &Kubectl, original: &Value) -> Result<Option<String>, Failure> {
+    let trial = match kubectl.create(&pull_manifest(original)) {
+        Ok(pod) => TrialPod { kubectl, pod },
+        Err(failure) => {
+            return Ok(Some(format!("Whether the original images can still be pulled is unknown: {failure}")));
+        }
+    };
+    let name = format!("pod/{}", text(&trial.pod["metadata"]["name"]));
+    let began = Instant::now();
+    while began.elapsed() < START_TIMEOUT {
+        if let Some(failed) = kubectl.get(&name)?.as_ref().and_then(failed_pulls) {
+            let images = failed.into_iter().collect::<Vec<_>>().join(", ");
+            return Ok((!images.is_empty()).then(|| {
+                format!(
+                    "These images can no longer be pulled: {images}. A pod that moves to another Kubernetes node will not start, and \
+                     --back fails once the kubelet has removed the image. Copy them to your own registry first."
+                )
+            }));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(Some(format!("The original images have not been pulled within {} s.", START_TIMEOUT.as_secs())))
 }
 
 impl<'a> TrialPod<'a> {
@@ -157,5 +219,26 @@ impl Drop for TrialPod<'_> {
     fn drop(&mut self) {
         // Otherwise it ends at its deadline.
         let _ = self.kubectl.delete(&self.pod, json!({"gracePeriodSeconds": 1}));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_original_image_is_pulled_and_only_a_failed_pull_counts() {
+        let container =
+            |name: &str| json!({"name": name, "image": format!("{name}:1"), "volumeMounts": [{"name": "data"}]});
+        let mut pod =
+            pull_manifest(&json!({"spec": {"initContainers": [container("init")], "containers": [container("jmx")]}}));
+        let containers = items(&pod["spec"]["containers"]);
+        assert!(containers.iter().all(|it| it["imagePullPolicy"] == "Always" && it["volumeMounts"].is_null()));
+        assert_eq!(failed_pulls(&pod), None);
+        pod["status"] = json!({"containerStatuses": [
+            {"name": "init", "state": {"waiting": {"reason": "ImagePullBackOff"}}},
+            {"name": "jmx", "state": {"terminated": {"reason": "StartError"}}},
+        ]});
+        assert_eq!(failed_pulls(&pod), Some(["init:1"].into()));
     }
 }

@@ -49,24 +49,36 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
     }
 }
 
-pub(super) fn check_installation(job: &Job, setup: Setup, home: &Path) -> Result<(), ToolError> {
-    let advice = match setup {
-        Setup::Apache4 => {
-            "Check kafka4.home and kafka4.java.home in the inventory. They must be Apache Kafka 4 and Java 17 or later."
-        }
-        _ => "Check kafka.home in the inventory. It must be the version that the broker runs.",
-    };
-    let output = run_script(job, setup, home, "kafka-server-start", "--version")
+/// Starts the JVM of Apache Kafka 4. Returns its version.
+pub(super) fn check_kafka_4(job: &Job) -> Result<String, ToolError> {
+    let home = &job.assignment.host.kafka_4_home;
+    let advice = "Check kafka4.home and kafka4.java.home in the inventory. They must be Apache Kafka 4 and Java 17 or later, and its \
+        scripts must not set JMX_PORT or an agent themselves.";
+    let output = run_script(job, Setup::Apache4, home, "kafka-server-start", "--version")
         .map_err(|error| ToolError(format!("{error}\n{advice}")))?;
     match script::parse_apache_version(&output) {
-        Some((4.., _)) if setup == Setup::Apache4 => Ok(()),
-        // The plan may know only a lower bound of the broker's release.
-        Some(found @ (3, _)) if setup == Setup::Migration && Some(found) >= job.assignment.node.apache_release => {
-            Ok(())
-        }
+        Some((major @ 4.., minor)) => Ok(format!("{major}.{minor}")),
         Some((major, minor)) => Err(ToolError(format!("{} is Apache Kafka {major}.{minor}. {advice}", home.display()))),
         None => Err(ToolError(format!("{} does not print its version. {advice}", home.display()))),
     }
+}
+
+/// Checks the installation that a broker keeps during the migration.
+pub(super) fn check_present_installation(job: &Job) -> Result<(), ToolError> {
+    let home = &job.assignment.host.kafka_home;
+    let start_script = script::apache_script(home, "kafka-server-start");
+    let problem = match script::installed_version(home) {
+        _ if rustix::fs::access(&start_script, rustix::fs::Access::EXEC_OK).is_err() => {
+            format!("The service cannot run {}", start_script.display())
+        }
+        // The plan may know only a lower bound of the broker's release.
+        Some(found @ (3, _)) if Some(found) >= job.assignment.node.apache_release => return Ok(()),
+        Some((major, minor)) => format!("{} is Apache Kafka {major}.{minor}", home.display()),
+        None => format!("{} has no JAR file of a broker", home.display()),
+    };
+    Err(ToolError(format!(
+        "{problem}. Check kafka.home in the inventory. It must be the version that the broker runs."
+    )))
 }
 
 /// The quorum stays static, as the nodes' files describe it.

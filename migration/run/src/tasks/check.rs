@@ -8,9 +8,11 @@ use std::{
 use kedge_admin::{kraft_properties, places::TREE_TIMEOUT};
 use kedge_client::tool::{ToolError, block_on, in_file, jvm_options, read_properties};
 use kedge_config::{
-    Found, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring, kraft::NodeFile,
+    Found, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
+    kraft::NodeFile,
 };
 use kedge_inspect::{converted_file, tree};
+use kedge_log::{OsFileSystem, check_reserve};
 use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
 use kedge_plan::{routes::Route, steps::Setup};
@@ -18,10 +20,12 @@ use kedge_plan::{routes::Route, steps::Setup};
 use super::{apache, report_problems, write_migration_file};
 use crate::{
     child,
-    host::script,
+    host::{jvm_options, script},
     inventory::Service,
-    protocol::{Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
+    protocol::{Anchor, Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
 };
+
+const RESERVE_KEY: &str = "kedge.log.dir.reserve.bytes";
 
 pub(super) fn check(
     job: &Job,
@@ -32,6 +36,13 @@ pub(super) fn check(
     if is_going_back {
         return check_original(job);
     }
+    if let Some(anchor) = job.anchor.as_ref().filter(|anchor| Anchor::of(&anchor.path).as_ref() != Some(anchor)) {
+        return Err(ToolError(format!(
+            "its service cannot enter {}; change directory in the inventory",
+            anchor.path.display()
+        )));
+    }
+    check_jvm(job, output)?;
     let temporary = tempfile::tempdir()?;
     let is_untouched = job.setup == Setup::Original;
     let file = is_untouched.then(|| write_migration_file(job, temporary.path())).transpose()?;
@@ -45,7 +56,11 @@ pub(super) fn check(
         match (script::apache_home(assignment, setup), &file) {
             // Only the driver can try the image.
             (Some(_), _) if assignment.host.service == Service::Pod => {}
-            (Some(home), _) => apache::check_installation(job, setup, home)?,
+            (Some(_), _) if setup == Setup::Migration => apache::check_present_installation(job)?,
+            (Some(home), _) => {
+                let version = apache::check_kafka_4(job)?;
+                output.service.notes.push(format!("{} is Apache Kafka {version}, and its JVM starts.", home.display()));
+            }
             (None, Some(file)) => check_with_kedge(job, file)?,
             (None, None) => {}
         }
@@ -56,6 +71,54 @@ pub(super) fn check(
         output.java = JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(&file)? };
     }
     Ok(())
+}
+
+/// Names what the new programs do not get of the original JVM's options and log levels.
+fn check_jvm(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let Job { assignment, launch, .. } = job;
+    if let Some(option) = launch.dropped_options.iter().find(|it| jvm_options::names_file_of_options(it)) {
+        return Err(ToolError(format!(
+            "its JVM reads options from a file ({option}). Move them to KAFKA_HEAP_OPTS and KAFKA_OPTS, and restart the broker"
+        )));
+    }
+    let mut coming = assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped));
+    let has_jvm = coming.any(|setup| !script::runs_kedge(assignment, *setup));
+    let agents = jvm_options::only_for_kedge(&launch.environment);
+    let dropped: Vec<&str> = launch.dropped_options.iter().map(String::as_str).chain(agents).collect();
+    let dropped: Vec<&str> = dropped.into_iter().filter(|option| has_jvm || is_property(option)).collect();
+    if !dropped.is_empty() {
+        output.warnings.push(format!(
+            "These JVM options are not passed on: {}. To keep one that Java 17 accepts, move it to KAFKA_OPTS, and restart the broker.",
+            dropped.join(" ")
+        ));
+    }
+    if let Some(problem) = &launch.log4j_problem {
+        output.warnings.push(format!("The log levels are not carried over, because {problem}."));
+    }
+    let has_base = script::log4j2_file(&assignment.host.kafka_4_home).is_some();
+    if !launch.log_levels.is_empty() && assignment.setups.contains(&Setup::Apache4) && !has_base {
+        output
+            .warnings
+            .push("Apache Kafka 4 does not get the log levels, because it has no config/log4j2.yaml.".to_owned());
+    } else if !launch.log_levels.is_empty() {
+        output.service.notes.push("The levels of its Log4j file are carried over, but not its appenders.".to_owned());
+    }
+    let heap =
+        launch.environment.get("KAFKA_HEAP_OPTS").filter(|_| has_jvm).into_iter().flat_map(|it| it.split_whitespace());
+    let heap: Vec<&str> = heap.filter(|option| option.starts_with("-Xm")).collect();
+    output.service.notes.extend((!heap.is_empty()).then(|| format!("Apache Kafka keeps the heap {}.", heap.join(" "))));
+    Ok(())
+}
+
+/// Whether Kedge would read this dropped option.
+fn is_property(option: &str) -> bool {
+    option.starts_with("-D") && !option.starts_with("-Dcom.sun.management")
+}
+
+/// Apache Kafka writes until a disk is full, and Kedge stops before that.
+fn check_free_space(properties: &Properties, file: &NodeFile) -> Result<(), ToolError> {
+    let reserve_bytes = properties.get(RESERVE_KEY).and_then(|value| value.trim().parse().ok());
+    file.log_dirs.iter().try_for_each(|dir| check_reserve(&OsFileSystem, dir, reserve_bytes).map_err(ToolError::new))
 }
 
 /// The file that Apache Kafka 4 starts with, or else the one that will be converted for it.
@@ -101,6 +164,7 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
     }
     let becomes_kedge = assignment.setups.iter().any(|setup| script::runs_kedge(assignment, *setup));
     if becomes_kedge && assignment.node.apache_release.is_some() {
+        check_free_space(&properties, &file)?;
         let of_process = jvm_monitoring::in_environment(|name| job.launch.environment.get(name).cloned());
         let of_file = jvm_monitoring::in_settings(|key| properties.get(key));
         output.warnings.extend(of_process.union(&of_file).map(ToString::to_string));
@@ -141,7 +205,7 @@ fn check_voter_port(job: &Job) -> Result<(), ToolError> {
     block_on(async { listener::bind(&bound, options).await.map(drop).map_err(unusable) })
 }
 
-fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
+pub(super) fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
     let mut command = Command::new(&job.assignment.host.kedge);
     let output = child::run(command.args(["server", "--check-config"]).arg(file), Vec::new(), TREE_TIMEOUT)
         .map_err(ToolError::new)?;

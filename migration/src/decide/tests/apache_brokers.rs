@@ -186,13 +186,13 @@ fn the_deposed_process_does_not_stay_the_controller_whenever_the_leader_fails_ov
 fn a_pending_deletion_is_not_handed_back_to_the_process_that_was_interrupted_in_it() {
     let mut world = prepared();
     world.command_until(start(), DriverState::Seizing);
-    world.findings.uncarried.deletions = 1;
+    world.findings.uncarried.deletions.insert("gone".to_owned());
     world.election_winners = [1, 2].into();
     world.run();
     assert_eq!((world.word().as_str(), world.controller.controller_id), ("blocked(KM406)", Some(2)));
 
     // Both are avoided after the next attempt.
-    world.findings.uncarried.deletions = 0;
+    world.findings.uncarried.deletions.clear();
     world.run_after(Event::Tick);
     world.election_winners = [2, 1, 3].into();
     world.rollback();

@@ -122,9 +122,11 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             // The harness does these when it stops or starts the node.
             H::WriteMigrationFile | H::WriteKraftFile | H::Format | H::CheckOffline => None,
             H::BackUp | H::PreviewFeatures | H::UpgradeFeatures => panic!("no task upgrades the features"),
+            H::WriteSelfContainedFile => panic!("no task cleans up"),
         },
         // The state `Prepared` includes that.
         Operation::AwaitRollback => None,
+        Operation::RemoveLeftovers => panic!("no task cleans up"),
     }
 }
 

@@ -1,16 +1,17 @@
-//! `kedge migrate run` with the hook driver. `long_systemd` tests the other driver.
+//! `kedge migrate run` with the hook driver. `long_systemd` tests the other drivers.
 
 mod apache_cluster;
 #[cfg(feature = "long")]
 mod long;
 
-use std::fs;
+use std::{fs, path::Path};
 
 use kedge_harness::{
     SOON,
     hooked::{self, APPROVE_ALL, Hooked},
     load::Load,
     topics::create_on_the_wire,
+    wait_for,
 };
 use kedge_real_parts::{ClassPath, KedgeProcess, ZooKeeperEnsemble};
 use serde_json::Value;
@@ -53,6 +54,20 @@ fn assert_mistakes_change_nothing(cluster: &Hooked) {
     assert_eq!([1, 2].map(|id| cluster.starts(id)), [0, 0]);
 }
 
+/// The operator names another file in the script of broker 2, and restarts it.
+fn assert_a_corrected_script_is_kept(cluster: &Hooked) {
+    let script = cluster.hook("status", 2).split_once("script=").unwrap().1.trim().to_owned();
+    let files = Path::new(&script).with_file_name("files");
+    fs::copy(files.join("migration.properties"), files.join("own.properties")).unwrap();
+    fs::write(&script, fs::read_to_string(&script).unwrap().replace("migration.properties", "own.properties")).unwrap();
+    cluster.hook("stop", 2);
+    wait_for("the exit of broker 2", || cluster.pid(2).is_none());
+    cluster.hook("start", 2);
+    wait_for("the start of broker 2", || cluster.command_line(2).contains("own.properties"));
+    cluster.run("", 0, "--approve clean-up");
+    assert!(cluster.command_line(2).contains("own.properties"));
+}
+
 #[test]
 fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka2_0_0, 2, &[1], "--to kedge");
@@ -70,7 +85,13 @@ fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     cluster.run(APPROVE_ALL, 0, "The migration is complete");
     cluster.run("--back", 3, "ends at the step finalize");
     assert_eq!(cluster.starts(1) + cluster.starts(2), 4);
+    assert_a_corrected_script_is_kept(&cluster);
+    cluster.run("--approve clean-up --accept-downtime", 0, "server 1.properties");
+    assert_eq!(cluster.starts(1) + cluster.starts(2), 6);
+    assert!(!cluster.tool("topics --list").success().unwrap().contains("canary"));
+    assert!(!cluster.tool("configs --describe --entity-type brokers").success().unwrap().contains("kedge."));
     assert_eq!(fs::read(cluster.path("server 1.properties")).unwrap(), original);
+    fs::remove_file(cluster.path("server 1.properties")).unwrap();
     assert_migrated(&cluster, zookeeper);
     assert_nothing_is_lost(&cluster, load);
 }

@@ -1,25 +1,32 @@
-//! The file `run-report.json`: every step and restart of all runs of a plan, and the canary's figures.
+//! The files `run-report.json` and `run-report.html`: every step, restart and pause of all runs of a plan, and the canary's figures.
 
 use kedge_client::tool::ToolError;
 use kedge_metadata_state::history::CanaryTotals;
-use kedge_net::node_api::KEDGE_VERSION;
+use kedge_net::{
+    clock::{Clock as _, SystemClock},
+    node_api::KEDGE_VERSION,
+};
 use kedge_plan::{
     procedure::Procedure,
-    state::{Entry, Fact},
+    run_report,
+    state::{Entry, canary_totals},
 };
-use serde_json::json;
+use kedge_report::format::date_and_time;
+use serde_json::{Value, json};
 
 use super::RunArgs;
 use crate::migrate::report::write_signed;
 
 /// Returns a summary.
 pub(super) fn write(args: &RunArgs, procedure: &Procedure, journal: &[Entry]) -> Result<String, ToolError> {
-    let mut canary = CanaryTotals::default();
-    for entry in journal {
-        if let Fact::Canary { totals } = &entry.fact {
-            canary.add(totals);
-        }
-    }
+    let canary = canary_totals(journal);
+    let with_time = |entry: &Entry| {
+        let mut value = json!(entry);
+        value["at_utc"] = date_and_time(entry.at_ms).into();
+        value
+    };
+    // The last count has no bound.
+    let (_, bounds) = CanaryTotals::LATENCY_BOUNDS_MS.split_last().expect("there are several");
     let report = json!({
         "schema_version": 1,
         "kedge_version": KEDGE_VERSION,
@@ -27,16 +34,12 @@ pub(super) fn write(args: &RunArgs, procedure: &Procedure, journal: &[Entry]) ->
         "route": procedure.route,
         "target": procedure.target,
         "canary": canary,
-        "journal": journal,
+        "latency_bounds_ms": bounds,
+        "journal": journal.iter().map(with_time).collect::<Vec<Value>>(),
     });
-    let path = args.plan.join("run-report.json");
-    write_signed([(path.clone(), format!("{report:#}\n"))], args.sign.as_deref(), &mut std::io::sink())?;
-    let CanaryTotals { acknowledged, lost, duplicated, longest_gap_ms, .. } = canary;
-    let figures = match acknowledged {
-        0 => "no records".to_owned(),
-        _ => {
-            format!("{acknowledged} records · {lost} lost · {duplicated} duplicated · longest gap {longest_gap_ms} ms")
-        }
-    };
-    Ok(format!("canary   {figures}\nreport   {}", path.display()))
+    let path = args.plan.join("run-report.html");
+    let page = run_report::html(procedure, journal, KEDGE_VERSION, SystemClock.now_ms());
+    let files = [(path.with_extension("json"), format!("{report:#}\n")), (path.clone(), page)];
+    write_signed(files, args.sign.as_deref(), &mut std::io::sink())?;
+    Ok(format!("canary   {}\nreport   {}", run_report::canary_figures(&canary), path.display()))
 }

@@ -1,31 +1,41 @@
-//! The output of a run: lines of text, or JSON events. On a terminal, the current wait is one line that changes.
+//! The output of a run: lines of text, or JSON events. A run that executes also appends the text to its log.
+//!
+//! On a terminal, each new reason for a wait is printed in full, and the time that is left is one short line that changes.
 
 use std::{
+    collections::BTreeMap,
+    fs::File,
     io::{IsTerminal as _, Write as _, stdin, stdout},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use kedge_metadata_state::BrokerId;
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
+    engine::Options,
+    forecast::Forecast,
     next::Observation,
     procedure::Procedure,
-    state::{Direction, Progress},
-    steps::{Approval, Pace, Step, StepName},
+    state::Direction,
+    steps::{Approval, StepName},
     world::Event,
 };
 use kedge_report::{
     exit_code::Exit,
-    format::{span, time_of_day},
+    format::{date_and_time, span, time_of_day},
     view::{counted, printable},
 };
-use kedge_run::driver::Operator;
+use kedge_run::{driver::Operator, protocol::ServiceView};
 use serde_json::{Value, json};
+
+use super::preview::{self, Preview};
 
 /// How often a log gets a line while one wait lasts.
 const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(10);
-/// A line that wraps cannot be replaced, so wrapping is turned off for it.
-const NO_WRAP: (&str, &str) = ("\x1b[?7l", "\x1b[?7h");
+/// A reason that keeps changing is printed at most this often on a terminal.
+const NEW_REASON_INTERVAL: Duration = Duration::from_secs(2);
+const INDENT: &str = "\n            ";
 const CLEAR_LINE: &str = "\r\x1b[K";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,11 +45,20 @@ enum Mode {
     Terminal,
 }
 
-pub(super) struct Screen {
+/// A signal handler shares it.
+#[derive(Clone)]
+pub(super) struct Output {
     mode: Mode,
+    log: Option<Arc<File>>,
+}
+
+pub(super) struct Screen {
+    pub output: Output,
+    options: Options,
     /// The steps of `--approve`.
     approved: Vec<StepName>,
-    wait_logged_at: Option<Instant>,
+    /// When the current wait was last printed, and its reason without the numbers.
+    last_wait: Option<(Instant, String)>,
     restarts_left: Option<usize>,
 }
 
@@ -52,69 +71,84 @@ fn seconds(count: u64) -> String {
     span(count as i64 * 1000)
 }
 
-fn describe(procedure: &Procedure, step: &Step) -> String {
-    let mut text = step.name.title().to_owned();
-    if let Some((restart, id)) = step.restart.zip(step.nodes.first()) {
-        let count = match restart.pace {
-            Pace::One => 1,
-            Pace::Remaining => step.nodes.len() - 1,
-            Pace::Rolling | Pace::Together => step.nodes.len(),
-        };
-        let node = &procedure.nodes[id];
-        let program =
-            if node.runs_in(restart.to) { format!(" to {}", node.program(restart.to)) } else { String::new() };
-        text += &format!(" · {}{program}", counted(count, "nodes"));
-    }
-    text.extend(
-        step.name
-            .approval()
-            .map(|it| if it.is_irreversible { " · asks first · irreversible" } else { " · asks first" }),
-    );
-    text
+fn indented(text: &str) -> String {
+    text.trim_end().replace('\n', INDENT)
 }
 
-impl Screen {
-    pub(super) fn new(is_json: bool, approved: Vec<StepName>) -> Screen {
-        let mode = match is_json {
-            true => Mode::Json,
-            false if stdout().is_terminal() => Mode::Terminal,
-            false => Mode::Log,
-        };
-        Screen { mode, approved, wait_logged_at: None, restarts_left: None }
-    }
-
+impl Output {
     fn write(&self, mut event: Value, text: &str) {
-        event["at_ms"] = SystemClock.now_ms().into();
+        let now_ms = SystemClock.now_ms();
+        event["at_ms"] = now_ms.into();
         let lines: String = text.lines().map(|line| printable(line) + "\n").collect();
         match self.mode {
             Mode::Json => print(&format!("{event}\n")),
             Mode::Log => print(&lines),
             Mode::Terminal => print(&format!("{CLEAR_LINE}{lines}")),
         }
+        if let Some(mut log) = self.log.as_deref() {
+            // A full disk must not interrupt a restart either.
+            let _ = log.write_all(lines.as_bytes());
+        }
+    }
+
+    /// From now on, the text also goes to this file.
+    pub(super) fn begin_log(&mut self, mut log: File, command: &str) -> std::io::Result<()> {
+        writeln!(log, "\n=== {} UTC: {}", date_and_time(SystemClock.now_ms()), printable(command))?;
+        self.log = Some(Arc::new(log));
+        Ok(())
     }
 
     pub(super) fn end(&self, exit: Exit, message: &str) {
         self.write(json!({"event": "end", "exit_code": exit, "message": message}), &format!("\n{message}"));
     }
+
+    pub(super) fn interrupted(&self, message: &str) {
+        self.write(json!({"event": "interrupted", "message": message}), &format!("\n{message}"));
+    }
+}
+
+impl Screen {
+    pub(super) fn new(is_json: bool, options: Options, approved: Vec<StepName>) -> Screen {
+        let mode = match is_json {
+            true => Mode::Json,
+            false if stdout().is_terminal() => Mode::Terminal,
+            false => Mode::Log,
+        };
+        Screen { output: Output { mode, log: None }, options, approved, last_wait: None, restarts_left: None }
+    }
+
+    fn show_wait(&mut self, event: &Event, reason: &str, timeout_seconds: u64) {
+        let is_terminal = self.output.mode == Mode::Terminal;
+        let (now, left) = (time_of_day(SystemClock.now_ms()), seconds(timeout_seconds));
+        let kind: String = reason.chars().filter(|c| !c.is_ascii_digit()).collect();
+        let is_due = self.last_wait.as_ref().is_none_or(|(at, last)| match is_terminal {
+            true => *last != kind && at.elapsed() >= NEW_REASON_INTERVAL,
+            false => at.elapsed() >= WAIT_LOG_INTERVAL,
+        });
+        if is_due {
+            self.last_wait = Some((Instant::now(), kind));
+            self.output.write(json!(event), &format!("{now}   waiting, {left} left at most: {}", indented(reason)));
+        }
+        if is_terminal {
+            print(&format!("{CLEAR_LINE}{now}   still waiting, {left} left at most"));
+        }
+    }
 }
 
 impl Operator for Screen {
-    fn show_steps(&mut self, observed: &Observation<'_>) {
-        let procedure = observed.procedure;
-        let mut text = format!("cluster  {}\nroute    {}\n\n", procedure.cluster_id, procedure.route.name());
-        let mut steps: Vec<Value> = Vec::new();
-        for (number, step) in (1..).zip(&procedure.steps) {
-            let progress = observed.progress(step);
-            let mark = match progress {
-                Progress::NotBegun => "to do",
-                Progress::Begun => "begun",
-                Progress::Complete => "done",
-            };
-            text += &format!("{number:>3}  {mark:<6} {:<18} {}\n", step.name, describe(procedure, step));
-            steps.push(json!({"step": step.name, "progress": progress, "nodes": step.nodes, "needs_approval": step.name.approval().is_some()}));
+    fn show_steps(&mut self, observed: &Observation<'_>, coming: &Forecast, hosts: &BTreeMap<BrokerId, &str>) {
+        let Options { direction, quiet_period, .. } = self.options;
+        let preview = Preview { observed, coming, hosts, direction, quiet_period };
+        self.output.write(preview.event(), &preview.text());
+    }
+
+    fn show_service(&mut self, id: BrokerId, name: &str, service: &ServiceView) {
+        // The pods of a StatefulSet have none.
+        if !service.name.is_empty() {
+            let ServiceView { name: manager, changed_files, notes } = service;
+            let event = json!({"event": "service", "node_id": id, "service": manager, "changed_files": changed_files, "notes": notes});
+            self.output.write(event, &preview::service(name, service));
         }
-        let event = json!({"event": "plan", "schema_version": 1, "cluster_id": procedure.cluster_id, "route": procedure.route, "steps": steps});
-        self.write(event, &(text + "\n"));
     }
 
     fn show_event(&mut self, procedure: &Procedure, event: &Event) {
@@ -134,28 +168,13 @@ impl Operator for Screen {
             Event::Starting { node_id, program } => format!("  starting {program} on {}", name(node_id)),
             Event::Ready { node_id } => format!("  {} is in sync", name(node_id)),
             Event::Running { command } => format!("  {command}"),
-            Event::Warning { message } => format!("  WARNING: {}", message.replace('\n', "\n            ")),
-            Event::Waiting { reason, timeout_seconds } => {
-                // The output of a command begins with an overview.
-                let reason = reason
-                    .split_once("BLOCK")
-                    .map_or(reason.as_str(), |(_, problems)| problems.trim_start_matches(|c: char| !c.is_alphabetic()));
-                format!(
-                    "  waiting up to {}: {}",
-                    seconds(*timeout_seconds),
-                    reason.split_whitespace().collect::<Vec<_>>().join(" ")
-                )
-            }
+            Event::Result { text, .. } => format!("   {}", indented(text)),
+            Event::Evidence { step, text } => format!("before the step {step}:{INDENT}{}", indented(text)),
+            Event::Warning { message } => format!("  WARNING: {}", indented(message)),
+            Event::Waiting { reason, timeout_seconds } => return self.show_wait(event, reason, *timeout_seconds),
         };
-        let text = format!("{} {text}", time_of_day(SystemClock.now_ms()));
-        let is_wait = matches!(event, Event::Waiting { .. });
-        if is_wait && self.mode == Mode::Terminal {
-            return print(&format!("{CLEAR_LINE}{}{}{}", NO_WRAP.0, printable(text), NO_WRAP.1));
-        }
-        if !is_wait || self.wait_logged_at.is_none_or(|at| at.elapsed() >= WAIT_LOG_INTERVAL) {
-            self.wait_logged_at = is_wait.then(Instant::now);
-            self.write(json!(event), &text);
-        }
+        self.last_wait = None;
+        self.output.write(json!(event), &format!("{} {text}", time_of_day(SystemClock.now_ms())));
     }
 
     /// Without a terminal, only `--approve` counts.
@@ -163,7 +182,7 @@ impl Operator for Screen {
         if self.approved.contains(&step) {
             return true;
         }
-        if self.mode != Mode::Terminal || !stdin().is_terminal() {
+        if self.output.mode != Mode::Terminal || !stdin().is_terminal() {
             return false;
         }
         // An answer that was typed ahead must not approve an irreversible step.

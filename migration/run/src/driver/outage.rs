@@ -1,0 +1,54 @@
+//! Which nodes are down. A failure or an interruption says that first, because a run that has ended starts nothing.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kedge_metadata_state::BrokerId;
+use kedge_plan::{
+    procedure::Procedure,
+    state::{NodeStatus, Process},
+    steps::Setup,
+};
+use parking_lot::Mutex;
+
+const STAYS_STOPPED: &str = "stays stopped until the command is repeated with --execute";
+
+/// A sentence for each node that is not known to run normally, as of its host's last answer. A signal handler shares it.
+#[derive(Clone, Default)]
+pub struct Outage(Arc<Mutex<BTreeMap<BrokerId, String>>>);
+
+/// Completes `The node ...`. None if it does what its setup says.
+pub fn trouble(procedure: &Procedure, id: BrokerId, status: &NodeStatus) -> Option<String> {
+    let node = &procedure.nodes[&id];
+    Some(match status.process {
+        Process::Stopping => format!("is stopping, and {STAYS_STOPPED}"),
+        Process::Running(setup, _) if setup != status.setup() => {
+            "runs another program or file than it should".to_owned()
+        }
+        Process::Running(..) if status.is_restarting => "has been started, but was not yet found healthy".to_owned(),
+        Process::Running(..) => return None,
+        _ if status.setup() == Setup::Stopped && node.is_broker() => "is DOWN for its conversion".to_owned(),
+        _ if !node.runs_in(status.setup()) => return None,
+        Process::Changing => "is DOWN, and its service is starting or stopping".to_owned(),
+        Process::None if status.is_restarting => format!("is DOWN, and {STAYS_STOPPED}"),
+        Process::None => "is DOWN, and no run has stopped it".to_owned(),
+    })
+}
+
+impl Outage {
+    /// `name` has the node and its host.
+    pub(super) fn set(&self, id: BrokerId, name: &str, trouble: Option<String>) {
+        match trouble {
+            Some(trouble) => self.0.lock().insert(id, format!("{name} {trouble}.\n")),
+            None => self.0.lock().remove(&id),
+        };
+    }
+
+    pub(super) fn has(&self, id: BrokerId) -> bool {
+        self.0.lock().contains_key(&id)
+    }
+
+    /// One line for each such node. Empty if there is none.
+    pub fn text(&self) -> String {
+        self.0.lock().values().map(String::as_str).collect()
+    }
+}

@@ -95,14 +95,14 @@ app app-bound BindsTo=kafka-connect.service infinity
 app app-stopped Requires=kafka.service infinity
 app app-restarting $'Wants=kafka.service\\nStartLimitIntervalSec=0' 0.1
 start_zookeeper; systemctl start kafka kafka-connect app-bound app-restarting""",
-        ("kafka-connect.service stops with it", "app-bound.service stops with it"),
+        ("kafka-connect.service depends on it", "app-bound.service depends on it"),
         check=dependents_are_as_before,
     ),
     Kind(
         "zookeeper_depends_on_the_broker",
         "A unit with which ZooKeeper stops",
         "printf '[Unit]\\nPartOf=kafka.service\\nBefore=kafka.service\\n' >>$UNITS/zookeeper.service\n" + PLAIN_UNIT,
-        ("Each restart also restarts zookeeper.service",),
+        ("zookeeper.service depends on it, but is left running",),
         plan=f"{OFFLINE} --to kedge",
     ),
     Kind(

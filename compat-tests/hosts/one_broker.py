@@ -78,8 +78,8 @@ def brokers():
 
 
 def kedge(arguments, codes, user="root"):
-    prefix = "cd /var/lib/kafka; as_kafka " if user == "kafka" else ""
-    result = subprocess.run(HOST.command(f"{PRELUDE}{prefix}{KEDGE} {arguments}"), check=False, timeout=600, **CAPTURED)
+    prefix = "cd /var/lib/kafka; exec setpriv --reuid=kafka --regid=kafka --init-groups " if user == "kafka" else ""
+    result = subprocess.run(HOST.command(f"{prefix}{KEDGE} {arguments}"), check=False, timeout=600, **CAPTURED)
     print(f"$ kedge {arguments}\n{result.stdout}")
     assert result.returncode in codes, f"the exit code is {result.returncode}, and not in {codes}"
     return result.stdout

@@ -2,7 +2,7 @@
 # Runs a scenario of `kedge migrate run` on three temporary hosts with real systemd, sshd and sudo. The hosts are Linux namespaces
 # without access to the outside network, and they are removed on exit.
 #
-#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs the scenario secured, plain, adopted or kinds, or some of its steps
+#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs a scenario, or some of its steps: secured, plain, adopted, kinds or containers
 #   compat-tests/hosts/run.sh -- COMMAND...        runs COMMAND on the hosts' network; from a shell, `python plain.py STEP` runs one step
 #
 # It requires root, Debian with systemd installed, and `KEDGE_LONG=1 scripts/test.sh --setup`. It downloads sshd, sudo, Ansible and
@@ -67,7 +67,8 @@ create_network() {
 clean() {
     # Killed processes need a moment to leave their cgroups.
     for _ in {1..100}; do
-        if find "$KEDGE_HOSTS_CGROUP" -depth -type d -exec rmdir {} + 2>/dev/null; then break; fi
+        # Docker has a group of that name in each hierarchy.
+        find /sys/fs/cgroup -depth -type d -path "*/${KEDGE_HOSTS_CGROUP##*/}*" -exec rmdir {} + 2>/dev/null && break
         sleep 0.1
     done
     [ -z "$temporary" ] || rm -rf "$temporary"
@@ -79,7 +80,7 @@ case "$$:${1:-}" in
         "${@:2}"
         exit
         ;;
-    *:secured | *:plain | *:adopted | *:kinds) command=(python "$here/$1.py" "${@:2}") ;;
+    *:secured | *:plain | *:adopted | *:kinds | *:containers) command=(python "$here/$1.py" "${@:2}") ;;
     *:--) command=("${@:2}") ;;
     *) sed -n '2,/^set /s/^# \?//p' "${BASH_SOURCE[0]}" >&2; exit 2 ;;
 esac
@@ -96,4 +97,8 @@ trap 'exit 143' TERM
 KEDGE_HOSTS_DIR=$(realpath -m "${KEDGE_HOSTS_DIR:-$temporary}")
 mkdir -p "$KEDGE_HOSTS_DIR"
 export KEDGE_HOSTS_DIR KEDGE_HOSTS_CGROUP PATH="$KEDGE_CACHE/venv/bin:$PATH" PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
+if [ "$1" = containers ]; then
+    command -v micromamba >/dev/null || skip "Compose comes from conda-forge, and there is no micromamba here"
+    "$here/install_docker.sh"
+fi
 unshare --net --mount --pid --fork --kill-child --mount-proc "${BASH_SOURCE[0]}" --inside "${command[@]}"

@@ -87,7 +87,7 @@ impl ApacheSettings {
     }
 
     /// Whether Apache Kafka would reject this ID in migration mode, as one in the range of generated IDs.
-    pub(crate) fn reserves(&self, broker_id: BrokerId) -> bool {
+    pub fn reserves(&self, broker_id: BrokerId) -> bool {
         let highest = self.get("reserved.broker.max.id").and_then(|id| id.parse::<BrokerId>().ok());
         self.is_true("broker.id.generation.enable") && highest.is_some_and(|highest| broker_id > highest)
     }

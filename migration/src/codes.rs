@@ -115,7 +115,7 @@ codes! {
     pub BROKER_ID_INVALID 203 Block, "broker IDs that were generated or are out of range",
         "A generated ID is above reserved.broker.max.id, and the broker would be rejected at its next start.",
         "To keep the ID, set broker.id=ID and broker.id.generation.enable=false in the broker's properties file and \
-         restart the broker.";
+         restart the broker. For an Apache Kafka broker, the files of kedge migrate plan do that.";
     pub DEAD_BROKER 205 Block, "replicas on brokers that are down",
         "The quorum would wait for such a broker indefinitely, or migrate without it unnoticed.",
         "Start the broker, or exclude it with --without-broker ID.";

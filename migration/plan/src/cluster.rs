@@ -65,3 +65,13 @@ impl Broker {
         endpoint.filter(|endpoint| SecurityProtocol::from_name(&endpoint.security_protocol).is_some())
     }
 }
+
+impl Broker {
+    /// Whether Apache Kafka runs it with an ID from the range of generated ones. Every live route restarts such a broker.
+    pub fn has_generated_id(&self, id: BrokerId) -> bool {
+        self.apache_release.is_some() && self.settings.reserves(id)
+    }
+}
+
+/// The key that a broker's new file turns off, to keep a generated ID.
+pub const ID_GENERATION: &str = "broker.id.generation.enable";

@@ -122,7 +122,7 @@ fn needs_broker_file(layout: &Layout<'_>, inputs: &Inputs<'_>) -> bool {
         return layout.listener.is_secured() || layout.cluster.has_secrets || is_secured(first);
     }
     let needs_client_file = layout.route != Route::Offline && !suits_controllers(layout, inputs.client_file);
-    layout.listener.is_secured() && (layout.needs_additions(first_id) || needs_client_file)
+    layout.listener.is_secured() && (layout.needs_controller_listener(first_id) || needs_client_file)
 }
 
 fn is_secured(broker: &Broker) -> bool {

@@ -155,6 +155,15 @@ impl<'a> Layout<'a> {
     }
 
     pub fn needs_additions(&self, broker_id: BrokerId) -> bool {
+        self.needs_controller_listener(broker_id) || self.pins_id(broker_id)
+    }
+
+    /// A migration rejects a generated ID, so the broker's new file names it. The offline conversion does that by itself.
+    pub(crate) fn pins_id(&self, broker_id: BrokerId) -> bool {
+        self.route != Route::Offline && self.cluster.brokers[&broker_id].has_generated_id(broker_id)
+    }
+
+    pub(crate) fn needs_controller_listener(&self, broker_id: BrokerId) -> bool {
         controller_listener::needs_additions(
             &self.listener,
             self.credentials,

@@ -22,8 +22,7 @@ use crate::{
 /// Stands for a password in a broker config, so that the temporary metadata log holds none.
 const PASSWORD: &str = "rehearsal";
 /// What is wrong with the cluster at the moment, and does not keep the rehearsal from copying it.
-const PASSING_PROBLEMS: [codes::Code; 4] =
-    [codes::BROKER_ID_INVALID, codes::DEAD_BROKER, codes::UNDER_REPLICATED, codes::PASSWORDS_UNREADABLE];
+const PASSING_PROBLEMS: [codes::Code; 3] = [codes::DEAD_BROKER, codes::UNDER_REPLICATED, codes::PASSWORDS_UNREADABLE];
 
 /// The cluster's ZooKeeper, in memory.
 pub(crate) struct ZooKeeperCopy {
@@ -86,7 +85,8 @@ pub(crate) async fn prepare(input: Input) -> Result<(Option<ZooKeeperCopy>, Outc
 /// Preflight's problems, except those that the replacement or the restart of the brokers will solve.
 fn problems(findings: &Findings) -> Vec<readiness::Problem> {
     let mut problems = readiness::check(findings);
-    problems.retain(|problem| ![codes::BROKER_NOT_KEDGE, codes::TOPIC_WITHOUT_ID].contains(&problem.code));
+    let solved = [codes::BROKER_NOT_KEDGE, codes::BROKER_ID_INVALID, codes::TOPIC_WITHOUT_ID];
+    problems.retain(|problem| !solved.contains(&problem.code));
     problems
 }
 

@@ -275,6 +275,8 @@ impl<'a> Driver<'a> {
         let failure = format!("{name} has failed:\n{text}");
         match (operation, output.code) {
             (C::Rehearse | C::Preflight | C::Verify | C::CheckApache4, Some(0)) => {
+                // The standard error has only the progress.
+                let text = if output.problems().is_some() { text } else { output.stdout.clone() };
                 let text = if text.trim().is_empty() { "No problem was found.".to_owned() } else { text };
                 self.emit(Event::Result { command: name, text });
             }

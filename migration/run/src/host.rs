@@ -1,12 +1,13 @@
 //! `kedge migrate host`: the process that acts for a run on the host of one node.
 //!
-//! `node` has the actions and `store` the files that record them. `service` is what the drivers `systemd`, `adopted` and `hook` implement.
+//! `node` has the actions and `store` the files that record them. `service` is what the drivers `systemd`, `adopted`, `docker` and `hook` implement.
 //! `processes`, `process` and `command_line` read what runs. [`script`] writes what will run, with the `jvm_options` and the `log_levels`
 //! of the original. `service_user` performs tasks with the service's rights. In a container, `pod` performs them, with the broker's
 //! `saved_settings` and `saved_files`. `leftovers` lists the old files to which no `references` remain.
 
 mod adopted;
 mod command_line;
+mod docker;
 pub mod files;
 mod hook;
 mod jolokia_policy;
@@ -41,8 +42,6 @@ use crate::{
     child::ChildError,
     protocol::{Job, RESPONSE_PREFIX, Request, Response, SESSION_TIMEOUT, TaskOutput, VERSION},
 };
-
-const CONTAINER_ADVICE: &str = "Follow the plan's runbook.md for it, or see docs/run-kubernetes.md";
 
 /// Performs a task in a process that has the user and the environment of the service.
 pub type Perform = fn(&Job) -> Response<TaskOutput>;
@@ -103,6 +102,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         }
         (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
         (Request::Detach(detached), _) => service_user::detach(&detached).map(json),
+        (Request::Capture(capture), _) => docker::capture::in_container(&capture).map(json),
         (Request::Perform(job), _) => perform(&job).map(json).map_err(HostError::Refused),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use kedge_config::{Properties, kraft::property_line};
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{procedure::Procedure, routes::Route};
+use kedge_plan::{procedure::Procedure, routes::Route, steps::Setup};
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
 
@@ -13,13 +13,20 @@ pub const FILE_NAME: &str = "inventory.properties";
 /// A key with its default and its comment.
 pub(crate) type Key = (&'static str, &'static str, &'static str);
 
-const KEYS: [Key; 13] = [
+/// Where Kedge's image has the binary.
+pub(crate) const KEDGE_IN_IMAGE: &str = "/usr/bin/kedge";
+
+const KEYS: [Key; 17] = [
     ("connection", "ssh", "ssh, or local for a node on this machine. For pods, see docs/run-kubernetes.md."),
     ("ssh.config", "", "A file for ssh -F. By default, ssh reads your own configuration."),
     ("sudo", "true", "Whether to run Kedge with sudo on the hosts. systemd needs root."),
     ("kedge", "/opt/kedge/bin/kedge", "The kedge binary on the hosts, of the same version as on this machine."),
     ("unit", "kafka.service", "The systemd unit of a node. A broker that runs without a unit moves into this one."),
     ("hook", "", "A program on the host that stops and starts the node, instead of systemd."),
+    ("container", "", "The name of a broker's Docker container, instead of a unit. See docs/run-docker.md."),
+    ("kedge.image", "", "With container: Kedge's image, of the same version as on this machine."),
+    ("kafka4.image", "", "With container: an image of Apache Kafka 4."),
+    ("kafka4.image.home", "/opt/kafka", "With container: the installation in that image. Confluent's have /usr."),
     ("kafka.home", "/opt/kafka", "The Apache Kafka installation that the brokers run now."),
     ("kafka4.home", "/opt/kafka-4", "Apache Kafka 4, which you unpack on the hosts."),
     ("kafka4.java.home", "", "JAVA_HOME for Apache Kafka 4, if the service's Java is older than 17."),
@@ -38,11 +45,24 @@ pub enum Service {
     Hook {
         program: PathBuf,
     },
+    Docker {
+        container: String,
+        kedge_image: String,
+        /// None if the node does not end on Apache Kafka 4.
+        kafka_4_image: Option<String>,
+    },
     /// Of a StatefulSet.
     Pod,
 }
 
-/// The settings for one node. Its paths are those on its host.
+impl Service {
+    /// Whether the new programs come from images, and are not installed on the host.
+    pub fn has_images(&self) -> bool {
+        matches!(self, Service::Docker { .. } | Service::Pod)
+    }
+}
+
+/// The settings for one node. Its paths are those on its host. With images, those of the programs are in the images.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Host {
     pub name: String,
@@ -65,12 +85,14 @@ pub enum InventoryError {
     UnknownKey(String),
     #[error("{key} is {value:?}, but must be {expected}")]
     Invalid { key: String, value: String, expected: &'static str },
-    #[error("the nodes {0} and {1} have the same host and unit")]
+    #[error("the nodes {0} and {1} have the same host, and the same unit or container")]
     SameService(BrokerId, BrokerId),
     #[error(
         "on Kubernetes, every node must be a broker that runs Apache Kafka; write the plan with --route combined or --route offline, and with voters on the brokers"
     )]
     NotForKubernetes,
+    #[error("the route apache-brokers is not available for containers; write the plan with another --route")]
+    NotForDocker,
 }
 
 /// The file that `kedge migrate plan` writes.
@@ -112,8 +134,8 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<BTreeMap<BrokerI
     let mut hosts = BTreeMap::new();
     let mut units: BTreeMap<(Vec<String>, String), BrokerId> = BTreeMap::new();
     for &node_id in procedure.nodes.keys() {
-        let host = NodeKeys { known: &KEYS, file, node_id: Some(node_id) }.host()?;
-        if let Service::Systemd { unit } = &host.service
+        let host = NodeKeys { known: &KEYS, file, node_id: Some(node_id) }.host(procedure, node_id)?;
+        if let Service::Systemd { unit } | Service::Docker { container: unit, .. } = &host.service
             && let Some(other) = units.insert((host.command.clone(), unit.clone()), node_id)
         {
             return Err(InventoryError::SameService(other, node_id));
@@ -196,19 +218,41 @@ impl NodeKeys<'_> {
         Ok(command)
     }
 
-    fn host(&self) -> Result<Host, InventoryError> {
-        let service = match self.optional_path("hook")? {
+    pub(crate) fn image(&self, key: &'static str) -> Result<String, InventoryError> {
+        self.checked(key, "the name of an image", |it| it.split_whitespace().count() == 1 && !it.starts_with('-'))
+    }
+
+    fn service(&self, procedure: &Procedure, id: BrokerId) -> Result<Service, InventoryError> {
+        let node = &procedure.nodes[&id];
+        Ok(match self.optional_path("hook")? {
             Some(program) => Service::Hook { program: program.into() },
-            None => Service::Systemd { unit: format!("{}.service", self.name("unit")?.trim_end_matches(".service")) },
-        };
+            None if self.get("container").is_empty() || !node.is_broker() => {
+                Service::Systemd { unit: format!("{}.service", self.name("unit")?.trim_end_matches(".service")) }
+            }
+            None if node.keeps_apache_kafka => return Err(InventoryError::NotForDocker),
+            None => Service::Docker {
+                container: self.name("container")?,
+                kedge_image: self.image("kedge.image")?,
+                kafka_4_image: procedure
+                    .setups(id)
+                    .any(|it| it == Setup::Apache4)
+                    .then(|| self.image("kafka4.image"))
+                    .transpose()?,
+            },
+        })
+    }
+
+    fn host(&self, procedure: &Procedure, id: BrokerId) -> Result<Host, InventoryError> {
+        let service = self.service(procedure, id)?;
+        let has_images = service.has_images();
         Ok(Host {
             name: self.name("host")?,
             command: self.command()?,
             service,
-            kedge: self.path("kedge")?.into(),
+            kedge: if has_images { KEDGE_IN_IMAGE.into() } else { self.path("kedge")?.into() },
             kafka_home: self.path("kafka.home")?.into(),
-            kafka_4_home: self.path("kafka4.home")?.into(),
-            kafka_4_java_home: self.optional_path("kafka4.java.home")?,
+            kafka_4_home: self.path(if has_images { "kafka4.image.home" } else { "kafka4.home" })?.into(),
+            kafka_4_java_home: self.optional_path("kafka4.java.home")?.filter(|_| !has_images),
             directory: self.path("directory")?.into(),
             controller_user: self.name("controller.user")?,
             controller_kafka_opts: self.get("controller.kafka.opts").to_owned(),

@@ -5,7 +5,7 @@
 //!
 //! The [`hosts`] are of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says, and the two exchange
 //! the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. Both kinds store their state with a `stamp`, and
-//! perform [`tasks`] with the rights of the node's service. [`child`] runs other programs.
+//! perform [`tasks`] with the rights of the node's service. [`child`] runs other programs, and `kafka_4_image` tries an image.
 
 pub mod child;
 mod connection;
@@ -13,6 +13,7 @@ pub mod driver;
 pub mod host;
 pub mod hosts;
 pub mod inventory;
+mod kafka_4_image;
 pub mod kubernetes;
 pub mod machines;
 pub mod protocol;

@@ -114,6 +114,30 @@ pub enum Request {
     Perform(Box<Job>),
     /// To such a copy too.
     Detach(Box<Detached>),
+    /// To a copy that enters the file system of a broker's container.
+    Capture(Box<Capture>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Capture {
+    /// Of the broker, as the host sees it.
+    pub pid: u32,
+    pub facts: PodFacts,
+    /// Where the copies of its files will be.
+    pub dir: PathBuf,
+}
+
+/// A broker's settings, for its next container.
+#[derive(Serialize, Deserialize)]
+pub struct Captured {
+    pub launch: Launch,
+    /// The copies, in Base64.
+    pub files: BTreeMap<PathBuf, String>,
+    /// The paths that they were copied from.
+    pub originals: Vec<PathBuf>,
+    /// That of its first listener.
+    pub port: Option<u16>,
+    pub warnings: Vec<String>,
 }
 
 /// A node that runs without a service manager.
@@ -181,7 +205,7 @@ pub struct ServiceView {
 /// What the operator can do, and has to do, on a host at the end.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Leftovers {
-    pub removable: Vec<PathBuf>,
+    pub removable: Vec<String>,
     /// The old files that something still uses, each with that user.
     pub kept: Vec<String>,
     pub needs_of_zookeeper: Vec<String>,
@@ -266,7 +290,7 @@ pub struct PodTask {
     pub task: Task,
 }
 
-/// What a container cannot find out about its own pod.
+/// What cannot be found out from inside a container.
 #[derive(Serialize, Deserialize)]
 pub struct PodFacts {
     pub mounts: BTreeMap<PathBuf, Volume>,

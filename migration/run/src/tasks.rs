@@ -1,6 +1,6 @@
 //! The tasks of `kedge migrate host`. This process has the user and the environment of the node's service.
 
-mod apache;
+pub(crate) mod apache;
 mod check;
 pub(crate) mod self_contained;
 

@@ -1,4 +1,4 @@
-//! Runs `kedge migrate run` over ssh, on three hosts with real systemd. The hosts and the scenarios are in `compat-tests/hosts`.
+//! Runs `kedge migrate run` over ssh, on hosts with real systemd, and on a real Docker engine. The hosts and the scenarios are in `compat-tests/hosts`.
 
 use std::process::Command;
 
@@ -40,4 +40,9 @@ fn brokers_without_a_unit_are_adopted() {
 #[test]
 fn each_kind_of_host_works_or_is_refused() {
     run_scenario("kinds");
+}
+
+#[test]
+fn docker_containers_are_replaced() {
+    run_scenario("containers");
 }

@@ -11,7 +11,7 @@ use kedge_metadata_state::BrokerId;
 use super::{
     AUTHORIZER, BROKER_PROVIDER, CLIENT_FILE_NAME, JAAS, PASSWORD_KEY, SECRET_FILE_NAME, SECRET_PROVIDER, SUPER_USERS,
 };
-use crate::{controller_listener::Credentials, layout::Layout, routes::Route};
+use crate::{cluster::ID_GENERATION, controller_listener::Credentials, layout::Layout, routes::Route};
 
 const PROVIDERS: &str = "config.providers";
 const PROVIDER_PACKAGE: &str = "org.apache.kafka.common.config.provider.";
@@ -82,6 +82,16 @@ impl Writer<'_> {
     }
 
     pub(super) fn additions(&mut self, broker_id: BrokerId) -> Values {
+        let needs_listener = self.layout.needs_controller_listener(broker_id);
+        let mut values = if needs_listener { self.listener_additions(broker_id) } else { Values::new() };
+        if self.layout.pins_id(broker_id) {
+            values.insert("broker.id".to_owned(), broker_id.to_string());
+            values.insert(ID_GENERATION.to_owned(), "false".to_owned());
+        }
+        values
+    }
+
+    fn listener_additions(&mut self, broker_id: BrokerId) -> Values {
         let layout = self.layout;
         let listener = &layout.listener;
         let broker = &layout.cluster.brokers[&broker_id];

@@ -115,8 +115,7 @@ impl Driver<'_> {
     }
 
     fn old_files(&self, leftovers: &BTreeMap<BrokerId, Leftovers>) -> String {
-        let removable =
-            self.by_host(leftovers, |it| it.removable.iter().map(|path| path.display().to_string()).collect());
+        let removable = self.by_host(leftovers, |it| it.removable.clone());
         section("Once ZooKeeper is stopped, you can remove these. Keep all other files:", removable)
             + &section("These old files are still in use:", self.by_host(leftovers, |it| it.kept.clone()))
     }

@@ -15,10 +15,6 @@ use std::{
 
 use kedge_plan::state::ProcessId;
 use kedge_report::view::quoted;
-use rustix::{
-    io::Errno,
-    process::{Pid, Signal, kill_process},
-};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -185,13 +181,7 @@ impl Driver for Adopted {
         }
         self.write(&record)?;
         self.unit.iter().try_for_each(Systemd::stop)?;
-        for pid in outside.iter().filter_map(|process| Pid::from_raw(process.id().pid.try_into().ok()?)) {
-            match kill_process(pid, Signal::TERM) {
-                Ok(()) | Err(Errno::SRCH) => {}
-                Err(error) => return refuse(format!("cannot signal process {pid}: {error}")),
-            }
-        }
-        Ok(())
+        outside.iter().try_for_each(NodeProcess::terminate)
     }
 
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError> {
@@ -230,10 +220,10 @@ impl Driver for Adopted {
     }
 
     fn boot_warnings(&self, launch: &Launch) -> Result<Vec<String>, HostError> {
-        let own = self.unit.as_ref().map(Systemd::own_files).transpose()?.unwrap_or_default();
+        let own = self.unit.as_ref().map(Systemd::own_files).transpose()?;
         let mut warnings: Vec<String> = Vec::new();
         for (path, text) in references::startup_files() {
-            if !own.iter().any(|own| references::is_same(own, &path)) && search::starts_a_broker(&text, launch) {
+            if !own.as_ref().is_some_and(|is_own| is_own(&path)) && search::starts_a_broker(&text, launch) {
                 warnings.push(format!(
                     "{} may start the original broker at boot, beside the new one. Disable that once you keep the new one.",
                     path.display()

@@ -80,10 +80,9 @@ fn users(
         let text = format!("{}\n{}", process.words.join("\n"), dir.display());
         users.extend(is_other.then(|| User::new(process.name(), text, &dir)));
     }
-    let replaced = unit.map(Systemd::own_files).transpose()?.unwrap_or_default();
+    let replaced = unit.map(Systemd::own_files).transpose()?;
     for (path, text) in references::startup_files() {
-        let is_original = path.extension().is_some_and(|it| it == "before-kedge");
-        if !is_original && !replaced.iter().any(|own| references::is_same(own, &path)) {
+        if !replaced.as_ref().is_some_and(|is_own| is_own(&path)) {
             let is_of_zookeeper =
                 |line: &str| line.to_lowercase().contains("zookeeper") && !line.contains("kafka-server-start");
             let text = without_lines(&text, is_of_zookeeper);
@@ -107,10 +106,11 @@ pub(super) fn list(
         let used = group.iter().find_map(|path| Some((path, users.iter().find(|user| user.refers_to(path))?)));
         match used {
             Some((path, user)) => leftovers.kept.push(format!("{}, to which {} refers", path.display(), user.name)),
-            None => leftovers.removable.extend(group),
+            None => leftovers.removable.extend(group.iter().map(|path| path.display().to_string())),
         }
     }
-    leftovers.removable.extend(unit.map(Systemd::original_files).transpose()?.unwrap_or_default());
+    let originals = unit.map(Systemd::original_files).transpose()?.unwrap_or_default();
+    leftovers.removable.extend(originals.iter().map(|path| path.display().to_string()));
     Ok(leftovers)
 }
 

@@ -25,7 +25,6 @@ const STOCK: [(&str, &[&str]); 12] = [
     ("org.apache.zookeeper", &["INFO"]),
     ("state.change.logger", &["INFO", "TRACE"]),
 ];
-/// Kedge has the log of this logger, and takes its level from the file itself.
 const AUTHORIZER: &str = "kafka.authorizer.logger";
 
 fn is_stock(logger: &str, level: &str) -> bool {
@@ -49,11 +48,13 @@ pub(super) fn for_kedge(levels: &LogLevels) -> Option<String> {
     let name = |level: &str| if level == "FATAL" { "off".to_owned() } else { level.to_lowercase() };
     let is_known = |logger: &&String| {
         (logger.starts_with("kafka.") || *logger == "state.change.logger")
-            && *logger != AUTHORIZER
             && logger.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
     };
     let default = levels.get("kafka")?;
-    let own = levels.iter().filter(|(logger, level)| is_known(logger) && *level != default);
+    // The authorizer does not follow its parents in Kedge.
+    let differs =
+        |logger: &str, level: &String| if logger == AUTHORIZER { !is_stock(logger, level) } else { level != default };
+    let own = levels.iter().filter(|(logger, level)| is_known(logger) && differs(logger, level));
     let own = own.map(|(logger, level)| format!("{logger}={}", name(level)));
     Some([name(default)].into_iter().chain(own).collect::<Vec<_>>().join(","))
 }
@@ -88,7 +89,8 @@ mod tests {
     #[test]
     fn both_programs_get_the_changed_levels() {
         let levels = stock_with(&[("kafka", "WARN"), ("kafka.log", "DEBUG"), (AUTHORIZER, "DEBUG")]);
-        let expected = "warn,kafka.log=debug,kafka.log.LogCleaner=info,state.change.logger=info";
+        let expected =
+            "warn,kafka.authorizer.logger=debug,kafka.log=debug,kafka.log.LogCleaner=info,state.change.logger=info";
         assert_eq!(for_kedge(&levels).unwrap(), expected);
         let text = for_apache_4(&levels);
         assert!(text.contains("rootLogger.level=INFO\nlogger.n1.name=kafka\nlogger.n1.level=WARN\n"), "{text}");

@@ -14,6 +14,7 @@ use kedge_plan::{
 use super::{
     HostError,
     adopted::Adopted,
+    docker::Docker,
     files::{create_dir, read_optional},
     hook::Hook,
     leftovers,
@@ -45,6 +46,7 @@ fn open_driver(assignment: &Assignment) -> Result<Box<dyn Driver>, HostError> {
             Some(adopted) => Box::new(adopted),
             None => Box::new(Systemd::open(unit, Owner::Broker)?),
         },
+        Service::Docker { .. } => Box::new(Docker::open(assignment)?),
         Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
         Service::Pod => return refuse("a pod has no service of its own"),
     })
@@ -110,7 +112,7 @@ impl Node {
         }
         let stored = self.store.read()?;
         match (self.process()?, stored.is_untouched(), stored.launch) {
-            (Some(process), true, _) => process.launch(),
+            (Some(process), true, _) => self.driver.launch(&process),
             (_, _, Some(launch)) => Ok(launch),
             (_, _, None) => refuse("its service has no running broker. Start the broker, or check the inventory"),
         }
@@ -204,19 +206,19 @@ impl Node {
             create_dir_for(&job.launch, Path::new(dir))?;
         }
         job.current_file = self.current_file(setup)?;
-        service_user::perform(job)
+        self.driver.perform(job)
     }
 
     /// The way back restores a service that has worked, so nothing about that service refuses it.
     fn check(&self, check: Check, mut job: Job) -> Result<TaskOutput, HostError> {
         let unit = self.driver.unit().filter(|_| !check.is_going_back);
         let is_untouched = self.store.read()?.is_untouched();
-        unit.iter().try_for_each(|unit| unit.check_restart(is_untouched))?;
+        unit.iter().try_for_each(|unit| unit.check_restart(is_untouched, self.assignment.route))?;
         let boot_warnings = if check.is_going_back { Vec::new() } else { self.driver.boot_warnings(&job.launch)? };
         job.anchor = self.assignment.files_dir().ancestors().find_map(Anchor::of);
         let mut output = match unit {
             Some(unit) => unit.perform_check(job)?,
-            None => service_user::perform(job)?,
+            None => self.driver.perform(job)?,
         };
         let notes = std::mem::take(&mut output.service.notes);
         output.service = self.driver.view();
@@ -239,6 +241,7 @@ impl Node {
             leftovers.needs_of_zookeeper = [needs.removable, needs.others].concat();
         }
         leftovers.warnings = self.driver.boot_warnings(&launch)?;
+        self.driver.add_leftovers(&mut leftovers)?;
         Ok(leftovers)
     }
 }

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use kedge_plan::steps::Setup;
-use rustix::process::{Pid, Signal, geteuid, kill_process};
+use rustix::process::geteuid;
 
 use super::{
     HostError,
@@ -20,7 +20,7 @@ use crate::protocol::{Assignment, Job, KRAFT_FILE, Launch, PodTask, Task, TaskOu
 
 const LAUNCH_FILE: &str = "launch.json";
 
-fn find_broker() -> Result<Option<NodeProcess>, HostError> {
+pub(super) fn find_broker() -> Result<Option<NodeProcess>, HostError> {
     NodeProcess::find(&processes::all()?)
 }
 
@@ -29,10 +29,7 @@ pub(super) fn forward_signal() -> Result<(), HostError> {
     let broker = find_broker()?.filter(|it| it.command_line.is_java && it.id().pid != 1);
     // By now, this may be the next pod of the same name.
     let is_original = |it: &NodeProcess| it.command_line.file.as_ref().is_some_and(|file| !file.ends_with(KRAFT_FILE));
-    let Some(pid) = broker.filter(is_original).and_then(|it| Pid::from_raw(it.id().pid.try_into().ok()?)) else {
-        return Ok(());
-    };
-    kill_process(pid, Signal::TERM).map_err(|error| HostError::Refused(error.to_string()))
+    broker.filter(is_original).iter().try_for_each(NodeProcess::terminate)
 }
 
 pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
@@ -48,6 +45,7 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     } else {
         read_launch(&dir)?
     };
+    saved.files.iter().try_for_each(|(path, content)| replace_file(path, content, Access::Private))?;
     if runs_original && !is_check {
         write_scripts(&assignment, &launch)?;
     }

@@ -4,6 +4,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use kedge_config::{java_agents::all_jvm_options, log4j};
 use kedge_plan::state::ProcessId;
+use rustix::{
+    io::Errno,
+    process::{Pid, Signal, kill_process},
+};
 
 use super::{
     HostError,
@@ -15,6 +19,9 @@ use super::{
 };
 use crate::protocol::Launch;
 
+/// What a start script may run beside the broker, to take its output or to wait. `(sd-pam)` belongs to `PAMName`.
+pub(super) const HELPERS: [&str; 8] = ["(sd-pam)", "cat", "cronolog", "logger", "rotatelogs", "sleep", "tail", "tee"];
+
 pub(super) struct NodeProcess {
     pub info: ProcessInfo,
     pub command_line: CommandLine,
@@ -22,6 +29,17 @@ pub(super) struct NodeProcess {
 
 fn has_ended() -> HostError {
     HostError::Refused("its process has just ended, or belongs to another user".to_owned())
+}
+
+/// The processes of a unit or a container that the new start command would not start again.
+pub(super) fn other_programs(processes: Vec<ProcessInfo>) -> Result<Vec<ProcessInfo>, HostError> {
+    let is_node = |process: &ProcessInfo| CommandLine::parse(&process.words).is_some();
+    let is_helper = |process: &ProcessInfo| process.words.is_empty() || HELPERS.contains(&process.program());
+    let mut wrappers: Vec<u32> = Vec::new();
+    for process in processes.iter().filter(|it| is_node(it)) {
+        wrappers.extend(process.ancestors()?.0.iter().map(|wrapper| wrapper.id.pid));
+    }
+    Ok(processes.into_iter().filter(|it| !is_node(it) && !is_helper(it) && !wrappers.contains(&it.id.pid)).collect())
 }
 
 impl NodeProcess {
@@ -41,6 +59,15 @@ impl NodeProcess {
 
     pub(super) fn id(&self) -> ProcessId {
         self.info.id
+    }
+
+    /// Sends SIGTERM, unless it has ended.
+    pub(super) fn terminate(&self) -> Result<(), HostError> {
+        let pid = self.id().pid;
+        match Pid::from_raw(pid as i32).map(|pid| kill_process(pid, Signal::TERM)) {
+            Some(Err(error)) if error != Errno::SRCH => refuse(format!("cannot signal process {pid}: {error}")),
+            _ => Ok(()),
+        }
     }
 
     pub(super) fn properties_file(&self) -> Option<PathBuf> {

@@ -17,7 +17,8 @@ const THREADS_FIELD: usize = 17;
 const START_TIME_FIELD: usize = 19;
 const SHELLS: [&str; 7] = ["ash", "bash", "busybox", "dash", "ksh", "sh", "zsh"];
 /// Programs that start one command, and end with it.
-const LAUNCHERS: [&str; 9] = ["chpst", "dumb-init", "flock", "nohup", "runuser", "setsid", "su", "sudo", "tini"];
+const LAUNCHERS: [&str; 10] =
+    ["chpst", "docker-init", "dumb-init", "flock", "nohup", "runuser", "setsid", "su", "sudo", "tini"];
 
 pub(super) struct ProcessInfo {
     pub id: ProcessId,

@@ -6,10 +6,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use super::{
-    HostError,
-    files::{Access, replace_file},
-};
+use super::HostError;
 use crate::protocol::{PodFacts, Volume};
 
 pub(super) struct SavedFiles<'a> {
@@ -17,6 +14,8 @@ pub(super) struct SavedFiles<'a> {
     dir: PathBuf,
     /// The copy of each file that was seen, if it needs one.
     copies: BTreeMap<String, Option<PathBuf>>,
+    /// What the caller has to write, by path.
+    pub files: BTreeMap<PathBuf, Vec<u8>>,
 }
 
 fn is_separator(c: char) -> bool {
@@ -42,7 +41,7 @@ pub(super) fn with_absolute_agent_paths(options: &str, working_dir: &Path) -> St
 
 impl<'a> SavedFiles<'a> {
     pub(super) fn new(facts: &'a PodFacts, dir: PathBuf) -> SavedFiles<'a> {
-        SavedFiles { facts, dir, copies: BTreeMap::new() }
+        SavedFiles { facts, dir, copies: BTreeMap::new(), files: BTreeMap::new() }
     }
 
     /// Returns the text with the paths of the copies.
@@ -77,19 +76,24 @@ impl<'a> SavedFiles<'a> {
             return Ok(None);
         }
         let relative: PathBuf = path.components().filter(|part| matches!(part, Component::Normal(_))).collect();
-        let copy = self.write(&Path::new("root").join(relative), &redirected)?;
+        let copy = self.add(&Path::new("root").join(relative), redirected);
         self.copies.insert(word.to_owned(), Some(copy.clone()));
         Ok(Some(copy))
     }
 
-    pub(super) fn write(&self, name: &Path, content: &[u8]) -> Result<PathBuf, HostError> {
+    pub(super) fn add(&mut self, name: &Path, content: Vec<u8>) -> PathBuf {
         let path = self.dir.join(name);
-        replace_file(&path, content, Access::Private).map(|()| path)
+        self.files.insert(path.clone(), content);
+        path
+    }
+
+    /// The paths of the files that are copied.
+    pub(super) fn originals(&self) -> impl Iterator<Item = &str> {
+        self.copies.iter().filter(|(_, copy)| copy.is_some()).map(|(name, _)| name.as_str())
     }
 
     pub(super) fn warning(&self) -> Option<String> {
-        let copied = self.copies.iter().filter(|(_, copy)| copy.is_some());
-        let names: Vec<&str> = copied.map(|(name, _)| name.as_str()).collect();
+        let names: Vec<&str> = self.originals().collect();
         (!names.is_empty())
             .then(|| format!("The new programs use copies of these files, which nothing renews: {}", names.join(", ")))
     }
@@ -98,6 +102,7 @@ impl<'a> SavedFiles<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::host::files::{Access, replace_file};
 
     #[test]
     fn a_mounted_file_is_copied_only_if_it_refers_to_a_temporary_one() {
@@ -116,8 +121,8 @@ mod tests {
             |jaas_root: &str| format!("-Da={root}/secret/store.jks  -Db={jaas_root}/secret/jaas.conf -Dc={root}/none");
         let copies = format!("{root}/saved/root{root}");
         assert_eq!(saved.redirect(&options(&root.to_string())).unwrap(), options(&copies));
-        let jaas = fs::read_to_string(format!("{copies}/secret/jaas.conf")).unwrap();
+        let jaas = str::from_utf8(&saved.files[Path::new(&format!("{copies}/secret/jaas.conf"))]).unwrap();
         assert!(jaas.ends_with(&format!("keyTab=\"{copies}/image/keytab\";")), "{jaas}");
-        assert_eq!(fs::read(format!("{copies}/image/keytab")).unwrap(), [0xff, 0]);
+        assert_eq!(saved.files[Path::new(&format!("{copies}/image/keytab"))], [0xff, 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! Saves the settings of a broker in a container, and refuses those that would be wrong in its next pod.
+//! Saves the settings of a broker in a container, and refuses those that would be wrong in its next container.
 
 use std::{
     collections::BTreeMap,
@@ -47,22 +47,22 @@ pub(super) fn save(
         .map_err(|error| HostError::Refused(format!("{}: {error}", path.display())))?;
     let overrides = launch.overrides.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     let settings: BTreeMap<&str, &str> = file.iter().chain(overrides).collect();
+    let is_about_directories = |key: &str| key.contains("log.dir") || key.starts_with("config.providers");
+    let of_directories = settings.iter().filter(|(key, _)| is_about_directories(key));
+    check_log_dirs(facts, &of_directories.map(|(key, value)| property_line(key, value)).collect::<String>())?;
     let mut text = String::new();
     for (key, value) in settings {
         check_setting(facts, key, value.trim())?;
         warnings.extend(address_warning(key, value));
         text += &property_line(key, &saved.redirect(value)?);
     }
-    check_log_dirs(facts, &text)?;
     let environment = save_environment(facts, &launch, saved)?;
     Ok(Launch {
         working_dir: "/".into(),
         environment,
-        properties_file: Some(saved.write(Path::new("server.properties"), text.as_bytes())?),
+        properties_file: Some(saved.add(Path::new("server.properties"), text.into_bytes())),
         overrides: BTreeMap::new(),
         libraries_dir: None,
-        // A pod has no installation yet into whose Log4j file they could be merged.
-        log_levels: BTreeMap::new(),
         ..launch
     })
 }
@@ -117,7 +117,7 @@ fn check_setting(facts: &PodFacts, key: &str, value: &str) -> Result<(), HostErr
     };
     if let Some(address) = facts.changing_addresses.iter().find(is_named).filter(|_| ADDRESS_KEYS.contains(&key)) {
         return refuse(format!(
-            "{key} contains {address}, which can change with the next pod. Use a stable name, or follow docs/kubernetes.md"
+            "{key} contains {address}, which can change with the next container. Use a stable name, or migrate this cluster by hand"
         ));
     }
     if key.ends_with("store.location") && value.starts_with(|c| c != '/' && c != '$') {
@@ -135,7 +135,7 @@ fn check_log_dirs(facts: &PodFacts, settings: &str) -> Result<(), HostError> {
         |dir: &PathBuf| dir.canonicalize().iter().chain([dir]).all(|path| facts.volume_of(path) == Volume::Persistent);
     match file.log_dirs.iter().chain(&metadata_dir).find(|dir| !is_persistent(dir)) {
         Some(dir) => refuse(format!(
-            "its log directory {} is not on the pod's own volume claim, and could be lost with the pod",
+            "its log directory {} is not on a volume or a volume claim of its own, and could be lost with the container",
             dir.display()
         )),
         None => Ok(()),

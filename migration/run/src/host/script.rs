@@ -17,7 +17,7 @@ use super::{
     log_levels, refuse,
 };
 use crate::{
-    inventory::Service,
+    inventory::Host,
     protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE, SELF_CONTAINED_FILE, script_name},
 };
 
@@ -103,8 +103,9 @@ pub fn installed_version(home: &Path) -> Option<(u8, u8)> {
 }
 
 /// The installation's own Log4j 2 file, into which the former levels are merged.
-pub fn log4j2_file(home: &Path) -> Option<PathBuf> {
-    LOG4J2_FILES.iter().map(|name| home.join(name)).find(|path| path.exists())
+pub fn log4j2_file(host: &Host) -> Option<PathBuf> {
+    let paths = LOG4J2_FILES.iter().map(|name| host.kafka_4_home.join(name));
+    paths.filter(|_| !host.service.has_images()).find(|path| path.exists())
 }
 
 /// Apache Kafka's scripts append their installation to an exported `CLASSPATH`, relative to their own directory.
@@ -147,7 +148,7 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
     }
     if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) {
         // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
-        let base = log4j2_file(&assignment.host.kafka_4_home).filter(|_| !launch.log_levels.is_empty());
+        let base = log4j2_file(&assignment.host).filter(|_| !launch.log_levels.is_empty());
         let url = |path: &Path| format!("file:{}", path.display()).replace(' ', "%20");
         let levels = assignment.node_dir().join(LOG_LEVELS_FILE);
         let option = base.map(|base| format!("-Dlog4j2.configurationFile={},{}", url(&base), url(&levels)));
@@ -178,7 +179,7 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
         );
     }
     let program = match apache_home(assignment, setup) {
-        Some(home) if assignment.host.service == Service::Pod => {
+        Some(home) if assignment.host.service.has_images() => {
             text += &format!("home={}\n{FIND_KAFKA_4}", word(home));
             "\"$script\"".to_owned()
         }

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
-use super::{HostError, systemd::Systemd};
-use crate::protocol::{Launch, ServiceView};
+use super::{HostError, process::NodeProcess, service_user, systemd::Systemd};
+use crate::protocol::{Job, Launch, Leftovers, ServiceView, TaskOutput};
 
 /// For a call of systemctl or of a hook. Neither waits for the node.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -30,6 +30,20 @@ pub(super) trait Driver {
     fn start(&self, launch: &Launch) -> Result<(), HostError>;
     /// For the preview.
     fn view(&self) -> ServiceView;
+
+    /// How the new programs are launched, given the original process.
+    fn launch(&self, process: &NodeProcess) -> Result<Launch, HostError> {
+        process.launch()
+    }
+
+    fn perform(&self, job: Job) -> Result<TaskOutput, HostError> {
+        service_user::perform(job)
+    }
+
+    /// Adds what the driver leaves behind, besides the files of the host.
+    fn add_leftovers(&self, _: &mut Leftovers) -> Result<(), HostError> {
+        Ok(())
+    }
 
     /// The unit in which the new programs run.
     fn unit(&self) -> Option<&Systemd> {

@@ -20,7 +20,7 @@ use self::unit::{Unit, systemctl};
 use super::{
     HostError,
     files::{Access, read_optional, remove_file, replace_file, sync_parent},
-    processes, refuse,
+    processes, references, refuse,
     service::{Driver, ServiceStatus},
 };
 use crate::protocol::{Launch, STOPPED_SCRIPT, ServiceView};
@@ -30,6 +30,8 @@ const RUNTIME_UNITS: &str = "/run/systemd/system";
 /// Drop-ins apply in the order of their names, and `override.conf` comes after any number.
 const DROP_IN: &str = "zz-kedge.conf";
 const STOP_DROP_IN: &str = "zz-kedge-stop.conf";
+/// Of a file that the clean-up has replaced.
+const ORIGINAL_SUFFIX: &str = ".before-kedge";
 const HEADER: &str = "# Written by kedge migrate run.\n";
 /// Apache Kafka's stop script signals every broker on the host, and cannot find Kedge. A JVM exits with 143 after SIGTERM.
 const STOP_SETTINGS: &str = "ExecStop=\nKillMode=control-group\nKillSignal=SIGTERM\nSuccessExitStatus=143\n";
@@ -118,11 +120,26 @@ impl Systemd {
                 .all(|line| line.ends_with('=')))
     }
 
-    /// Its files, and the init script from which systemd has generated it.
-    pub(super) fn own_files(&self) -> Result<Vec<PathBuf>, HostError> {
+    /// Tells its own files: those of its name in any directory, and the init script from which systemd has generated it.
+    pub(super) fn own_files(&self) -> Result<impl Fn(&Path) -> bool + use<>, HostError> {
         let unit = Unit::read(&self.unit)?;
-        let others = [self.file(), PathBuf::from(unit.get("SourcePath"))];
-        Ok(unit.files()?.into_iter().map(|(path, _)| path).chain(others).collect())
+        let listed = [unit.get("FragmentPath"), unit.get("SourcePath")].map(PathBuf::from);
+        let (name, drop_ins) = (self.unit.clone(), format!("{}.d", self.unit));
+        Ok(move |path: &Path| {
+            path.file_name().is_some_and(|it| it.to_string_lossy().trim_end_matches(ORIGINAL_SUFFIX) == name)
+                || path.parent().is_some_and(|dir| dir.ends_with(&drop_ins))
+                || listed.iter().any(|own| references::is_same(own, path))
+        })
+    }
+
+    /// ZooKeeper has to keep running, so the stop is not passed on if it would reach that.
+    fn job_mode_of_stop(&self) -> Result<&'static str, HostError> {
+        for dependent in dependencies::dependents(&self.unit)? {
+            if dependencies::runs_zookeeper(&dependent)? {
+                return Ok("--job-mode=ignore-requirements");
+            }
+        }
+        Ok("--job-mode=replace")
     }
 
     /// The values of the settings that the new start command leaves in force.
@@ -221,14 +238,14 @@ impl Driver for Systemd {
         );
         replace_file(&self.drop_in(RUNTIME_UNITS, STOP_DROP_IN), &text, Access::Everyone)?;
         systemctl(&["daemon-reload"])?;
-        systemctl(&["stop", "--no-block", &self.unit]).map(drop)
+        systemctl(&["stop", "--no-block", self.job_mode_of_stop()?, &self.unit]).map(drop)
     }
 
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError> {
         let file = self.file();
         if Unit::read(&self.unit)?.get("LoadState") == "loaded" && self.status()?.pids.is_empty() {
             // This cancels an automatic restart.
-            systemctl(&["stop", &self.unit])?;
+            systemctl(&["stop", self.job_mode_of_stop()?, &self.unit])?;
         }
         match script {
             Some(script) => replace_file(&file, self.text(script, launch)?, Access::Everyone)?,

@@ -14,7 +14,7 @@ use super::{
     template::{KEDGE_IN_IMAGE, User, WAIT_FOR_SIGNAL, Workload},
 };
 use crate::{
-    host::script::parse_apache_version,
+    kafka_4_image,
     protocol::{JavaNeeds, VERSION},
 };
 
@@ -35,17 +35,6 @@ const POD_FIELDS: [&str; 7] = [
     "tolerations",
 ];
 const CONTAINER_FIELDS: [&str; 5] = ["env", "envFrom", "imagePullPolicy", "securityContext", "volumeMounts"];
-/// The agents of `KAFKA_OPTS` are not in this pod. The JVM repeats the options from its environment, which may contain passwords.
-const PRINT_KAFKA_VERSION: &str = r#"script=$1/bin/kafka-server-start
-[ -e "$script" ] || script=$script.sh
-KAFKA_OPTS=$2 KAFKA_HEAP_OPTS=-Xmx128m KAFKA_LOG4J_OPTS= KAFKA_GC_LOG_OPTS= LOG_DIR=/dev/shm "$script" --version 2>&1 | sed '/Picked up /d'"#;
-/// A jar lists the names of its files uncompressed.
-const PRINT_MISSING_CLASSES: &str = r#"home=$1
-shift
-IFS=:
-for class; do
-    grep -qsF "$(echo "$class" | tr . /).class" "$home"/libs/*.jar "$home"/share/java/*/*.jar $CLASSPATH || echo "$class"
-done"#;
 
 pub(super) struct TrialPod<'a> {
     kubectl: &'a Kubectl,
@@ -175,20 +164,7 @@ impl<'a> TrialPod<'a> {
 
     pub(super) fn check_kafka_4(&self, home: &str, needs: &JavaNeeds) -> Result<(), Failure> {
         let shell = self.shell(KAFKA_4);
-        let output = shell.text(PRINT_KAFKA_VERSION, &[home, &needs.options.join(" ")])?;
-        if !matches!(parse_apache_version(&output), Some((4.., _))) {
-            return Err(Failure::Failed(format!(
-                "Check kafka4.image and kafka4.home in the inventory. They must have Apache Kafka 4, and its Java must accept \
-                 the brokers' options. kafka-server-start --version has printed:\n{output}"
-            )));
-        }
-        let arguments: Vec<&str> = [home].into_iter().chain(needs.classes.iter().map(String::as_str)).collect();
-        match shell.text(PRINT_MISSING_CLASSES, &arguments)?.as_str() {
-            "" => Ok(()),
-            missing => Err(Failure::Failed(format!(
-                "kafka4.image lacks these classes. Add their jars to it, or remove them from the brokers' settings:\n{missing}"
-            ))),
-        }
+        kafka_4_image::check(&|script, arguments| shell.text(script, arguments), home, needs).map(drop)
     }
 
     fn shell(&self, container: &'static str) -> Shell<'_> {

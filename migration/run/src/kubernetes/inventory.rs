@@ -93,7 +93,7 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory
     let (stateful_set, pods) = read_pods(file, procedure)?;
     let keys = NodeKeys { known: &KEYS, file, node_id: None };
     let optional = |key: &str| Some(keys.get(key).to_owned()).filter(|value| !value.is_empty());
-    let image = |key| keys.checked(key, "the name of an image", |it| it.split_whitespace().count() == 1);
+    let image = |key| keys.image(key);
     let is_timeout = |value: &str| value.is_empty() || value.parse::<u32>().is_ok_and(|seconds| seconds > 0);
     let dns_seconds = keys.checked("dns.cache.seconds", "a number", |value| value.parse::<u32>().is_ok())?;
     Ok(Some(Inventory {

@@ -13,6 +13,7 @@ use super::{
     inventory::Inventory,
     objects::{items, named, text},
 };
+pub(super) use crate::inventory::KEDGE_IN_IMAGE;
 use crate::protocol::{POD_LOG_DIR, script_name};
 
 /// The original command may contain a password, and log collectors copy annotations.
@@ -20,7 +21,6 @@ const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";
 const POD_VARIABLE: &str = "KEDGE_RUN_POD";
 /// Set where the image has Kedge, which then takes the place of the copy on the volume.
 pub(super) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
-pub(super) const KEDGE_IN_IMAGE: &str = "/usr/bin/kedge";
 const LOG_VOLUME: &str = "kedge-run-logs";
 const GRACE_PERIOD: &str = "terminationGracePeriodSeconds";
 /// For evictions. It is the same as in Kedge's own manifests.

@@ -85,6 +85,10 @@ pub(super) fn check_present_installation(job: &Job) -> Result<(), ToolError> {
 pub(super) fn feature_levels(job: &Job) -> Result<Vec<String>, ToolError> {
     let output =
         run_script(job, Setup::Apache4, &job.assignment.host.kafka_4_home, "kafka-storage", "version-mapping")?;
+    parse_feature_levels(&output)
+}
+
+pub(crate) fn parse_feature_levels(output: &str) -> Result<Vec<String>, ToolError> {
     let levels = output.lines().filter_map(|line| {
         let (name, level) = line.split(' ').next()?.split_once('=')?;
         (name != KRAFT_VERSION_FEATURE && level.parse::<i16>().ok()? > 0).then(|| format!("{name}={level}"))

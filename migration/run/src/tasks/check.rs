@@ -21,7 +21,6 @@ use super::{apache, report_problems, write_migration_file};
 use crate::{
     child,
     host::{jvm_options, script},
-    inventory::Service,
     protocol::{Anchor, Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
 };
 
@@ -55,7 +54,7 @@ pub(super) fn check(
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
         match (script::apache_home(assignment, setup), &file) {
             // Only the driver can try the image.
-            (Some(_), _) if assignment.host.service == Service::Pod => {}
+            (Some(_), _) if assignment.host.service.has_images() => {}
             (Some(_), _) if setup == Setup::Migration => apache::check_present_installation(job)?,
             (Some(home), _) => {
                 let version = apache::check_kafka_4(job)?;
@@ -66,7 +65,7 @@ pub(super) fn check(
         }
     }
     // The inventory may name another image in any run, and every new pod gets it.
-    if assignment.host.service == Service::Pod && assignment.setups.contains(&Setup::Apache4) {
+    if assignment.host.service.has_images() && assignment.setups.contains(&Setup::Apache4) {
         let file = file.unwrap_or_else(|| latest_file(&assignment.files_dir()));
         output.java = JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(&file)? };
     }
@@ -95,11 +94,12 @@ fn check_jvm(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
     if let Some(problem) = &launch.log4j_problem {
         output.warnings.push(format!("The log levels are not carried over, because {problem}."));
     }
-    let has_base = script::log4j2_file(&assignment.host.kafka_4_home).is_some();
+    let has_base = script::log4j2_file(&assignment.host).is_some();
     if !launch.log_levels.is_empty() && assignment.setups.contains(&Setup::Apache4) && !has_base {
-        output
-            .warnings
-            .push("Apache Kafka 4 does not get the log levels, because it has no config/log4j2.yaml.".to_owned());
+        output.warnings.push(
+            "Apache Kafka 4 does not get the log levels, because this host has no config/log4j2.yaml for it."
+                .to_owned(),
+        );
     } else if !launch.log_levels.is_empty() {
         output.service.notes.push("The levels of its Log4j file are carried over, but not its appenders.".to_owned());
     }

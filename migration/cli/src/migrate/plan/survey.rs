@@ -16,7 +16,7 @@ use kedge_migration::{
     readiness, topic_checks,
 };
 use kedge_plan::{
-    cluster::{Broker, Cluster, Endpoint},
+    cluster::{Broker, Cluster, Endpoint, ID_GENERATION},
     refusals,
 };
 use kedge_tree_reader::{BrokerSummary, EndpointSummary, Summary};
@@ -42,7 +42,12 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
     let mut brokers = BTreeMap::new();
     for (broker_id, answer) in summary.brokers.keys().zip(join_all(answers).await) {
         let (broker, apache) = answer.map_err(|why| ToolError(format!("cannot read broker {broker_id}: {why}")))?;
-        let settings = Some(Ok(broker.settings.clone()));
+        let mut settings = broker.settings.clone();
+        if broker.has_generated_id(*broker_id) {
+            // The checks see the settings that the plan gives it.
+            settings.values.insert(ID_GENERATION.to_owned(), "false".to_owned());
+        }
+        let settings = Some(Ok(settings));
         findings.apache_brokers.extend(apache.map(|broker| (*broker_id, ApacheFindings { broker, settings })));
         brokers.insert(*broker_id, broker);
     }

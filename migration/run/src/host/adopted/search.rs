@@ -64,7 +64,9 @@ fn has_loop(wrapper: &ProcessInfo) -> bool {
 pub(super) fn check_is_unmanaged(process: &NodeProcess, inventory_unit: &str) -> Result<(), HostError> {
     let pid = process.id().pid;
     if processes::is_in_container(pid) {
-        return refuse(format!("it runs in a container, as process {pid}. {}", super::super::CONTAINER_ADVICE));
+        return refuse(format!(
+            "it runs in a container, as process {pid}. Set container in the inventory; see docs/run-docker.md"
+        ));
     }
     let (wrappers, parent) = process.info.ancestors()?;
     let is_passive = |it: &ProcessInfo| match it.id.pid {

@@ -1,5 +1,7 @@
 //! Finds out, before the first stop, what the stop of a broker's unit and its new start command will change.
 
+use kedge_plan::routes::Route;
+
 use super::{
     Systemd,
     dependencies::{dependents, processes_of, runs_zookeeper},
@@ -7,30 +9,22 @@ use super::{
     unit_file::REMAINING_COMMANDS,
 };
 use crate::{
-    host::{HostError, command_line::CommandLine, process::NodeProcess, processes::ProcessInfo, refuse},
+    host::{
+        HostError,
+        process::{HELPERS, NodeProcess, other_programs},
+        processes::ProcessInfo,
+        refuse,
+    },
     protocol::TaskOutput,
 };
 
-/// What a start script may run beside the broker, to take its output or to wait. `(sd-pam)` belongs to `PAMName`.
-const HELPERS: [&str; 8] = ["(sd-pam)", "cat", "cronolog", "logger", "rotatelogs", "sleep", "tail", "tee"];
 /// With these, the node's user or its paths are not those of the host.
 const UNSUPPORTED: [&str; 3] = ["DynamicUser", "RootDirectory", "RootImage"];
 const USE_A_HOOK: &str = "Give the broker a unit of its own, or set hook in the inventory";
 
-/// The processes of a unit that the new start command would not start again.
-fn other_programs(processes: Vec<ProcessInfo>) -> Result<Vec<ProcessInfo>, HostError> {
-    let is_node = |process: &ProcessInfo| CommandLine::parse(&process.words).is_some();
-    let is_helper = |process: &ProcessInfo| process.words.is_empty() || HELPERS.contains(&process.program());
-    let mut wrappers: Vec<u32> = Vec::new();
-    for process in processes.iter().filter(|it| is_node(it)) {
-        wrappers.extend(process.ancestors()?.0.iter().map(|wrapper| wrapper.id.pid));
-    }
-    Ok(processes.into_iter().filter(|it| !is_node(it) && !is_helper(it) && !wrappers.contains(&it.id.pid)).collect())
-}
-
 impl Systemd {
     /// Refuses a unit in which a restart would do harm, or that cannot be restarted.
-    pub(in crate::host) fn check_restart(&self, is_untouched: bool) -> Result<(), HostError> {
+    pub(in crate::host) fn check_restart(&self, is_untouched: bool, route: Route) -> Result<(), HostError> {
         let (name, unit) = (&self.unit, Unit::read(&self.unit)?);
         if is_untouched && unit.get("NeedDaemonReload") == "yes" {
             return refuse(format!(
@@ -60,6 +54,11 @@ impl Systemd {
             if !NodeProcess::all(&pids)?.is_empty() {
                 return refuse(format!("{id} runs another node, which would stop with {name}. Remove that dependency"));
             }
+            if route == Route::Offline && unit.list("BoundBy").any(|it| it == id) && runs_zookeeper(&dependent)? {
+                return refuse(format!(
+                    "{id} is bound to {name}, but has to run while the broker is stopped. Remove that"
+                ));
+            }
             if dependent.get("RefuseManualStart") == "yes" {
                 return refuse(format!("{id} would stop with {name}, and has RefuseManualStart=yes. Turn that off"));
             }
@@ -72,9 +71,9 @@ impl Systemd {
         let (name, notes) = (&self.unit, &mut output.service.notes);
         for dependent in dependents(name)? {
             let id = dependent.get("Id");
-            notes.push(format!("{id} stops with it, and is started again."));
-            if runs_zookeeper(&dependent)? {
-                output.warnings.push(format!("Each restart also restarts {id}, because that depends on {name}."));
+            match runs_zookeeper(&dependent)? {
+                true => notes.push(format!("{id} depends on it, but is left running unless it is bound to it.")),
+                false => notes.push(format!("{id} depends on it, and is started again if it stops with it.")),
             }
         }
         let unit = Unit::read(name)?;

@@ -12,7 +12,7 @@ use std::{
 use kedge_config::host_and_port;
 
 use super::{
-    Systemd, UNITS,
+    ORIGINAL_SUFFIX, Systemd, UNITS,
     dependencies::{Tie, ties_to_zookeeper},
     unit::Unit,
     unit_file::{REMAINING_COMMANDS, Setting, ZooKeeper},
@@ -24,7 +24,6 @@ use crate::host::{
 };
 
 const HEADER: &str = "# kedge migrate run has removed what needed ZooKeeper.\n";
-const ORIGINAL_SUFFIX: &str = ".before-kedge";
 const DEFAULT_PORT: u16 = 2181;
 
 fn original_of(path: &Path) -> PathBuf {

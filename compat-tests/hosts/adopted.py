@@ -26,8 +26,6 @@ GuessMainPID=no
 RemainAfterExit=yes
 ExecStart=/etc/init.d/kafka start
 ExecStop=/etc/init.d/kafka stop
-[Install]
-WantedBy=multi-user.target
 """
 
 
@@ -41,7 +39,8 @@ def start_brokers():
     (KAFKA3.root / "etc/init.d").mkdir()
     (KAFKA3.root / "etc/init.d/kafka").write_text(INIT_SCRIPT)
     (KAFKA3.root / "etc/systemd/system/kafka.service").write_text(INIT_UNIT)
-    KAFKA3.shell("chmod +x /etc/init.d/kafka; systemctl daemon-reload; systemctl enable --now kafka")
+    KAFKA3.shell("cd /etc/systemd/system; mkdir -p multi-user.target.wants; ln -s ../kafka.service multi-user.target.wants")
+    KAFKA3.shell("chmod +x /etc/init.d/kafka; systemctl daemon-reload; systemctl start kafka")
 
 
 def original_brokers():

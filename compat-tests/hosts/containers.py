@@ -116,7 +116,7 @@ def create_cluster():
     STATE["engine"] = engine.start()
     STATE["image"] = engine.build_images()
     compose(services(), "up", "--detach")
-    docker("exec", "shop-b-1", "sh", "-c", f"mkdir {Path(OWN_FILE).parent}; echo by hand >{OWN_FILE}")
+    docker("exec", "shop-b-1", "sh", "-c", f"umask 077; mkdir {Path(OWN_FILE).parent}; echo by hand >{OWN_FILE}")
 
 
 @step

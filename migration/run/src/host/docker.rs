@@ -176,7 +176,8 @@ impl Docker {
         for (position, path) in record.own_paths.iter().enumerate() {
             let archive = fs::read(self.archive(position)).map_err(HostError::at(&self.archive(position)))?;
             let target = format!("{}:{}", self.name, kedge_files::parent(path).display());
-            engine::docker_bytes(&["cp", "--archive", "-", &target], archive)?;
+            // Without --archive, the files keep the owners that the archive has.
+            engine::docker_bytes(&["cp", "-", &target], archive)?;
         }
         Ok(())
     }

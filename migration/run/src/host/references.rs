@@ -27,10 +27,14 @@ const STARTUP_PATHS: [&str; 17] = [
 const DEPTH_MAX: usize = 2;
 const TEXT_BYTES_MAX: u64 = 256 << 10;
 
+/// The files of `/proc` have no size, and reading some of them never ends.
+fn is_small(path: &Path) -> bool {
+    path.metadata().is_ok_and(|it| it.is_file() && (1..=TEXT_BYTES_MAX).contains(&it.len()))
+}
+
 /// The lines of a small text file, without its comments. Empty for anything else, and if it cannot be read.
 pub(super) fn text_of(path: &Path) -> String {
-    let is_small = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= TEXT_BYTES_MAX);
-    let bytes = is_small.then(|| fs::read(path).ok()).flatten().filter(|bytes| !bytes.contains(&0)).unwrap_or_default();
+    let bytes = is_small(path).then(|| fs::read(path).ok()).flatten().filter(|bytes| !bytes.contains(&0)).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     text.lines().filter(|line| !line.trim_start().starts_with('#')).flat_map(|line| [line, "\n"]).collect()
 }
@@ -49,7 +53,7 @@ pub(super) fn scripts_in(command: &str, dir: &Path) -> String {
     let is_script = |path: &PathBuf| {
         let mut start = [0; 2];
         let read = |mut file: fs::File| std::io::Read::read_exact(&mut file, &mut start);
-        path.is_file()
+        is_small(path)
             && (path.extension().is_some_and(|it| it == "sh")
                 || (fs::File::open(path).and_then(read).is_ok() && start == *b"#!"))
     };

@@ -25,6 +25,9 @@ pub const METADATA_LOG_DIR: &str = "__cluster_metadata-0";
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(500);
 /// Below this, elections would race with fsyncs.
 const SHORTEST_ELECTION: Duration = Duration::from_millis(40);
+/// Long enough for most restarts of a JVM, and short enough that writes resume within a minute although a dead broker is fenced only
+/// one session timeout after the take.
+const SHORTEST_TAKE_BACK: Duration = Duration::from_secs(20);
 /// Kafka's keys go up to 2³¹−1 ms; nobody waits for a week.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
@@ -61,6 +64,11 @@ impl Timeouts {
     /// By how much voters that wait for the same election come one after the other.
     pub(crate) fn turn(&self, voters_count: usize) -> Duration {
         self.election * 3 / 8 / u32::try_from(voters_count.max(1)).unwrap_or(u32::MAX)
+    }
+
+    /// For so long a passive voter waits for a leader before it takes the quorum back. Apache Kafka has time for several elections.
+    pub fn take_back(&self) -> Duration {
+        ((self.silence + self.election) * 4).max(SHORTEST_TAKE_BACK)
     }
 
     /// For so long after it has heard a leader a voter votes for nobody else: from one heartbeat to the next, and a half.

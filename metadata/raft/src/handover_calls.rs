@@ -3,22 +3,33 @@
 use std::time::Duration;
 
 use kedge_metadata_state::MetadataLogId;
+use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
 use crate::{
     config::Environment,
     other_logs::SendersLog,
     rpc::{self, Address, HandoverRpc},
-    transport::{Peer, RaftRpc},
+    transport::{Peer, RaftRpc, TransportError},
 };
 
-pub(crate) async fn call_voter(
+/// Why a request to another Kedge voter has failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallError {
+    #[error(transparent)]
+    Transport(#[from] TransportError),
+    /// The voter has refused it, or its answer cannot be read.
+    #[error("{0}")]
+    Refused(String),
+}
+
+pub(crate) async fn call_voter<T: DeserializeOwned>(
     environment: &Environment,
     to: i32,
     generation: i32,
     request: HandoverRpc,
     timeout: Duration,
-) -> Result<(), String> {
+) -> Result<T, CallError> {
     let config = &environment.config;
     let address = Address {
         cluster_id: config.cluster_id.clone(),
@@ -29,9 +40,8 @@ pub(crate) async fn call_voter(
         senders_log: SendersLog::NotStated,
     };
     let request = rpc::json_request(&address, &request);
-    let answer = environment.transport.call(&Peer::static_voter(to), RaftRpc::Handover, request, timeout).await;
-    let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
-    answer.map_err(|error| error.problem)
+    let answer = environment.transport.call(&Peer::static_voter(to), RaftRpc::Handover, request, timeout).await?;
+    rpc::read_answer(answer).map_err(|error| CallError::Refused(error.problem))
 }
 
 /// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.
@@ -44,7 +54,7 @@ pub(crate) async fn announce_seal(environment: &Environment, generation: i32, lo
         calls.spawn(async move {
             // The request has no place for the ID, and a recovered quorum may have the same generation.
             if let Some(id) = log_id
-                && environment.transport.lacks_log(to, &id, timeout).await.map_err(|error| error.to_string())?
+                && environment.transport.lacks_log(to, &id, timeout).await?
             {
                 return Ok(());
             }

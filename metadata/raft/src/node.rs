@@ -26,6 +26,7 @@ use crate::{
     handover::{
         HandoverError,
         supervisor::{self, Change, Command, Supervisor},
+        take_back::TakeBack,
     },
     handover_calls::announce_seal,
     limits::RPC_SIZE_BYTES_MAX,
@@ -56,6 +57,7 @@ struct Inner {
     modes: watch::Receiver<Mode>,
     failure: watch::Receiver<Option<String>>,
     commands: mpsc::Sender<Command>,
+    take_back: Arc<TakeBack>,
     log: MetadataLog,
     is_shutting_down: AtomicBool,
     /// It has been logged that the quorum expects another directory under this node ID.
@@ -84,12 +86,15 @@ impl RaftNode {
         let (failure_sender, failure) = watch::channel(None);
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         tokio::spawn(Supervisor { environment: environment.clone(), mode, failure: failure_sender }.run(received));
+        let take_back = TakeBack::new(environment.clone(), modes.clone());
+        tokio::spawn(take_back.clone().run(commands.downgrade()));
         let log = MetadataLog::new(modes.clone());
         let inner = Inner {
             environment,
             modes,
             failure,
             commands,
+            take_back,
             log,
             is_shutting_down: AtomicBool::new(false),
             has_reported_directory: AtomicBool::new(false),
@@ -457,6 +462,11 @@ impl RaftNode {
         match (rpc, peer) {
             (RaftRpc::Handover, peer) => match (rpc::read_json(body).map_err(text)?, peer) {
                 (HandoverRpc::Sealed, _) => self.change_if_due(Change::Sealed { generation }).await,
+                (HandoverRpc::Report, _) => {
+                    // A voter that has stopped would keep the others waiting for its vote.
+                    let report = || Ok(rpc::answered(&self.inner.take_back.report()));
+                    return self.stopped().map_or_else(report, Err);
+                }
                 (HandoverRpc::CommitBarrier, Some(voter)) => voter.commit_barrier().await?,
                 (HandoverRpc::CommitBarrier, None) => return Err(HandoverError::NotLeader.to_string()),
             },

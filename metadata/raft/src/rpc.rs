@@ -116,6 +116,8 @@ pub(crate) enum HandoverRpc {
     CommitBarrier,
     /// The seal of the sender's generation is committed.
     Sealed,
+    /// The sender has no leader. The answer is a [`kedge_metadata_store::take_back::Report`]. Kedge 0.2.0 refuses this request.
+    Report,
 }
 
 #[derive(Serialize, Deserialize)]

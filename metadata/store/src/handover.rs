@@ -1,7 +1,7 @@
 //! The rules by which a voter changes between openraft and Kafka's Raft protocol. Pure.
 //!
 //! ```text
-//!            release · the seal · a leader that it yields to
+//!       release · the seal · a leader that it yields to · a take that it gives up
 //! openraft ─────────────────────────────────────────────────▶ passive ◀──▶ Apache Kafka on the same directory
 //!          ◀─────────────────────────────────────────────────
 //!            take, with its log · rejoin, without its log
@@ -24,6 +24,9 @@ use crate::{
     LeaderAndEpoch, OffsetAndEpoch,
     planted::{PlantedBug, has_bug},
 };
+
+/// With fewer voters, Kedge has no majority while one of them runs Apache Kafka.
+pub const VOTERS_MIN: usize = 3;
 
 /// What Kafka's `quorum-state` file stores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -234,21 +237,52 @@ impl VoterStatus {
             }
     }
 
+    /// Whether a `take` has converted it, and no leader has written to it since.
+    pub fn is_converted(&self) -> bool {
+        matches!(self.mode, VoterMode::Openraft { .. }) && self.is_ready_for_take()
+    }
+
     /// Whether it converts its log for a `take` into this generation. A batch of that epoch or a later one may come from a leader of the
     /// same generation, and would get a log ID that the leader has given to another entry.
     pub fn accepts_take(&self, generation: i32) -> bool {
-        let is_converted = matches!(self.mode, VoterMode::Openraft { generation: own } if own >= generation);
-        self.is_ready_for_take() && !is_converted && self.last_epoch < generation
+        let has_reached_it = matches!(self.mode, VoterMode::Openraft { generation: own } if own >= generation);
+        self.is_ready_for_take() && !has_reached_it && self.last_epoch < generation
     }
 }
 
-/// The generation for a `take` by these voters, which are a majority and ready for it. An interrupted `take` is continued if possible.
-pub fn generation_for_take(voters: &[VoterStatus]) -> i32 {
+/// The epoch of a voter that has converted its log into this generation. It grants no vote in that epoch. It may have elected an Apache
+/// Kafka leader since the generation was chosen, so it never goes back to an earlier epoch.
+pub fn epoch_after_take(epoch: i32, generation: i32) -> i32 {
+    if has_bug(PlantedBug::TakeTrustsItsPlan) { generation } else { epoch.max(generation) }
+}
+
+/// Too few voters are ready for a `take`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{ready_count} of {voters_count} voters are ready, and {} are needed", voters_count / 2 + 1)]
+pub struct NoMajority {
+    ready_count: usize,
+    voters_count: usize,
+}
+
+/// The generation for a `take` by these voters, which are ready for it.
+///
+/// # Errors
+/// They are not a majority of the quorum's voters.
+pub fn plan_take(ready: &[VoterStatus], voters_count: usize) -> Result<i32, NoMajority> {
+    if ready.len() <= voters_count / 2 {
+        return Err(NoMajority { ready_count: ready.len(), voters_count });
+    }
+    Ok(generation_for_take(ready))
+}
+
+/// A `take` that has begun is continued if possible.
+fn generation_for_take(voters: &[VoterStatus]) -> i32 {
     let generations = voters.iter().filter_map(|voter| match voter.mode {
         VoterMode::Openraft { generation } => Some(generation),
         VoterMode::Passive { .. } => None,
     });
     let begun = generations.max().filter(|begun| voters.iter().all(|voter| voter.last_epoch < *begun));
+    let begun = begun.filter(|_| !has_bug(PlantedBug::TakeIsNotJoined));
     begun.unwrap_or_else(|| voters.iter().map(|voter| voter.epoch).max().unwrap_or(0).saturating_add(1))
 }
 

@@ -10,6 +10,7 @@
 //! - [`suite`]: the contract as tests. Every implementation runs them, including the one in memory.
 //! - [`quorum_log`]: the requests and responses for reading the quorum's committed metadata log.
 //! - [`handover`]: decides when a voter changes between openraft and Kafka's Raft protocol, and how it votes in the latter.
+//! - [`take_back`]: decides when passive voters take the quorum back by themselves.
 //! - [`voter_change`]: the changes to the voters of a quorum, and which of them are allowed.
 //! - [`planted`]: deliberate bugs that the simulation must find.
 //!
@@ -24,6 +25,7 @@ pub mod memory;
 pub mod planted;
 pub mod quorum_log;
 pub mod suite;
+pub mod take_back;
 pub mod voter_change;
 
 pub use broker_contact::{PushProgress, RefusedRegistration};

@@ -36,6 +36,10 @@ pub enum PlantedBug {
     LeaderNeverResigns,
     /// A voter that leaves openraft may vote again in the same epoch.
     VoteIsForgottenInHandover,
+    /// A voter that converts its log for a take forgets the epochs that it has entered since the take was planned.
+    TakeTrustsItsPlan,
+    /// Each voter that takes the quorum back chooses a generation of its own.
+    TakeIsNotJoined,
     /// A leader takes the end of its log for the high watermark.
     LeaderAloneCommits,
     /// A leader acknowledges what fewer than `min.insync.replicas` have.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::handover::{VoterMode, VoterStatus, generation_for_take};
+use kedge_metadata_store::handover::{VOTERS_MIN, VoterMode, VoterStatus, plan_take};
 use serde::{Deserialize, Serialize};
 
 use crate::{codes, node_api::ProblemView, readiness::Problem};
@@ -110,7 +110,7 @@ impl Voters {
     }
 
     fn check_size(&self) -> Result<(), Problem> {
-        if self.0.len() < 3 {
+        if self.0.len() < VOTERS_MIN {
             return Err(Problem::new(codes::HANDOVER_SMALL_QUORUM, [format!("the quorum has {}", self.0.len())]));
         }
         Ok(())
@@ -203,17 +203,15 @@ impl Voters {
         let lags = |status: &VoterStatus| leader.is_some() && is_passive(status) && status.leader_id.is_none();
         let (ready, not_ready): (Vec<_>, Vec<_>) =
             self.kedge().partition(|(_, status)| status.is_ready_for_take() && !lags(status));
-        if ready.len() < self.majority() {
-            let count =
-                format!("{} of {} voters are ready, and {} are needed", ready.len(), self.0.len(), self.majority());
+        let statuses: Vec<VoterStatus> = ready.iter().map(|(_, status)| **status).collect();
+        let generation = plan_take(&statuses, self.0.len()).map_err(|count| {
             let reasons = not_ready.iter().map(|(id, status)| match is_passive(status) || status.is_newcomer {
                 true => format!("controller {id} has not caught up"),
                 false => format!("controller {id} is not passive"),
             });
-            return Err(Problem::new(codes::HANDOVER_NO_MAJORITY, [count].into_iter().chain(reasons)));
-        }
-        let statuses: Vec<VoterStatus> = ready.iter().map(|(_, status)| **status).collect();
-        let command = VoterCommand::Take { generation: generation_for_take(&statuses) };
+            Problem::new(codes::HANDOVER_NO_MAJORITY, [count.to_string()].into_iter().chain(reasons))
+        })?;
+        let command = VoterCommand::Take { generation };
         Ok(Plan::Send { command, to: ready.into_iter().map(|(id, _)| id).collect() })
     }
 }

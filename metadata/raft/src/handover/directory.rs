@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fs, io};
 
 use kedge_files::names;
 use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
-use kedge_metadata_store::handover::Election;
+use kedge_metadata_store::handover::{Election, epoch_after_take};
 use openraft::{EntryPayload, Membership};
 
 use crate::{
@@ -116,7 +116,7 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation
         entries.push(Entry { payload: EntryPayload::Normal(entry), ..blank(header.next_offset()) });
         Ok(())
     })?;
-    wal::create(&config.raft_log_dir(), used_vote(config, epoch.max(generation)), snapshot_id, entries)?;
+    wal::create(&config.raft_log_dir(), used_vote(config, epoch_after_take(epoch, generation)), snapshot_id, entries)?;
     config.crash_points.hit("take.raft-log-written")?;
 
     if snapshot_id.is_some() {

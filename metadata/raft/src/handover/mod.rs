@@ -4,9 +4,11 @@
 //!
 //! - [`supervisor`]: the task that changes a voter's mode.
 //! - [`directory`]: what a change does to the voter's files.
+//! - [`take_back`]: the task that takes the quorum back when Apache Kafka does not lead it.
 
 pub(crate) mod directory;
 pub(crate) mod supervisor;
+pub(crate) mod take_back;
 
 use std::{collections::BTreeSet, time::Duration};
 

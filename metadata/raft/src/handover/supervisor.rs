@@ -38,8 +38,10 @@ pub(crate) enum Change {
     LeaveGeneration { generation: i32, term: i32 },
     /// A Kedge voter leads this generation in this term.
     Rejoin { generation: i32, term: i32 },
-    /// The operator takes the quorum over.
+    /// The operator takes the quorum over, or this voter takes it back.
     Take { generation: i32 },
+    /// No majority has joined the take for which this voter has converted its log.
+    GiveUpTake,
 }
 
 impl Change {
@@ -53,6 +55,7 @@ impl Change {
                 status.react_to(generation, term) == Reaction::BecomePassive
             }
             Change::Take { generation } => status.accepts_take(generation),
+            Change::GiveUpTake => status.is_converted(),
         }
     }
 }
@@ -240,7 +243,7 @@ impl Supervisor {
         };
         let timeout = voter.config.timeouts.silence;
         let committed = call_voter(&self.environment, leader_id, voter.generation, HandoverRpc::CommitBarrier, timeout);
-        committed.await.map_err(HandoverError::NoMajority)
+        committed.await.map_err(|error| HandoverError::NoMajority(error.to_string()))
     }
 
     /// Carries the change out on the directory of a stopped voter, if there is one, and starts the voter again.

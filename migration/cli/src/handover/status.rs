@@ -73,7 +73,12 @@ fn next_step(survey: &Survey) -> &'static str {
     let has = |wanted: &str| voters.0.keys().any(|id| role(survey, *id) == wanted);
     let has_apache_kafka = voters.0.values().any(|voter| matches!(voter, Voter::ApacheKafka { .. }));
     match voters.leader() {
-        None if voters.take().is_ok() => "start an Apache Kafka voter, or run kedge handover take",
+        None if voters.take().is_ok() => {
+            "wait for the passive voters to take the quorum back, or run kedge handover take"
+        }
+        None if has("passive") && has("unknown") => {
+            "start the voters that are down: too few are passive to take the quorum back"
+        }
         None => "start the voters that are down, and wait for an election",
         _ if has("unknown") => "start the voters that do not answer",
         _ if has("catching-up") => "wait until all voters have caught up",

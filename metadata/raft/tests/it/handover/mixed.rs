@@ -9,7 +9,7 @@ use std::{
 
 use kedge_metadata_store::{
     Candidate, ControllerTerm, Fence, MetadataStore, Outcome,
-    handover::{VoterMode, VoterStatus, generation_for_take},
+    handover::{VoterMode, VoterStatus, plan_take},
 };
 use kedge_protocol::batch::{BatchHeader, BatchIter};
 use kedge_raft::{HandoverError, RaftNode, RaftNodeConfig, WriteThread, config::METADATA_LOG_DIR};
@@ -157,10 +157,8 @@ impl Mixed {
     /// The generation that `kedge handover take` would send to these voters, if they are a majority and ready.
     pub(super) fn plan_take(&self, ids: &[i32]) -> Option<i32> {
         let statuses: Option<Vec<VoterStatus>> = ids.iter().map(|id| Some(self.kedge(*id)?.status())).collect();
-        let is_majority = ids.len() > self.cluster.voter_ids.len() / 2;
-        statuses
-            .filter(|all| is_majority && all.iter().all(VoterStatus::is_ready_for_take))
-            .map(|all| generation_for_take(&all))
+        let ready = statuses.filter(|all| all.iter().all(VoterStatus::is_ready_for_take))?;
+        plan_take(&ready, self.cluster.voter_ids.len()).ok()
     }
 
     pub(super) async fn take(&self, ids: &[i32]) {

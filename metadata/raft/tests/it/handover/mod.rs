@@ -4,6 +4,7 @@
 //! - `mixed`: a quorum of real Kedge voters and such models, with the checks that every test makes.
 //! - `scenarios`: one test for each step and each crash.
 //! - `temporary_leader`: the election of a passive voter whose log is ahead of Apache Kafka's.
+//! - `take_back`: the passive voters take the quorum back by themselves.
 //! - `simulation`: seeded runs of random steps and faults.
 //! - `model_check`: every order of steps, on an abstract quorum that uses the real rules.
 
@@ -12,4 +13,5 @@ mod mixed;
 mod model_check;
 mod scenarios;
 mod simulation;
+mod take_back;
 mod temporary_leader;

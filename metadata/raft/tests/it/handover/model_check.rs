@@ -2,15 +2,18 @@
 //! of mode are the real ones. openraft and Apache Kafka are reduced to Raft's own rules, with one request and its response as a step.
 //!
 //! The operator may swap the program of a passive voter at any time, so each passive voter can act as Kedge and as Apache Kafka. A leader
-//! leads until it hears of a higher epoch, so obsolete leaders keep acting. A planned `take` may reach any voter at any time until
-//! the operator seals the log again.
+//! leads until it hears of a higher epoch, so obsolete leaders keep acting.
+//!
+//! The model has no clock, so a timeout may expire while Apache Kafka leads. It is explored once for each way in which a take comes about
+//! ([`Takes`]). In every state, the rule for taking the quorum back must also bring any two ready voters into one generation.
 
 use std::collections::HashSet;
 
 use kedge_metadata_store::{
     LeaderAndEpoch, OffsetAndEpoch,
-    handover::{Candidacy, Election, Reaction, VoterMode, VoterStatus, generation_for_take},
+    handover::{Candidacy, Election, Reaction, VoterMode, VoterStatus, epoch_after_take, plan_take},
     planted::{PlantedBug, with_bug},
+    take_back::{self, Action, NotCounted, Report},
 };
 
 const VOTERS: usize = 3;
@@ -87,6 +90,19 @@ struct Voter {
     election: Election,
     role: Role,
     log: Log,
+    /// The generation into which it has decided to convert its log, or 0.
+    decided_take: i32,
+}
+
+/// What makes a voter convert its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Takes {
+    /// The operator's `take`, which may reach any voter at any time until the operator seals the log again.
+    Planned,
+    /// Its own decision, on which it may act any time later, whatever the others have done meanwhile.
+    Decided,
+    /// Nothing: it converts at any moment, into any generation that it accepts. That can leave the quorum stuck, but must be safe.
+    Arbitrary,
 }
 
 /// Mistakes in the shell around the rules, which the check must find.
@@ -94,6 +110,8 @@ struct Voter {
 enum Mistake {
     ReleaseWithoutBarrier,
     GenerationsMix,
+    /// A voter that has converted its log still fetches from its Apache Kafka leader.
+    TakeKeepsFetching,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -115,11 +133,16 @@ enum Step {
     ApplySeal,
     Release,
     Restart,
-    Take,
+    Take(i32),
+    /// A voter that is converted passes through the passive mode on its way to a later generation.
+    CrashInTake,
+    /// It is possible whenever a voter may run Apache Kafka, whatever the third one does.
+    GiveUpTake,
     AskForVote(usize),
     Replicate(usize),
     AnnounceSeal(usize),
     PlanTake(usize),
+    DecideTake(usize),
 }
 
 impl Voter {
@@ -181,14 +204,22 @@ impl Voter {
         self.log = self.log.batches();
     }
 
-    fn enter_openraft(&mut self, id: usize, generation: i32, epoch_at_least: i32) {
+    fn enter_openraft(&mut self, id: usize, generation: i32, next_epoch: impl Fn(i32) -> i32) {
         if !self.is_passive() {
             self.leave_openraft(false);
         }
         self.mode = VoterMode::Openraft { generation };
         self.role = Role::Follower;
-        self.election =
-            Election { epoch: self.election.epoch.max(epoch_at_least), leader_id: None, voted_id: Some(id as i32) };
+        self.election = Election { epoch: next_epoch(self.election.epoch), leader_id: None, voted_id: Some(id as i32) };
+    }
+
+    fn take(&mut self, id: usize, generation: i32) {
+        self.enter_openraft(id, generation, |epoch| epoch_after_take(epoch, generation));
+    }
+
+    /// Its report once its timeout has expired.
+    fn overdue_report(&self) -> Report {
+        Report { status: VoterStatus { leader_id: None, ..self.status() }, is_overdue: true, log_id: None }
     }
 
     /// The state as a number, with the other voters' IDs counted from its own, upwards or downwards.
@@ -207,7 +238,8 @@ impl Voter {
         let election = (self.election.epoch as u64) << 4
             | relative(self.election.leader_id) << 2
             | relative(self.election.voted_id);
-        u64::from(self.log.0) << 17
+        (self.decided_take as u64) << 38
+            | u64::from(self.log.0) << 17
             | (mode as u64) << 12
             | u64::from(role) << 9
             | u64::from(self.is_newcomer) << 8
@@ -224,8 +256,23 @@ impl World {
             election: Election { epoch: 1, leader_id: Some(0), voted_id: None },
             role: if id == 0 { Role::Leader { committed: 1 } } else { Role::Follower },
             log: Log::default().with(1, Kind::Blank),
+            decided_take: 0,
         };
         World { voters: [0, 1, 2].map(voter), planned_take: 0, led_epochs: 1 << 1, acknowledged: Log::default() }
+    }
+
+    /// The leader of this epoch has replicated these batches to a majority.
+    fn commit(&mut self, epoch: i32, committed: Log) -> Result<(), String> {
+        if self.led_epochs >> epoch > 1 {
+            return Err(format!("two quorums: the leader of epoch {epoch} has a majority after a later election"));
+        }
+        if committed.has(epoch, Kind::Batch) && !self.acknowledged.starts_with(committed) {
+            if !committed.starts_with(self.acknowledged) {
+                return Err("an acknowledged batch is replaced".to_owned());
+            }
+            self.acknowledged = committed;
+        }
+        Ok(())
     }
 
     /// Two voters can elect a leader, at once or after a `take` or the news of a seal, so a quorum whose voters all run is never stuck.
@@ -237,6 +284,31 @@ impl World {
             !a.is_newcomer && !b.is_newcomer && (a.generation() == b.generation() || tells_of_seal || is_ready)
         };
         (0..VOTERS).any(|id| (1..VOTERS).any(|step| can_elect(&self.voters[id], &self.voters[(id + step) % VOTERS])))
+    }
+
+    /// What a voter decides if only this pair of voters answers.
+    fn decide_take(&self, id: usize, pair: [usize; 2]) -> Option<i32> {
+        let report = |id| pair.contains(&id).then(|| self.voters[id].overdue_report()).ok_or(NotCounted::Silent);
+        match take_back::decide(id as i32, &(0..VOTERS).map(|id| (id as i32, report(id))).collect()) {
+            Ok(Action::Convert { generation }) => Some(generation),
+            _ => None,
+        }
+    }
+
+    /// Lets two ready voters take the quorum back without the third, one after the other. Each may convert its log only once.
+    fn check_take_back(mut self, pair: [usize; 2]) -> Result<(), String> {
+        if !pair.iter().all(|id| self.voters[*id].status().is_ready_for_take()) {
+            return Ok(());
+        }
+        for id in pair {
+            if let Some(generation) = self.decide_take(id, pair) {
+                self.voters[id].take(id, generation);
+            }
+        }
+        match pair.map(|id| self.voters[id].generation()) {
+            [Some(first), Some(second)] if first == second => Ok(()),
+            generations => Err(format!("the quorum is taken back in the generations {generations:?}")),
+        }
     }
 
     /// The same for states that differ only in the numbering of the voters.
@@ -252,6 +324,7 @@ impl World {
 
 struct Check {
     epoch_max: i32,
+    takes: Takes,
     mistake: Option<Mistake>,
 }
 
@@ -265,6 +338,15 @@ impl Check {
     fn step(&self, world: &mut World, id: usize, step: Step) -> Result<bool, String> {
         let batches = world.voters[id].log.batches();
         let has_successor = world.voters.iter().any(|other| other.is_passive() && other.log == batches);
+        let World { voters, planned_take, .. } = *world;
+        // Apache Kafka does not start on a newcomer's directory.
+        let may_run_apache_kafka = |voter: &Voter| voter.is_passive() && !voter.is_newcomer;
+        let sees_apache_kafka = || self.takes == Takes::Arbitrary || voters.iter().any(may_run_apache_kafka);
+        let converts_into = |generation| {
+            let is_due =
+                self.takes == Takes::Arbitrary || generation == planned_take || generation == voters[id].decided_take;
+            is_due && voters[id].status().accepts_take(generation)
+        };
         let voter = &mut world.voters[id];
         let epoch = voter.election.epoch;
         match step {
@@ -292,13 +374,26 @@ impl Check {
                     voter.election = Election { epoch, leader_id: None, voted_id: Some(id as i32) };
                 }
             }
-            Step::Take if voter.status().accepts_take(world.planned_take) => {
-                voter.enter_openraft(id, world.planned_take, world.planned_take);
+            Step::Take(generation) if converts_into(generation) => {
+                voter.take(id, generation);
+                voter.decided_take = 0;
             }
+            Step::CrashInTake if !voter.is_passive() && (1..=self.epoch_max).any(converts_into) => {
+                voter.leave_openraft(false);
+                voter.decided_take = 0;
+            }
+            Step::GiveUpTake if voter.status().is_converted() && sees_apache_kafka() => voter.leave_openraft(false),
             Step::PlanTake(other) if id < other => {
-                let pair = [world.voters[id].status(), world.voters[other].status()];
-                world.planned_take = generation_for_take(&pair);
-                return Ok(pair.iter().all(VoterStatus::is_ready_for_take));
+                let mut ready = vec![world.voters[id].status(), world.voters[other].status()];
+                ready.retain(VoterStatus::is_ready_for_take);
+                let Ok(generation) = plan_take(&ready, VOTERS) else { return Ok(false) };
+                world.planned_take = generation;
+            }
+            Step::DecideTake(other) => {
+                if !voter.status().is_ready_for_take() {
+                    return Ok(false);
+                }
+                world.voters[id].decided_take = world.decide_take(id, [id, other]).unwrap_or(0);
             }
             Step::AnnounceSeal(other) => match voter.status().mode {
                 VoterMode::Passive { sealed_generation: sealed @ Some(_), .. }
@@ -314,7 +409,7 @@ impl Check {
             }
             _ => return Ok(false),
         }
-        if world.can_elect() || self.mistake.is_some() {
+        if world.can_elect() || self.mistake.is_some() || self.takes == Takes::Arbitrary {
             Ok(true)
         } else {
             Err("no leader can be elected any more".to_owned())
@@ -373,6 +468,10 @@ impl Check {
     fn replicate(&self, world: &mut World, id: usize, other: usize) -> Result<bool, String> {
         let [leader, voter] = world.voters.get_disjoint_mut([id, other]).unwrap();
         let epoch = leader.election.epoch;
+        if self.mistake == Some(Mistake::TakeKeepsFetching) && leader.is_passive() && voter.status().is_converted() {
+            let committed = leader.log;
+            return world.commit(epoch, committed).map(|()| true);
+        }
         if !self.are_peers(leader, voter) {
             // A passive voter first fetches from an openraft leader, as Apache Kafka does, and rejoins when it is asked again.
             let fetches = voter.is_passive() && leader.is_established() && voter.election.epoch <= epoch;
@@ -388,7 +487,7 @@ impl Check {
                     Reaction::BecomePassive => voter.leave_openraft(false),
                     Reaction::ReportEpoch(higher) => leader.observe(None, higher),
                     Reaction::Rejoin => {
-                        voter.enter_openraft(other, generation, 0);
+                        voter.enter_openraft(other, generation, |epoch| epoch);
                         (voter.log, voter.is_newcomer) = (Log::default(), true);
                     }
                 },
@@ -406,33 +505,41 @@ impl Check {
         (voter.log, voter.is_newcomer) = (leader.log, false);
         leader.role = Role::Leader { committed: leader.own_entries() };
         let committed = leader.log.batches();
-        if committed.has(epoch, Kind::Batch) && !world.acknowledged.starts_with(committed) {
-            if !committed.starts_with(world.acknowledged) {
-                return Err("an acknowledged batch is replaced".to_owned());
-            }
-            world.acknowledged = committed;
-        }
-        Ok(true)
+        world.commit(epoch, committed).map(|()| true)
     }
 
     /// Returns all states, or the first violation with the steps that lead to it.
     fn explore(&self) -> Result<Vec<World>, String> {
         use Step::*;
-        let with_other = |other| [AskForVote(other), Replicate(other), AnnounceSeal(other), PlanTake(other)];
+        let with_other =
+            |other| [AskForVote(other), Replicate(other), AnnounceSeal(other), PlanTake(other), DecideTake(other)];
         let steps_of = |id| {
             let with_others = (0..VOTERS).filter(move |other| *other != id).flat_map(with_other);
-            [Stand, Write, Seal, ApplySeal, Release, Restart, Take]
+            [Stand, Write, Seal, ApplySeal, Release, Restart, CrashInTake, GiveUpTake]
                 .into_iter()
+                .chain((1..=self.epoch_max).map(Take))
                 .chain(with_others)
                 .map(move |step| (id, step))
         };
-        let steps: Vec<(usize, Step)> = (0..VOTERS).flat_map(steps_of).collect();
+        let is_explored = |(_, step): &(usize, Step)| match step {
+            PlanTake(_) => self.takes == Takes::Planned,
+            DecideTake(_) => self.takes == Takes::Decided,
+            CrashInTake | GiveUpTake => self.takes != Takes::Planned,
+            _ => true,
+        };
+        let steps: Vec<(usize, Step)> = (0..VOTERS).flat_map(steps_of).filter(is_explored).collect();
         let mut seen = HashSet::from([World::first().key()]);
         let mut worlds = vec![World::first()];
         // For each state, the state before it and the step from there.
         let mut origins = vec![(0, steps[0])];
         let mut index = 0;
         while let Some(world) = worlds.get(index).copied() {
+            // These states include those of the other kinds of take.
+            if self.takes == Takes::Arbitrary {
+                for pair in [[0, 1], [1, 0], [0, 2], [2, 0], [1, 2], [2, 1]] {
+                    world.check_take_back(pair).map_err(|violation| format!("{violation}: {world:?}"))?;
+                }
+            }
             for (id, step) in &steps {
                 let mut next = world;
                 let is_possible = self.step(&mut next, *id, *step).map_err(|violation| {
@@ -440,7 +547,8 @@ impl Check {
                     let backwards: Vec<_> = std::iter::successors(Some((index, (*id, *step))), before).collect();
                     format!("{violation}: {:?}", backwards.iter().rev().map(|(_, step)| step).collect::<Vec<_>>())
                 })?;
-                let epochs = next.voters.map(|voter| voter.election.epoch.max(next.planned_take));
+                let epochs =
+                    next.voters.map(|voter| voter.election.epoch.max(next.planned_take).max(voter.decided_take));
                 if is_possible && epochs[0].max(epochs[1]).max(epochs[2]) <= self.epoch_max && seen.insert(next.key()) {
                     worlds.push(next);
                     origins.push((index, (*id, *step)));
@@ -454,8 +562,28 @@ impl Check {
 
 #[test]
 fn each_epoch_has_one_leader_nothing_acknowledged_is_lost_and_no_quorum_is_stuck() {
-    let epoch_max = if std::env::var_os("KEDGE_LONG").is_some() { 5 } else { 4 };
-    let worlds = Check { epoch_max, mistake: None }.explore().unwrap();
+    check_all_states(Takes::Planned);
+}
+
+#[test]
+fn the_same_holds_if_the_voters_take_the_quorum_back_by_themselves() {
+    check_all_states(Takes::Decided);
+}
+
+#[test]
+fn two_quorums_cannot_form_whenever_a_voter_converts_its_log() {
+    check_all_states(Takes::Arbitrary);
+}
+
+fn check_all_states(takes: Takes) {
+    let extra_epochs = i32::from(std::env::var_os("KEDGE_LONG").is_some());
+    let epoch_max = match takes {
+        Takes::Planned => 4 + extra_epochs,
+        Takes::Arbitrary => 3 + extra_epochs,
+        // Each voter's pending decision multiplies the states.
+        Takes::Decided => 3,
+    };
+    let worlds = Check { epoch_max, takes, mistake: None }.explore().unwrap();
     println!("{} states up to epoch {epoch_max}", worlds.len());
     let is_reached = |wanted: fn(&Voter) -> bool| worlds.iter().any(|world| world.voters.iter().any(wanted));
     assert!(
@@ -468,11 +596,20 @@ fn each_epoch_has_one_leader_nothing_acknowledged_is_lost_and_no_quorum_is_stuck
 
 #[test]
 fn the_check_finds_what_each_rule_prevents() {
-    let violation = |mistake| Check { epoch_max: 3, mistake }.explore().map(|worlds| worlds.len()).unwrap_err();
+    let explore = |takes, mistake| Check { epoch_max: 3, takes, mistake }.explore().map(|worlds| worlds.len());
+    let violation = |mistake| explore(Takes::Planned, mistake).unwrap_err();
     let forgotten = with_bug(Some(PlantedBug::VoteIsForgottenInHandover), || violation(None));
     assert!(forgotten.starts_with("two leaders"), "{forgotten}");
     let unconfirmed = violation(Some(Mistake::ReleaseWithoutBarrier));
     assert!(unconfirmed.starts_with("a majority is released"), "{unconfirmed}");
     let mixed = violation(Some(Mistake::GenerationsMix));
     assert!(mixed.starts_with("equal log IDs"), "{mixed}");
+
+    let violation = |mistake| explore(Takes::Decided, mistake).unwrap_err();
+    let trusting = with_bug(Some(PlantedBug::TakeTrustsItsPlan), || violation(None));
+    assert!(trusting.starts_with("two leaders"), "{trusting}");
+    let separate = with_bug(Some(PlantedBug::TakeIsNotJoined), || explore(Takes::Arbitrary, None)).unwrap_err();
+    assert!(separate.starts_with("the quorum is taken back in the generations"), "{separate}");
+    let in_both = violation(Some(Mistake::TakeKeepsFetching));
+    assert!(in_both.starts_with("two quorums"), "{in_both}");
 }

@@ -36,7 +36,7 @@ impl Run {
         let ids = self.mixed.cluster.voter_ids.clone();
         let index = self.below(ids.len());
         let (id, network) = (ids[index], self.mixed.cluster.network.clone());
-        match (self.below(24), self.mixed.kedge(id)) {
+        match (self.below(25), self.mixed.kedge(id)) {
             (0..=2, Some(node)) => self.count("release", node.release().await.is_ok()),
             (3..=7, Some(node)) if is_passive(&node) || self.below(8) == 0 => {
                 let has_started = self.mixed.replace_with_apache(id).await.is_ok();
@@ -65,6 +65,7 @@ impl Run {
             }
             (20..=21, _) => self.repair(&ids).await,
             (22, _) => self.fail_over(&ids).await,
+            (23, _) => self.lose_apache_kafka(&ids).await,
             _ => network.disturb(self.below(30) as u64, self.below(5) as u64),
         }
     }
@@ -96,6 +97,22 @@ impl Run {
             self.mixed.write(1).await;
             self.count("failover", true);
         }
+    }
+
+    /// Kills every Apache Kafka voter. If the others are passive and a majority, they must take the quorum back.
+    async fn lose_apache_kafka(&mut self, ids: &[i32]) {
+        let running = self.mixed.cluster.running();
+        let passive: Vec<i32> = running.iter().map(RaftNode::node_id).collect();
+        let works = |node: &RaftNode| is_passive(node) && node.stopped().is_none();
+        if !running.iter().all(works) || self.mixed.plan_take(&passive).is_none() {
+            return self.repair(ids).await;
+        }
+        self.repair_links_and_crash_points(ids);
+        for id in ids.iter().filter(|id| !passive.contains(id)) {
+            self.mixed.kill(*id).await;
+        }
+        self.mixed.write(1).await;
+        self.count("take back", true);
     }
 
     fn repair_links_and_crash_points(&self, ids: &[i32]) {
@@ -132,7 +149,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
-    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "failover", "write"], run);
+    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "take back", "failover", "write"], run);
 }
 
 #[test]

@@ -1,0 +1,143 @@
+//! The task by which a passive voter takes the quorum back when no leader is elected. [`kedge_metadata_store::take_back`] has the rule,
+//! and says why it is safe.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use kedge_metadata_store::{
+    handover::VOTERS_MIN,
+    take_back::{self, Action, NotCounted, Report, Wait, lacks_leader},
+};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+
+use super::supervisor::{Change, Command};
+use crate::{
+    config::Environment,
+    handover_calls::{CallError, call_voter},
+    mode::Mode,
+    rpc::HandoverRpc,
+    transport::TransportError,
+};
+
+/// How often a voter repeats why it waits.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// It outlasts the changes of mode, because a voter that has converted its log may have to follow the others into a later generation.
+pub(crate) struct TakeBack {
+    environment: Environment,
+    modes: watch::Receiver<Mode>,
+    is_overdue: AtomicBool,
+}
+
+impl TakeBack {
+    pub(crate) fn new(environment: Environment, modes: watch::Receiver<Mode>) -> Arc<TakeBack> {
+        Arc::new(TakeBack { environment, modes, is_overdue: AtomicBool::new(false) })
+    }
+
+    fn mode(&self) -> Mode {
+        self.modes.borrow().clone()
+    }
+
+    pub(crate) fn report(&self) -> Report {
+        let mode = self.mode();
+        Report { status: mode.status(), is_overdue: self.is_overdue.load(Ordering::Relaxed), log_id: mode.log_id() }
+    }
+
+    /// Runs until the supervisor has ended. The sender is weak, because the supervisor ends when the node is dropped.
+    pub(crate) async fn run(self: Arc<Self>, commands: mpsc::WeakSender<Command>) {
+        let config = &self.environment.config;
+        if config.voter_ids.len() < VOTERS_MIN {
+            return;
+        }
+        let mut modes = self.modes.clone();
+        // The pauses are added up, so that a process that was frozen does not count the time in which it could hear no leader.
+        let mut waited = Duration::ZERO;
+        let mut warned = None;
+        while modes.has_changed().is_ok() {
+            sleep(config.timeouts.heartbeat).await;
+            let mode = modes.borrow_and_update().clone();
+            waited = if lacks_leader(&mode.status()) { waited + config.timeouts.heartbeat } else { Duration::ZERO };
+            let is_overdue = waited >= config.timeouts.take_back();
+            self.is_overdue.store(is_overdue, Ordering::Relaxed);
+            // A Raft log that no take has written becomes ready for one only by a change of mode.
+            let was_never_taken = matches!(&mode, Mode::Openraft(voter) if voter.generation == 0);
+            drop(mode);
+            if was_never_taken && modes.changed().await.is_err() {
+                return;
+            }
+            if !is_overdue {
+                warned = None;
+                continue;
+            }
+            match take_back::decide(config.node_id, &self.survey().await) {
+                Ok(Action::Convert { generation }) => {
+                    tracing::warn!(
+                        generation,
+                        "no Apache Kafka voter has led the quorum for {:?}, so the passive voters take it back. When \
+                         all voters run again, repeat kedge handover start",
+                        config.timeouts.take_back()
+                    );
+                    request(&commands, Change::Take { generation }).await;
+                }
+                Ok(Action::GiveUp) => {
+                    tracing::warn!("no majority has joined the take, so this voter follows Apache Kafka again");
+                    request(&commands, Change::GiveUpTake).await;
+                }
+                Ok(Action::Nothing) => {}
+                Err(wait) => warn_of(wait, &mut warned),
+            }
+        }
+    }
+
+    /// Asks the other voters at once. This voter's own report comes last, because a leader may have been elected meanwhile.
+    async fn survey(&self) -> BTreeMap<i32, Result<Report, NotCounted>> {
+        let config = &self.environment.config;
+        let mut calls = JoinSet::new();
+        for to in config.other_voters() {
+            let (environment, timeout) = (self.environment.clone(), config.timeouts.election);
+            // The answer does not depend on the sender's generation.
+            calls.spawn(async move { (to, call_voter(&environment, to, 0, HandoverRpc::Report, timeout).await) });
+        }
+        let reason = |error| match error {
+            CallError::Transport(TransportError::ApacheKafka { .. }) => NotCounted::ApacheKafka,
+            CallError::Transport(TransportError::Unreachable { .. } | TransportError::TimedOut { .. }) => {
+                NotCounted::Silent
+            }
+            CallError::Refused(_) => NotCounted::Refuses,
+        };
+        let others = calls.join_all().await.into_iter().map(|(id, answer)| (id, answer.map_err(reason)));
+        others.chain([(config.node_id, Ok(self.report()))]).collect()
+    }
+}
+
+/// The supervisor reports a failure of the voter, and after a refusal the next round decides again.
+async fn request(commands: &mpsc::WeakSender<Command>, change: Change) {
+    let Some(commands) = commands.upgrade() else { return };
+    let (done, outcome) = oneshot::channel();
+    if commands.send(Command::Change(change, done)).await.is_ok()
+        && let Ok(Err(error)) = outcome.await
+    {
+        tracing::info!(?change, %error, "the mode of this voter was not changed");
+    }
+}
+
+/// Logs why the voter waits, unless it has given the same reason recently.
+fn warn_of(wait: Wait, warned: &mut Option<(Wait, Instant)>) {
+    if warned.as_ref().is_none_or(|(last, at)| *last != wait || at.elapsed() >= WARNING_INTERVAL) {
+        tracing::warn!(
+            "this voter has no leader, and cannot take the quorum back: {wait}. Start the voters that are down, and \
+             see kedge handover status"
+        );
+        *warned = Some((wait, Instant::now()));
+    }
+}

@@ -13,6 +13,9 @@ use super::{
 };
 use crate::node::Node;
 
+/// What a passive voter logs when it converts its log without an operator.
+pub const TAKES_BACK: &str = "the passive voters take it back";
+
 /// A cluster in a handover. Its methods identify nodes by ID.
 pub struct Handover {
     pub site: TestSite,

@@ -188,6 +188,10 @@ impl<'a> Run<'a> {
         }
         let waits_for_log = steps.iter().any(|step| matches!(step.action, Action::WaitForLog(_)));
         let mut logs = if waits_for_log { self.follow_logs() } else { Vec::new() };
+        // A fault and the start of a JVM can together keep the only Apache Kafka voter away for longer than the passive voters wait.
+        if state_before == State::ApacheLeads && self.state == State::ApacheLeads && !is_harmless {
+            self.operator = Some(Operator::after_take_back(&self.nodes.commands, self.follow_logs()));
+        }
         let mut began = Instant::now();
         let mut command = None;
         for Step { at, action } in steps {

@@ -15,7 +15,7 @@ use super::{
     schedule::State,
     status,
 };
-use crate::{SOON, background::Background, network::NEW_VOTER};
+use crate::{SOON, background::Background, handover::TAKES_BACK, network::NEW_VOTER, reports::ReportFollower};
 
 const PAUSE: Duration = Duration::from_millis(300);
 /// Most commands take less than this.
@@ -37,9 +37,17 @@ impl Operator {
         goal: State,
         seed: u64,
     ) -> Operator {
-        let progress = Arc::new(Mutex::new(Ok(Err(format!("`{command}` has not ended")))));
-        let commands = commands.clone();
-        let attempts = Attempts { commands, command, mistake, goal, seed, has_begun: false, has_succeeded: false };
+        Operator::spawn(Attempts::new(commands, command, mistake, goal, seed))
+    }
+
+    /// Does nothing until one of these logs says that the passive voters take the quorum back. Then it hands the quorum over again.
+    pub(super) fn after_take_back(commands: &Commands, logs: Vec<ReportFollower>) -> Operator {
+        let attempts = Attempts::new(commands, Command::HandOver, None, State::ApacheLeads, 0);
+        Operator::spawn(Attempts { awaits_take_back: Some(logs), ..attempts })
+    }
+
+    fn spawn(attempts: Attempts) -> Operator {
+        let progress = Arc::new(Mutex::new(Ok(Err(format!("`{}` has not ended", attempts.command)))));
         let shared = progress.clone();
         let thread = Background::repeat(PAUSE, attempts, move |attempts| {
             if shared.lock().is_ok() {
@@ -67,12 +75,33 @@ struct Attempts {
     mistake: Option<Mistake>,
     goal: State,
     seed: u64,
+    awaits_take_back: Option<Vec<ReportFollower>>,
     has_begun: bool,
     has_succeeded: bool,
 }
 
 impl Attempts {
+    fn new(commands: &Commands, command: Command, mistake: Option<Mistake>, goal: State, seed: u64) -> Attempts {
+        let commands = commands.clone();
+        Attempts {
+            commands,
+            command,
+            mistake,
+            goal,
+            seed,
+            awaits_take_back: None,
+            has_begun: false,
+            has_succeeded: false,
+        }
+    }
+
     fn step(&mut self) -> Checked<Progress> {
+        if let Some(logs) = &mut self.awaits_take_back {
+            if !logs.iter_mut().flat_map(ReportFollower::lines).any(|line| line.contains(TAKES_BACK)) {
+                return Ok(Ok(()));
+            }
+            self.awaits_take_back = None;
+        }
         if !self.has_begun {
             self.has_begun = true;
             self.begin()?;

@@ -3,6 +3,8 @@
 
 #[cfg(feature = "long")]
 mod long;
+#[cfg(feature = "long")]
+mod take_back;
 mod temporary_leader;
 
 use std::fs;

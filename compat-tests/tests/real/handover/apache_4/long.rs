@@ -39,7 +39,7 @@ fn load_on(site: &TestSite, bootstrap: &str, settings: &Value) -> Load {
     load
 }
 
-fn of_nodes(site: &TestSite, nodes: Vec<Node>, settings: &Value) -> Journey {
+pub(super) fn of_nodes(site: &TestSite, nodes: Vec<Node>, settings: &Value) -> Journey {
     let handover = Handover::of_nodes(site, nodes, TEST_CLUSTER_ID, NEWEST);
     let load = load_on(site, &handover.bootstrap(), settings);
     Journey::new(handover, load)
@@ -450,6 +450,11 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
     let (apache_id, watched) = journey.handover.hand_quorum_over();
     journey.record(watched);
     assert_acls_hold();
+    journey.handover.node(apache_id).process().kill_hard();
+    journey.wait_for_take_back(apache_id, 1);
+    journey.replace_with_apache(apache_id);
+    journey.handover.wait_until_led_by("kedge");
+    journey.record(journey.handover.change_leader("start"));
     let [second_id, passive_id, _] = journey.handover.followers_first("apache-kafka")[..] else { unreachable!() };
     journey.replace_with_apache(second_id);
     journey.fail_over_to_lagging_voter([apache_id, second_id, passive_id], |_| ());

@@ -27,6 +27,7 @@ const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 const SUPER_USERS: &str = "super.users";
 const ACL_PLACE: &str = "authorizer.zookeeper.url";
 const PRINCIPAL_BUILDER: &str = "principal.builder.class";
+const CONTROL_PLANE_LISTENER: &str = "control.plane.listener.name";
 const ACL_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
 /// The ACL authorizer before Kafka 2.4, and the default principal builder before Kafka 1.0.
 const OLD_ACL_AUTHORIZER: &str = "kafka.security.auth.SimpleAclAuthorizer";
@@ -116,7 +117,7 @@ pub(crate) fn check(
 ) {
     let places = |find: &dyn Fn(&ApacheFindings) -> Vec<String>| -> Vec<String> {
         let found = brokers.iter().map(|(broker_id, broker)| (broker_id, find(broker)));
-        found.flat_map(|(id, texts)| texts.into_iter().map(move |text| format!("broker {id} ({text})"))).collect()
+        found.flat_map(|(id, texts)| texts.into_iter().map(move |text| place(*id, &text))).collect()
     };
     let of_settings = |find: fn(&ApacheSettings) -> Vec<String>| {
         places(&|broker| broker.known_settings().map(find).unwrap_or_default())
@@ -126,6 +127,16 @@ pub(crate) fn check(
         Problem::new(codes::UNSUPPORTED_SETTINGS, of_settings(unsupported_settings)),
         Problem::new(codes::SETTINGS_UNCOMPARED, of_settings(uncompared_settings)),
     ]);
+}
+
+fn place(broker_id: BrokerId, text: &str) -> String {
+    format!("broker {broker_id} ({text})")
+}
+
+/// The place at which [`codes::UNSUPPORTED_SETTINGS`] reports this broker's control plane listener, if it has one.
+pub fn control_plane_place(broker_id: BrokerId, settings: &ApacheSettings) -> Option<String> {
+    let listener = settings.get(CONTROL_PLANE_LISTENER)?;
+    Some(place(broker_id, &format!("{CONTROL_PLANE_LISTENER}={listener}")))
 }
 
 fn obstacles(findings: &ApacheFindings, voters: &BTreeSet<BrokerId>) -> Vec<String> {
@@ -160,7 +171,7 @@ fn obstacles(findings: &ApacheFindings, voters: &BTreeSet<BrokerId>) -> Vec<Stri
 fn unsupported_settings(settings: &ApacheSettings) -> Vec<String> {
     let is_unsupported = |key: &str, value: &str| match key {
         AUTHORIZER => ![ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&value),
-        "create.topic.policy.class.name" | "alter.config.policy.class.name" | "control.plane.listener.name" => true,
+        "create.topic.policy.class.name" | "alter.config.policy.class.name" | CONTROL_PLANE_LISTENER => true,
         _ => key.ends_with(PRINCIPAL_BUILDER) && ![DEFAULT_PRINCIPAL_BUILDER, OLD_PRINCIPAL_BUILDER].contains(&value),
     };
     let set = settings.values.keys().filter_map(|key| Some((key, settings.get(key)?)));

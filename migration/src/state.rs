@@ -35,6 +35,8 @@ use std::{fmt, str::FromStr};
 use kedge_metadata_state::{Image, image::ZkMigrationState, sidecar::MigrationPhase, undo};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
+use crate::codes::{self, Code};
+
 /// What the driver of this process is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DriverState {
@@ -352,6 +354,11 @@ impl MigrationState {
             MigrationState::RollingBack => "rolling-back",
             MigrationState::Undoing => "undoing",
         }
+    }
+
+    /// Whether this problem blocks the migration. The state has the code as text, because a newer node may send an unknown one.
+    pub fn is_blocked_by(&self, code: Code) -> bool {
+        matches!(self, MigrationState::Blocked(text) if codes::find(text).is_some_and(|row| row.code == code))
     }
 
     /// Exit code of `kedge migrate status --exit-code`: 0 moving, 10 holding, 11 blocked, 12 rolling back, 13 undoing, 20 done.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use clap::ValueEnum;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
-    apache_brokers::OLDEST_RELEASE,
+    apache_brokers::{OLDEST_RELEASE, control_plane_place},
     codes::{self, Code},
     node_api::ProblemView,
     readiness::Problem,
@@ -211,8 +211,10 @@ fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
     problems.retain(|problem| route.is_affected_by(problem.code));
     if route != Route::ApacheBrokers {
         // Only Apache Kafka brokers need the controller to use this listener. Kedge brokers run and migrate with the key.
+        let harmless: Vec<String> =
+            cluster.brokers.iter().filter_map(|(id, broker)| control_plane_place(*id, &broker.settings)).collect();
         for problem in problems.iter_mut().filter(|problem| problem.code == codes::UNSUPPORTED_SETTINGS) {
-            problem.places.retain(|place| !place.contains("(control.plane.listener.name="));
+            problem.places.retain(|place| !harmless.contains(place));
             problem.count = problem.places.len();
         }
     }

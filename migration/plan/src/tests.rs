@@ -277,6 +277,7 @@ fn kedge_brokers_restart_only_if_their_files_lack_the_controller_listener() {
 fn a_control_plane_listener_is_an_obstacle_only_for_apache_brokers() {
     let mut cluster = cluster(3, 3, 9);
     set_everywhere(&mut cluster, "listeners", "PLAINTEXT://:9092,CONTROLLER://:9090");
+    set_everywhere(&mut cluster, "control.plane.listener.name", "CONTROLLER");
     let place = "broker 1 (control.plane.listener.name=CONTROLLER)";
     cluster.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, [place.to_owned()]));
     assert!(obstacles(&cluster, Route::ApacheBrokers).contains(place));

@@ -169,7 +169,7 @@ pub(super) async fn follow(
         has_left |= !is_back;
         looks_at_blocked = if matches!(status.state, MigrationState::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
         if looks_at_blocked > LOOKS_MAX {
-            let has_ended = status.state == MigrationState::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
+            let has_ended = status.state.is_blocked_by(codes::CHANGED_SINCE_STAGING);
             let next = if has_ended { "then run start again" } else { "the operation then continues" };
             writeln!(out, "{}: fix the problems below; {next}", status.state)?;
             out.problems(&status.blocked)?;

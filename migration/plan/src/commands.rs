@@ -165,21 +165,57 @@ impl Commands {
         node.command("migrate offline cancel").and(self.execute())
     }
 
-    pub(crate) fn bootstrap_server(&self) -> CommandLine {
+    // Only the runbook has the next six commands. A run calls their code directly, or gets the same result in another way.
+
+    pub(crate) fn convert_file(&self, from: &Value, to: &Value) -> CommandLine {
+        let line = CommandLine::new("migrate config").and(self.quorum());
+        line.option("from", from).option("write", to).and(self.logins())
+    }
+
+    /// After the finalization, only this command refuses to write a file that Apache Kafka 4 would reject.
+    pub(crate) fn convert_file_for_handover(&self, from: &Value, to: &Value) -> CommandLine {
+        self.of_cluster(ClusterOperation::CheckApache4).option("from", from).option("write", to)
+    }
+
+    /// The options of `kedge migrate safe-to-restart`.
+    pub(crate) fn safe_to_restart_options(&self, has_quorum: bool, accepts_downtime: bool) -> CommandLine {
+        self.bootstrap_server()
+            .and(if has_quorum { self.quorum() } else { CommandLine::default() })
+            .words(if accepts_downtime { "--wait --accept-downtime" } else { "--wait" })
+            .and(if has_quorum { self.logins() } else { self.broker_login() })
+    }
+
+    pub(crate) fn list_under_replicated(&self) -> CommandLine {
+        let topics = CommandLine::new("topics").and(self.bootstrap_server());
+        topics.words("--describe --under-replicated-partitions").and(self.broker_login())
+    }
+
+    pub(crate) fn describe_voters(&self) -> CommandLine {
+        CommandLine::new("handover status").and(self.quorum()).and(self.logins())
+    }
+
+    /// For Apache Kafka's `kafka-features.sh`, which knows the feature levels of its release.
+    pub(crate) fn upgrade_to_release(&self, release: &str, is_preview: bool) -> CommandLine {
+        let line = self.bootstrap_server().and(self.broker_login());
+        let line = line.words(if is_preview { "upgrade --dry-run" } else { "upgrade" });
+        line.option("release-version", &Value::text(release))
+    }
+
+    fn bootstrap_server(&self) -> CommandLine {
         CommandLine::default().option("bootstrap-server", &self.brokers)
     }
 
-    pub(crate) fn quorum(&self) -> CommandLine {
+    fn quorum(&self) -> CommandLine {
         CommandLine::default().option("bootstrap-controller", &self.controllers)
     }
 
     /// For a command that connects only to brokers or ZooKeeper.
-    pub(crate) fn broker_login(&self) -> CommandLine {
+    fn broker_login(&self) -> CommandLine {
         CommandLine::default().optional("command-config", self.command_config.as_ref())
     }
 
     /// For a command that connects to controllers too.
-    pub(crate) fn logins(&self) -> CommandLine {
+    fn logins(&self) -> CommandLine {
         self.broker_login().optional("controller-config", self.controller_config.as_ref())
     }
 

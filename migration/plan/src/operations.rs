@@ -136,3 +136,8 @@ pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] 
         _ => &[],
     }
 }
+
+/// What follows when restarted nodes are in sync again.
+pub fn after_restart(has_broker: bool) -> &'static [ClusterOperation] {
+    if has_broker { &[ClusterOperation::ElectPreferredLeaders] } else { &[] }
+}

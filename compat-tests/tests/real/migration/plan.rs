@@ -32,6 +32,8 @@ struct Stage {
     zookeeper: ZooKeeperEnsemble,
     configs: BTreeMap<i32, KafkaConfig>,
     processes: BTreeMap<i32, Process>,
+    /// The voter that the handover has released last, and then made the leader.
+    released: String,
 }
 
 impl Stage {
@@ -56,7 +58,13 @@ impl Stage {
         n_brokers: i32,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> Stage {
-        let mut stage = Stage { site: site.clone(), zookeeper, configs: BTreeMap::new(), processes: BTreeMap::new() };
+        let mut stage = Stage {
+            site: site.clone(),
+            zookeeper,
+            configs: BTreeMap::new(),
+            processes: BTreeMap::new(),
+            released: String::new(),
+        };
         for id in 1..=n_brokers {
             let config = change(broker_config(site, id, n_brokers, &stage.connect())).with_version(version);
             let file = site.directory().join(format!("server {id}.properties"));
@@ -98,10 +106,10 @@ impl Stage {
     fn follow(&mut self, runbook: &Page, phase: &str) {
         // A node gets the environment of the runbook's shell, and nothing from the earlier start.
         self.site.set_variable("KAFKA_OPTS", &expanded(runbook, "\"${KAFKA_OPTS:-}\"").concat());
-        let mut released = String::new();
         for block in runbook.phase(phase) {
-            if block.attribute("if-released").is_some_and(|id| id != released)
-                || block.attribute("unless-released").is_some_and(|id| id == released)
+            let voter = |marks: [&str; 2]| marks.into_iter().find_map(|mark| block.attribute(mark));
+            if voter(["if-released", "if-leader"]).is_some_and(|id| id != self.released)
+                || voter(["unless-released", "unless-leader"]).is_some_and(|id| id == self.released)
             {
                 continue;
             }
@@ -112,7 +120,7 @@ impl Stage {
                     let (_, file) = block.text.split_once(" -daemon ").unwrap();
                     self.spawn(id, program, Path::new(&expanded(runbook, file)[0]));
                 }
-                _ if block.attribute("release").is_some() => released = release(runbook, &block),
+                _ if block.attribute("release").is_some() => self.released = release(runbook, &block),
                 _ if block.attribute("features").is_some() => {
                     let (_, arguments) = block.text.split_once("kafka-features.sh\" ").unwrap();
                     let tool = JavaTool::new(&self.site, "org.apache.kafka.tools.FeatureCommand");
@@ -165,10 +173,10 @@ impl Stage {
         }
     }
 
-    /// Follows a live route under load, forward, back and forward to its end.
-    fn follow_under_load(&mut self, runbook: &Page) {
+    /// Follows these phases of a live route under load. They must finalize the migration.
+    fn follow_under_load(&mut self, runbook: &Page, phases: &[&str]) {
         let mut load = Load::start(&self.site, &self.bootstrap(), "orders", 1, 50);
-        for phase in ["prepare", "migrate", "back", "migrate", "finish"] {
+        for phase in phases {
             load.wait_for_more(20, SOON);
             self.follow(runbook, phase);
         }
@@ -233,8 +241,12 @@ fn kafka_2_0_follows_the_recommended_route_after_a_rehearsal_that_changes_no_zno
     let before = stage.zxids();
     let rehearsal: Value = serde_json::from_str(&stage.migrate("rehearse", &["--json"]).success().unwrap()).unwrap();
     assert!(rehearsal["is_complete"] == true && rehearsal["objects"]["partitions"] == 4, "{rehearsal}");
-    let (plan, runbook) = stage.plan(&[1], &[]);
+    let (plan, runbook) = stage.plan(&[1], &["--to", "kedge"]);
     assert_eq!(stage.zxids(), before);
     assert!(plan["route"] == "combined" && plan["brokers"]["2"] == "Apache Kafka 2.0", "{plan}");
-    stage.follow_under_load(&runbook);
+    stage.follow_under_load(&runbook, &["prepare", "migrate", "back", "migrate", "finish", "clean-up"]);
+    for (command, leftover) in [("topics --list", "__kedge_canary"), ("configs --describe --broker 2", "kedge.")] {
+        let output = runbook.shell(&format!("kedge {command} --bootstrap-server $BROKERS"));
+        assert!(output.status.success() && !String::from_utf8_lossy(&output.stdout).contains(leftover), "{output:?}");
+    }
 }

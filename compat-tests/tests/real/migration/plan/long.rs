@@ -9,12 +9,18 @@ use super::*;
 
 const CONTROLLERS: [i32; 3] = [3001, 3002, 3003];
 
+/// The phases of a live route: forward, a rollback, and forward until it is finalized.
+fn there_and_back(route: &str) -> Vec<&'static str> {
+    let kraft: &[&str] = if route == "apache-brokers" { &["kraft"] } else { &[] };
+    [&["prepare", "migrate", "back", "migrate"], kraft, &["finish"]].concat()
+}
+
 fn follow_apache_brokers(version: ClassPath) {
     let site = TestSite::new("plan").unwrap();
     let mut stage = Stage::start(&site, version, 2, |config| config);
     let (plan, runbook) = stage.plan(&CONTROLLERS, &[]);
     assert_eq!(plan["route"], "apache-brokers");
-    stage.follow_under_load(&runbook);
+    stage.follow_under_load(&runbook, &there_and_back("apache-brokers"));
 }
 
 #[test]
@@ -36,7 +42,21 @@ fn kafka_0_11_gets_kedge_brokers_and_separate_controllers() {
     assert_eq!(plan["brokers"]["1"], "Apache Kafka 0.11");
     let controller = fs::read_to_string(site.directory().join("the plan/controller-3001.properties")).unwrap();
     assert!(controller.contains("\nnum.partitions=2\n"), "{controller}");
-    stage.follow_under_load(&runbook);
+    stage.follow_under_load(&runbook, &there_and_back("kedge"));
+}
+
+#[test]
+fn every_live_route_leads_back_to_the_original_brokers_and_forward_again() {
+    for (route, voter_id) in [("apache-brokers", 3001), ("kedge", 3001), ("combined", 1)] {
+        let site = TestSite::new("plan").unwrap();
+        let mut stage = Stage::start(&site, ClassPath::Kafka3_9_2, 2, |config| config);
+        let (_, runbook) = stage.plan(&[voter_id], &["--route", route, "--to", "kedge"]);
+        let keeps_brokers = route == "apache-brokers";
+        let there = ["prepare", "migrate"].into_iter().chain(keeps_brokers.then_some("kraft"));
+        let back = keeps_brokers.then_some("leave-kraft").into_iter().chain(["back", "restore"]);
+        let phases: Vec<&str> = there.clone().chain(back).chain(there).chain(["finish", "clean-up"]).collect();
+        stage.follow_under_load(&runbook, &phases);
+    }
 }
 
 fn follow_offline(version: ClassPath, n_brokers: i32, voter_ids: &[i32], more: &[&str]) {
@@ -48,7 +68,7 @@ fn follow_offline(version: ClassPath, n_brokers: i32, voter_ids: &[i32], more: &
     load.stop_groups(SOON);
     let (plan, runbook) = stage.plan(voter_ids, more);
     assert_eq!(plan["route"], "offline");
-    for phase in ["prepare", "migrate", "back", "migrate", "finish"] {
+    for phase in ["prepare", "migrate", "back", "migrate", "finish", "clean-up"] {
         stage.follow(&runbook, phase);
     }
     stage.zookeeper.stop_all().unwrap();
@@ -81,7 +101,7 @@ fn follow_secured(version: ClassPath, route: &str) {
         let text = fs::read_to_string(site.directory().join(file.as_str().unwrap())).unwrap();
         assert!(!text.contains("planted"), "{text}");
     }
-    stage.follow_under_load(&runbook);
+    stage.follow_under_load(&runbook, &there_and_back(route));
 }
 
 #[test]
@@ -94,21 +114,24 @@ fn a_secured_cluster_gets_kedge_brokers() {
     follow_secured(ClassPath::Kafka2_8_2, "kedge");
 }
 
-const THERE_BACK_AND_TO_THE_END: [&str; 6] = ["prepare", "migrate", "back", "migrate", "finish", "handover"];
+fn follow_scram_to_the_end(route: &str, n_brokers: i32, voter_ids: &[i32]) {
+    let end = ["handover", "take-back", "handover", "upgrade", "clean-up"];
+    scram::follow(route, n_brokers, voter_ids, &[there_and_back(route).as_slice(), &end].concat());
+}
 
 #[test]
 fn scram_brokers_follow_the_route_combined() {
-    scram::follow("combined", 3, &[1, 2, 3], &THERE_BACK_AND_TO_THE_END);
+    follow_scram_to_the_end("combined", 3, &[1, 2, 3]);
 }
 
 #[test]
 fn scram_brokers_follow_the_route_kedge() {
-    scram::follow("kedge", 2, &CONTROLLERS, &THERE_BACK_AND_TO_THE_END);
+    follow_scram_to_the_end("kedge", 2, &CONTROLLERS);
 }
 
 #[test]
 fn scram_brokers_follow_the_route_apache_brokers() {
-    scram::follow("apache-brokers", 2, &CONTROLLERS, &THERE_BACK_AND_TO_THE_END);
+    follow_scram_to_the_end("apache-brokers", 2, &CONTROLLERS);
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn check_secrets(site: &TestSite, plan: &Value) {
     }
 }
 
-/// Follows these phases of a route's runbook under load. They must end with the handover.
+/// Follows these phases of a route's runbook under load. They must end on Apache Kafka 4.
 pub(super) fn follow(route: &str, n_brokers: i32, voter_ids: &[i32], phases: &[&str]) {
     let site = TestSite::new("plan_scram").unwrap();
     let credentials = Credentials::new(&site);
@@ -102,10 +102,10 @@ pub(super) fn follow(route: &str, n_brokers: i32, voter_ids: &[i32], phases: &[&
     load.add_producer(Library::Librdkafka, 20);
     for phase in phases {
         load.wait_for_more(20, SOON);
-        if *phase == "handover" {
+        stage.follow(&runbook, phase);
+        if *phase == "finish" {
             stage.zookeeper.stop_all().unwrap();
         }
-        stage.follow(&runbook, phase);
     }
     load.wait_for_more(20, SOON);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
@@ -119,5 +119,5 @@ pub(super) fn follow(route: &str, n_brokers: i32, voter_ids: &[i32], phases: &[&
 
 #[test]
 fn two_brokers_follow_the_route_combined_to_apache_kafka_4() {
-    follow("combined", 2, &[1], &["prepare", "migrate", "finish", "handover"]);
+    follow("combined", 2, &[1], &["prepare", "migrate", "finish", "handover", "upgrade"]);
 }

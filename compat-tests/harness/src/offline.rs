@@ -178,7 +178,7 @@ impl OfflineCluster {
             ("/etc/kafka/cluster.bundle", self.bundle()),
             ("/var/lib/kafka/metadata", self.controller_dir(id)),
         ];
-        Page::read(&self.site, "offline.md").run_phase_with(phase, &[first_names, &names].concat());
+        Page::with_transcript(&self.site, "offline.md").run_phase_with(phase, &[first_names, &names].concat());
     }
 
     /// Starts Apache Kafka 4 on a node's new file, without waiting.

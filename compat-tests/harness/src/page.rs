@@ -34,8 +34,18 @@ impl Page {
 
     /// Reads a page with marked blocks from any path.
     pub fn at(site: &TestSite, file: PathBuf) -> Page {
-        let blocks = blocks::blocks(&std::fs::read_to_string(&file).unwrap());
+        let mut blocks = blocks::blocks(&std::fs::read_to_string(&file).unwrap());
+        blocks.iter_mut().for_each(|block| block.file.clone_from(&file));
         Page { site: site.clone(), file, blocks, names: Vec::new() }
+    }
+
+    /// Reads a file of `docs/` that leaves the order of the steps to a plan's runbook, and the file of that name in `transcripts/`. That has
+    /// the commands that the test needs besides those of the page. In a phase that both have, they run first.
+    pub fn with_transcript(site: &TestSite, file: &str) -> Page {
+        let mut page = Page::read(site, file);
+        let transcript = Page::at(site, Path::new(env!("CARGO_MANIFEST_DIR")).join("../transcripts").join(file));
+        page.blocks.splice(..0, transcript.blocks);
+        page
     }
 
     /// Replaces the example values in `text` with the test's values.
@@ -94,7 +104,7 @@ impl Page {
         Err(format!(
             "{} line {}, exit code {wanted} wanted:\n{}--- {}, standard output\n{stdout}--- standard error\n{}--- \
              expected\n{}",
-            self.file.display(),
+            block.file.display(),
             block.line,
             block.text,
             output.status,

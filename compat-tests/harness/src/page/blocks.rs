@@ -5,6 +5,8 @@
 //! prints nothing), `sh start=…` and `sh stop=…` for what the test itself starts and stops; `each=…` stands for 1, 2, 3 in the
 //! place of `<N>`. An `expected` block belongs to the command above it.
 
+use std::path::PathBuf;
+
 /// What `<N>` stands for.
 pub const NODES: [&str; 3] = ["1", "2", "3"];
 const WILDCARD: char = '…';
@@ -12,6 +14,8 @@ const WILDCARD: char = '…';
 /// A fenced block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Block {
+    /// The page that has it.
+    pub(super) file: PathBuf,
     /// Where it begins in the page, from 1.
     pub line: usize,
     language: String,

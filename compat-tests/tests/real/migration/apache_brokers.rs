@@ -42,7 +42,7 @@ impl Journey {
         load.add_producer(Library::Java, 200);
         load.add_group(Library::Librdkafka, "oracle", 2);
         load.wait_for_more(200, SOON);
-        let mut page = Page::read(subject.site(), "apache-brokers.md");
+        let mut page = Page::with_transcript(subject.site(), "apache-brokers.md");
         page.names = vec![
             ("3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093".to_owned(), subject.config(1).voters().to_owned()),
             ("ctl1:9093,ctl2:9093,ctl3:9093".to_owned(), subject.operator.controllers.clone()),

@@ -44,7 +44,7 @@ fn assert_refused(output: &ToolOutput, words: &[&str]) {
 
 fn page_of(subject: &MigrationCluster) -> Page {
     let site = &subject.cluster.site;
-    let mut page = Page::read(site, "combined.md");
+    let mut page = Page::with_transcript(site, "combined.md");
     page.names = vec![
         ("zk1:2181,zk2:2181,zk3:2181/kafka".to_owned(), subject.connect.clone()),
         ("MkU3OEVBNTcwNTJENDM2Qg".to_owned(), subject.cluster_id.clone()),

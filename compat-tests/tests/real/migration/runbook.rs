@@ -1,10 +1,10 @@
 //! Runs `docs/runbook.md` as it is written, under load: the files, commands and expected output of a migration, a rollback and an undo.
-//! `start=broker`, `start=controller` and `stop=zookeeper` are this test's own marks.
+//! `start=broker` and `start=controller` are this test's own marks.
 
 use kedge_harness::{
     SOON,
     load::Load,
-    page::{Block, NODES, Page},
+    page::{NODES, Page},
     topics::create_topic_with,
 };
 use kedge_real_parts::{KedgeProcess, ManagedProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -26,7 +26,7 @@ impl Stage {
     fn new(site: &TestSite) -> Stage {
         let zookeeper = ZooKeeperEnsemble::start(site, 1, ZooKeeperVersion::V3_9_5).unwrap();
         let directory = |name: &str| site.unique_directory(name).unwrap().display().to_string();
-        let mut page = Page::read(site, "runbook.md");
+        let mut page = Page::with_transcript(site, "runbook.md");
         page.names = vec![
             (SHOWN_ZOOKEEPER.to_owned(), zookeeper.connect_string("")),
             ("/etc/kedge".to_owned(), directory("etc")),
@@ -85,33 +85,23 @@ fn the_runbook_does_what_it_says() {
     let mut load = Load::start(&site, &stage.bootstrap(), "orders", 1, 100);
     load.wait_for_more(100, SOON);
 
-    // The quorum is formatted, then started, in the middle of this phase: before its first look at the status.
-    let is_format = |block: &Block| block.text.starts_with("kedge storage format");
-    let prepare = stage.page.phase("prepare");
-    let (before, after) = prepare.split_at(prepare.iter().position(is_format).expect("it formats") + 1);
-    before.iter().for_each(|block| stage.page.run(block));
+    stage.page.run_phase("prepare");
     stage.controllers = stage.start("controller");
-    after.iter().for_each(|block| stage.page.run(block));
-
-    for phase in ["forward", "back", "forward"] {
-        stage.page.run_phase(phase);
+    let mut follow = |page: &Page, phases: &[&str]| {
+        phases.iter().for_each(|phase| page.run_phase(phase));
         load.wait_for_more(100, SOON);
-    }
-    let is_stop = |block: &&Block| block.attribute("stop") == Some("zookeeper");
-    let stop = stage.page.blocks.iter().find(is_stop).expect("it stops").line;
-    let finish = stage.page.phase("finish");
-    let (before, after) = finish.split_at(finish.iter().position(|block| block.line > stop).expect("it looks again"));
-    before.iter().for_each(|block| stage.page.run(block));
+    };
+    follow(&stage.page, &["prepared", "ready", "start", "forward"]);
+    follow(&stage.page, &["back", "rolled-back"]);
+    follow(&stage.page, &["start", "forward"]);
+    follow(&stage.page, &["verify", "hold", "finalize"]);
     stage.zookeeper.stop_all().unwrap();
-    after.iter().for_each(|block| stage.page.run(block));
+    follow(&stage.page, &["final"]);
 
-    load.wait_for_more(100, SOON);
     let empty = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     stage.page.names.insert(0, (SHOWN_ZOOKEEPER.to_owned(), empty.connect_string("")));
-    for phase in ["undo", "back"] {
-        stage.page.run_phase(phase);
-        load.wait_for_more(100, SOON);
-    }
+    follow(&stage.page, &["undo"]);
+    follow(&stage.page, &["back", "rolled-back"]);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
     assert_eq!(identity(&stage), identities, "no broker was restarted");
 }

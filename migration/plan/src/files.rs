@@ -16,7 +16,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};
 
 use self::writer::{Values, Writer};
-use super::{cluster::Broker, controller_listener::Credentials, layout::Layout, routes::Route};
+use super::{cluster::Broker, controller_listener::Credentials, layout::Layout};
 
 /// The file for `--controller-config`.
 pub const CLIENT_FILE_NAME: &str = "controller-client.properties";
@@ -121,7 +121,7 @@ fn needs_broker_file(layout: &Layout<'_>, inputs: &Inputs<'_>) -> bool {
         let first = &layout.cluster.brokers[&first_id];
         return layout.listener.is_secured() || layout.cluster.has_secrets || is_secured(first);
     }
-    let needs_client_file = layout.route != Route::Offline && !suits_controllers(layout, inputs.client_file);
+    let needs_client_file = !suits_controllers(layout, inputs.client_file);
     layout.listener.is_secured() && (layout.needs_controller_listener(first_id) || needs_client_file)
 }
 
@@ -147,7 +147,7 @@ fn suits_controllers(layout: &Layout<'_>, client_file: Option<&Properties>) -> b
 fn needs_client_file(writer: &Writer<'_>, inputs: &Inputs<'_>) -> bool {
     let layout = writer.layout;
     let can_log_in_as_node = layout.listener.is_secured() && inputs.broker_file.is_some() && !writer.uses_jaas_file();
-    layout.route != Route::Offline && (can_log_in_as_node || !suits_controllers(layout, inputs.client_file))
+    can_log_in_as_node || !suits_controllers(layout, inputs.client_file)
 }
 
 fn needs_jaas_file(broker: &Broker, source: &Values) -> bool {

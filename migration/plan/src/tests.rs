@@ -254,6 +254,7 @@ fn the_offline_route_converts_the_copy_with_the_additions_and_goes_back_to_the_o
         "offline plan --from /etc/kafka/server-migration.properties",
         "**Back up every directory in `log.dirs` on every broker now**",
         "offline adopt --from /etc/kafka/server-migration.properties",
+        "--controller-config \"$PLAN/controller-client.properties\"",
         "\"$KAFKA_HOME/bin/kafka-server-start.sh\" -daemon /etc/kafka/server.properties",
     ] {
         assert!(runbook.contains(part), "{part}: {runbook}");

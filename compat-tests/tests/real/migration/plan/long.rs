@@ -135,6 +135,11 @@ fn scram_brokers_follow_the_route_apache_brokers() {
 }
 
 #[test]
+fn scram_brokers_follow_the_route_offline() {
+    scram::follow("offline", 2, &[1], &["prepare", "migrate", "finish", "clean-up"]);
+}
+
+#[test]
 fn a_restart_is_not_safe_beside_a_dead_broker_that_is_still_in_the_isr_or_with_hidden_topics() {
     let site = TestSite::new("plan").unwrap();
     let mut stage = Stage::start(&site, ClassPath::Kafka3_9_2, 3, |config| {

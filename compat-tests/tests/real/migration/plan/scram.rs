@@ -101,7 +101,10 @@ pub(super) fn follow(route: &str, n_brokers: i32, voter_ids: &[i32], phases: &[&
     let mut load = Load::new(&site, &stage.bootstrap(), &["orders".to_owned()]).with_settings(&settings);
     load.add_producer(Library::Librdkafka, 20);
     for phase in phases {
-        load.wait_for_more(20, SOON);
+        // On the route offline, no broker runs between the phases migrate and finish.
+        if !stage.processes.is_empty() {
+            load.wait_for_more(20, SOON);
+        }
         stage.follow(&runbook, phase);
         if *phase == "finish" {
             stage.zookeeper.stop_all().unwrap();

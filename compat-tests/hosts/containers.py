@@ -69,11 +69,16 @@ def inspect(name):
     return json.loads(docker("inspect", name))[0]
 
 
+def is_new(mount):
+    """The new containers also get the node's directory, and the empty volume that Apache Kafka's image asks for."""
+    return "/run/node-" in mount["Source"] or (mount["Destination"] == "/var/lib/kafka/data" and mount["Name"] != "shop_data")
+
+
 def identities():
     """What has to stay the same through every replacement."""
 
     def identity(container):
-        mounts = {(it.get("Name", it["Source"]), it["Destination"]) for it in container["Mounts"] if "/run/node-" not in it["Source"]}
+        mounts = {(it.get("Name", it["Source"]), it["Destination"]) for it in container["Mounts"] if not is_new(it)}
         ports = {port: it[0]["HostPort"] for port, it in container["NetworkSettings"]["Ports"].items() if it and port != "9093/tcp"}
         policy = container["HostConfig"]["RestartPolicy"]["Name"]
         return container["Config"]["Hostname"], mounts, ports, sorted(container["NetworkSettings"]["Networks"]), policy

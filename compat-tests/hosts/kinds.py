@@ -172,6 +172,7 @@ start_zookeeper; systemctl enable --now kafka""",
         "outside_its_unit",
         "A broker that was started by hand beside its unit",
         """printf '[Service]\\nUser=kafka\\nExecStart=/bin/false\\n' | unit $UNITS/kafka.service
+install -d -m 700 /root/private; cd /root/private
 start_zookeeper; as_kafka /opt/kafka/bin/kafka-server-start.sh -daemon /etc/kafka/server.properties >/var/log/kafka/out 2>&1""",
         ("a process outside a unit, which moves into kafka.service", "systemctl enable kafka.service"),
     ),

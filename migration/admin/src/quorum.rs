@@ -140,12 +140,8 @@ async fn voters_of_broker(connector: &SharedConnector, address: &str) -> Result<
         return Ok(broker.voters_on_brokers.into_values().collect());
     }
     let partitions = vec![describe_quorum_request::PartitionData::default()];
-    let topic = describe_quorum_request::TopicData {
-        topic_name: "__cluster_metadata".into(),
-        partitions,
-        ..Default::default()
-    };
-    let request = |_| DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
+    let topic = describe_quorum_request::TopicData { topic_name: "__cluster_metadata".into(), partitions };
+    let request = |_| DescribeQuorumRequest { topics: vec![topic] };
     let quorum =
         Peer::connect(connector, address, "kedge-migrate").await?.call(ANY_VERSION, request, VOTER_TIMEOUT).await?;
     let listeners = quorum.nodes.iter().filter_map(|node| node.listeners.first());

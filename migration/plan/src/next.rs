@@ -7,7 +7,7 @@ use kedge_metadata_state::BrokerId;
 use crate::{
     procedure::Procedure,
     state::{ClusterStatus, Direction, Entry, Fact, Nodes, Process, Progress, is_finished, recorded_progress},
-    steps::{Pace, Restart, Setup, Step, StepName},
+    steps::{Pace, Phase, Restart, Setup, Step, StepName},
 };
 
 /// Older versions of Apache Kafka cannot run on a broker that has seen a finalization.
@@ -129,7 +129,15 @@ impl<'a> Observation<'a> {
             (None, Direction::Back) => (last_begun, direction),
         };
         let Some(step) = step else { return Next::End };
+        let is_taken_back = self.cluster.is_some_and(|cluster| cluster.phase == Phase::Final);
         match (step.restart, direction) {
+            // The voters have taken the quorum back during this restart. The node rejoins them, and the handover is repeated.
+            (Some(restart), Direction::Forward)
+                if step.name == StepName::OtherVoters && is_taken_back && self.interrupted_step().is_some() =>
+            {
+                let nodes = self.nodes.iter().filter(|(_, node)| node.is_restarting).map(|(id, _)| *id).collect();
+                Next::Restart { step, setup: restart.back_to, nodes }
+            }
             (_, Direction::Back) if step.name == StepName::CleanUp => self.next_back_in_clean_up(step),
             (_, Direction::Back) if step.name.is_irreversible() => Next::Irreversible(step),
             (None, _) => Next::Operations(step),

@@ -85,7 +85,7 @@ pub enum InventoryError {
     UnknownKey(String),
     #[error("{key} is {value:?}, but must be {expected}")]
     Invalid { key: String, value: String, expected: &'static str },
-    #[error("the nodes {0} and {1} have the same host, and the same unit or container")]
+    #[error("the nodes {0} and {1} have the same host and unit, or the same container")]
     SameService(BrokerId, BrokerId),
     #[error(
         "on Kubernetes, every node must be a broker that runs Apache Kafka; write the plan with --route combined or --route offline, and with voters on the brokers"

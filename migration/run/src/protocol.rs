@@ -1,10 +1,9 @@
-//! The messages between a run and `kedge migrate host`. Each is one line of JSON, and an empty line is a heartbeat.
+//! The messages between a run and `kedge migrate host`. Each is one line of JSON, and an empty line is a heartbeat. Pure.
 //!
 //! Some contain secrets, so those have no `Debug`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -145,8 +144,14 @@ pub struct Captured {
 pub struct Detached {
     pub launch: Launch,
     pub script: PathBuf,
-    /// The file for its standard output.
-    pub output: Option<PathBuf>,
+    pub output: Option<OutputFile>,
+}
+
+/// The file to which the original broker wrote its standard output.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct OutputFile {
+    pub path: PathBuf,
+    pub device_and_inode: (u64, u64),
 }
 
 /// Work with the user, the environment and the working directory of the node's service.
@@ -249,15 +254,7 @@ pub struct Launch {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Anchor {
     pub path: PathBuf,
-    device_and_inode: (u64, u64),
-}
-
-impl Anchor {
-    /// None unless this process can enter it.
-    pub fn of(path: &Path) -> Option<Anchor> {
-        let metadata = path.join(".").metadata().ok()?;
-        Some(Anchor { path: path.to_owned(), device_and_inode: (metadata.dev(), metadata.ino()) })
-    }
+    pub device_and_inode: (u64, u64),
 }
 
 #[derive(Clone, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! The tasks of `kedge migrate host`. This process has the user and the environment of the node's service.
 
 pub(crate) mod apache;
-mod check;
+pub(crate) mod check;
 pub(crate) mod self_contained;
 
 use std::{

@@ -30,6 +30,18 @@ fn failed_node(procedure: &Procedure, world: &mut impl World, began: Duration) -
     Ok(world.inspect(&procedure.node_ids())?.into_iter().find(has_failed).map(|(id, _)| id))
 }
 
+/// The passive voters take the quorum back if Apache Kafka does not lead it. Apache Kafka cannot start on their logs then.
+fn check_apache_kafka_leads(world: &mut impl World) -> Result<(), Failure> {
+    match world.cluster(true)?.phase {
+        Phase::HandedOver => Ok(()),
+        _ => Err(Failure::Failed(
+            "The Kedge voters have taken the quorum back, because Apache Kafka did not lead it. Once all nodes run, the next \
+             run repeats the handover."
+                .to_owned(),
+        )),
+    }
+}
+
 fn caused_by(procedure: &Procedure, failed: Option<BrokerId>, failure: Failure) -> Failure {
     match failed {
         Some(id) => failure.about(&format!("{} is not running", procedure.node_name(id))),
@@ -64,10 +76,11 @@ impl<W: World> Engine<'_, '_, W> {
         let running = batch.iter().filter(|id| self.procedure.nodes[id].runs_in(setup));
         let mut processes: BTreeMap<BrokerId, Option<ProcessId>> = running.map(|id| (*id, None)).collect();
         self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
-        if processes.keys().any(|id| self.procedure.nodes[id].is_broker()) {
+        let has_broker = processes.keys().any(|id| self.procedure.nodes[id].is_broker());
+        if has_broker {
             self.wait_for_dns_caches(last_start);
-            self.execute(Operation::Cluster(ClusterOperation::ElectPreferredLeaders))?;
         }
+        operations::after_restart(has_broker).iter().try_for_each(|it| self.execute(Operation::Cluster(*it)))?;
         let quiet_period = self.options.quiet_period;
         if !is_together && !quiet_period.is_zero() {
             self.world.emit(Event::Waiting {
@@ -115,7 +128,7 @@ impl<W: World> Engine<'_, '_, W> {
         // Neither a controller that is being removed nor a cluster that was stopped has to stay available.
         let needs_check = self.procedure.nodes[&id].runs_in(intent.setup) && intent.step != StepName::StopBrokers;
         if needs_check && batch.is_empty() {
-            self.wait_until_safe(id, node.process, has_quorum)?;
+            self.wait_until_safe(id, intent, node.process, has_quorum)?;
         } else if needs_check && !self.can_join(id, batch, has_quorum)? {
             return Ok(false);
         }
@@ -131,10 +144,23 @@ impl<W: World> Engine<'_, '_, W> {
         Ok(true)
     }
 
-    fn wait_until_safe(&mut self, id: BrokerId, process: Process, has_quorum: bool) -> Result<(), Failure> {
+    fn wait_until_safe(
+        &mut self,
+        id: BrokerId,
+        intent: Intent,
+        process: Process,
+        has_quorum: bool,
+    ) -> Result<(), Failure> {
         let (procedure, began) = (self.procedure, self.world.elapsed());
         let is_new_forward = self.options.direction == Direction::Forward && process != Process::Stopping;
-        self.wait(self.options.timeout, |world| match world.check_restart(id, has_quorum) {
+        let check = |world: &mut W| {
+            let verdict = world.check_restart(id, has_quorum);
+            if intent == (Intent { step: StepName::OtherVoters, setup: Setup::Apache4 }) {
+                check_apache_kafka_leads(world)?;
+            }
+            verdict
+        };
+        self.wait(self.options.timeout, |world| match check(world) {
             // An earlier run has stopped it, and the cluster may have to wait for its return.
             Err(Failure::NotYet(_))
                 if process == Process::Stopping && world.inspect(&[id])?[&id].process == Process::None =>

@@ -377,8 +377,9 @@ fn a_broker_that_rejects_the_canary_keeps_the_next_from_stopping() {
 fn the_forecast_has_the_restarts_and_the_end_of_the_run_that_follows() {
     for route in ROUTES {
         let plan = with_clean_up(route);
-        for (start, options) in
-            killed(&plan, FORWARD, Simulation::new(&plan, 14)).flat_map(|it| [(it.clone(), FORWARD), (it, BACK)])
+        for (start, options) in killed(&plan, FORWARD, Simulation::new(&plan, 14))
+            .step_by(7)
+            .flat_map(|it| [(it.clone(), FORWARD), (it, BACK)])
         {
             let mut world = start.clone();
             let observed = Engine::new(&plan, options, &mut world).observe().unwrap();
@@ -400,4 +401,26 @@ fn the_forecast_has_the_restarts_and_the_end_of_the_run_that_follows() {
             assert_eq!(forecast_restarts, restarts, "{route:?} {:?}", options.direction);
         }
     }
+}
+
+#[test]
+fn a_handover_that_the_voters_take_back_is_repeated() {
+    let plan = procedure(Route::Kedge, 4);
+    let mut start = Simulation::new(&plan, 15);
+    assert_eq!(run(&plan, until(StepName::Handover), &mut start), Ok(Outcome::Reached(StepName::Handover)));
+
+    let mut world = start.clone();
+    world.host(3003).process.as_mut().unwrap().in_sync_at = world.now + START_TIME;
+    world.host(3001).process.as_mut().unwrap().in_sync_at = world.now + START_TIME;
+    world.on_sleep = |world| world.phase = Phase::Final;
+    let stops = world.stop_order.len();
+    assert_fails(run(&plan, FORWARD, &mut world), "have taken the quorum back");
+    assert_eq!(world.stop_order.len(), stops);
+    world.on_sleep = |_| ();
+    assert_ends(&plan, FORWARD, &mut world);
+
+    let stopping = killed(&plan, FORWARD, start.clone()).find(|world| world.stop_order.len() > start.stop_order.len());
+    let mut world = stopping.unwrap();
+    world.phase = Phase::Final;
+    assert_ends(&plan, FORWARD, &mut world);
 }

@@ -91,7 +91,7 @@ impl<'a> Cluster<'a> {
         let voters = quorum.survey().await.voters;
         let handed_over = ClusterStatus { phase: Phase::HandedOver, ..ClusterStatus::default() };
         match voters.leader() {
-            // A majority is passive, and only Apache Kafka or `kedge handover take` can give the quorum a leader.
+            // A majority is passive. It elects Apache Kafka, or takes the quorum back by itself.
             None if matches!(voters.take(), Ok(Plan::Send { .. })) => Ok(handed_over),
             None => Err(self.not_yet("the quorum has no leader")),
             Some(Leader::ApacheKafka(id)) => {

@@ -27,7 +27,7 @@ use super::{
     service_user,
     systemd::{self, Owner, Systemd},
 };
-use crate::protocol::{Assignment, Detached, Launch, Request, ServiceView};
+use crate::protocol::{Assignment, Detached, Launch, OutputFile, Request, ServiceView};
 
 const RECORD_FILE: &str = "process.json";
 pub(super) const ORIGINAL_SCRIPT: &str = "start-original.sh";
@@ -40,8 +40,7 @@ struct Original {
     id: ProcessId,
     file: Option<PathBuf>,
     overrides: BTreeMap<String, String>,
-    /// The file that had its standard output.
-    output: Option<PathBuf>,
+    output: Option<OutputFile>,
     /// The unit was active, so its own command has started the broker.
     is_started_by_unit: bool,
 }
@@ -130,7 +129,7 @@ impl Adopted {
             id: process.id(),
             file: launch.properties_file,
             overrides: launch.overrides,
-            output: processes::link(pid, "fd/1").filter(|path| path.is_file()),
+            output: process.output_file()?,
             is_started_by_unit: self.unit.as_ref().map(Systemd::is_active).transpose()?.unwrap_or(false),
         })
     }

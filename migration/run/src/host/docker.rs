@@ -17,7 +17,6 @@ use std::{
     cell::RefCell,
     collections::BTreeSet,
     fs,
-    net::TcpListener,
     os::unix::fs::{PermissionsExt as _, chown},
     path::{Path, PathBuf},
     process::Command,
@@ -48,7 +47,7 @@ use crate::{
         Assignment, Capture, Captured, JavaNeeds, Job, Launch, Leftovers, Request, ServiceView, Task, TaskOutput,
         VERSION, parse_response,
     },
-    tasks::apache::parse_feature_levels,
+    tasks::{apache::parse_feature_levels, check::try_to_listen},
 };
 
 const RECORD_FILE: &str = "container.json";
@@ -297,7 +296,9 @@ impl Docker {
             review::check_container(&self.name, &original, &pids_of(&original)?)?;
             let address =
                 Some(spec::host_address(&original)).filter(|it| !it.is_empty()).unwrap_or("0.0.0.0".to_owned());
-            if let Some((port, Err(error))) = port.map(|port| (port, TcpListener::bind((address, port)).map(drop))) {
+            if let Some((port, Err(error))) =
+                port.map(|port| (port, try_to_listen(&kedge_config::address(&address, port))))
+            {
                 return refuse(format!("the host cannot publish the port {port} of its controller listener: {error}"));
             }
             dir = temporary.path().join("node");

@@ -1,14 +1,21 @@
 //! Changes of files that are atomic, and survive a power loss.
 
-use std::{fs, io, path::Path};
+use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
 pub use kedge_files::Access;
 use kedge_files::{FileError, Temporary};
 
 use super::HostError;
+use crate::protocol::Anchor;
 
 pub(super) fn read_optional(path: &Path) -> Result<Option<String>, HostError> {
     kedge_files::optional(fs::read_to_string(path)).map_err(HostError::at(path))
+}
+
+/// None unless this process can enter the directory.
+pub(crate) fn anchor(dir: &Path) -> Option<Anchor> {
+    let metadata = dir.join(".").metadata().ok()?;
+    Some(Anchor { path: dir.to_owned(), device_and_inode: (metadata.dev(), metadata.ino()) })
 }
 
 pub(super) fn sync_parent(path: &Path) -> io::Result<()> {

@@ -15,7 +15,7 @@ use super::{
     HostError,
     adopted::Adopted,
     docker::Docker,
-    files::{create_dir, read_optional},
+    files::{anchor, create_dir, read_optional},
     hook::Hook,
     leftovers,
     process::NodeProcess,
@@ -28,8 +28,7 @@ use super::{
 use crate::{
     inventory::Service,
     protocol::{
-        Anchor, Assignment, Check, Job, KRAFT_FILE, Launch, Leftovers, MIGRATION_FILE, SELF_CONTAINED_FILE, Task,
-        TaskOutput,
+        Assignment, Check, Job, KRAFT_FILE, Launch, Leftovers, MIGRATION_FILE, SELF_CONTAINED_FILE, Task, TaskOutput,
     },
 };
 
@@ -215,7 +214,7 @@ impl Node {
         let is_untouched = self.store.read()?.is_untouched();
         unit.iter().try_for_each(|unit| unit.check_restart(is_untouched, self.assignment.route))?;
         let boot_warnings = if check.is_going_back { Vec::new() } else { self.driver.boot_warnings(&job.launch)? };
-        job.anchor = self.assignment.files_dir().ancestors().find_map(Anchor::of);
+        job.anchor = self.assignment.files_dir().ancestors().find_map(anchor);
         let mut output = match unit {
             Some(unit) => unit.perform_check(job)?,
             None => self.driver.perform(job)?,

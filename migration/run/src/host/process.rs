@@ -1,10 +1,15 @@
 //! The process of a node, and how it was launched.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
 use kedge_config::{java_agents::all_jvm_options, log4j};
 use kedge_plan::state::ProcessId;
 use rustix::{
+    fs::OFlags,
     io::Errno,
     process::{Pid, Signal, kill_process},
 };
@@ -17,7 +22,7 @@ use super::{
     refuse,
     script::has_broker_jar,
 };
-use crate::protocol::Launch;
+use crate::protocol::{Launch, OutputFile};
 
 /// What a start script may run beside the broker, to take its output or to wait. `(sd-pam)` belongs to `PAMName`.
 pub(super) const HELPERS: [&str; 8] = ["(sd-pam)", "cat", "cronolog", "logger", "rotatelogs", "sleep", "tail", "tee"];
@@ -25,6 +30,23 @@ pub(super) const HELPERS: [&str; 8] = ["(sd-pam)", "cat", "cronolog", "logger", 
 pub(super) struct NodeProcess {
     pub info: ProcessInfo,
     pub command_line: CommandLine,
+}
+
+/// Whether a directory exists, and its mode lets this user in. With an ACL, the group's bits are the most that it allows.
+fn may_enter(dir: &Path, uid: u32, groups: &[u32]) -> bool {
+    dir.metadata().is_ok_and(|it| {
+        let has_acl = rustix::fs::getxattr(dir, "system.posix_acl_access", &mut [0_u8; 0][..]).is_ok();
+        let bits = if it.uid() == uid {
+            0o100
+        } else if groups.contains(&it.gid()) {
+            0o010
+        } else if has_acl {
+            0o011
+        } else {
+            0o001
+        };
+        uid == 0 || it.mode() & bits != 0
+    })
 }
 
 fn has_ended() -> HostError {
@@ -74,6 +96,18 @@ impl NodeProcess {
         Some(processes::link(self.id().pid, "cwd")?.join(self.command_line.file.as_ref()?))
     }
 
+    /// None unless its standard output is a file to which it may write.
+    pub(super) fn output_file(&self) -> Result<Option<OutputFile>, HostError> {
+        let pid = self.id().pid;
+        let info = processes::read(pid, "fdinfo/1")?.unwrap_or_default();
+        let flags = info.lines().find_map(|line| u32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok());
+        let is_writable =
+            flags.is_some_and(|flags| OFlags::from_bits_retain(flags).intersects(OFlags::WRONLY | OFlags::RDWR));
+        let file = std::fs::metadata(format!("/proc/{pid}/fd/1")).ok().filter(|file| file.is_file() && is_writable);
+        let parts = file.zip(processes::link(pid, "fd/1"));
+        Ok(parts.map(|(file, path)| OutputFile { path, device_and_inode: (file.dev(), file.ino()) }))
+    }
+
     /// Its variables, as it got them.
     pub(super) fn environment(&self) -> Result<BTreeMap<String, String>, HostError> {
         let text = processes::read(self.id().pid, "environ")?.ok_or_else(has_ended)?;
@@ -95,7 +129,11 @@ impl NodeProcess {
         };
         // That is the effective ID, and the hard limit.
         let second = |label: &str| numbers(label).get(1).copied().ok_or_else(has_ended);
+        let (uid, gid, groups) = (second("Uid:")?, second("Gid:")?, numbers("Groups:"));
         let working_dir = processes::link(pid, "cwd").ok_or_else(has_ended)?;
+        // After `sudo -u`, that is often an administrator's home. No relative path can have worked there.
+        let working_dir =
+            if may_enter(&working_dir, uid, &[groups.as_slice(), &[gid]].concat()) { working_dir } else { "/".into() };
         let mut environment = self.environment()?;
         let dropped_options = line.add_to(&mut environment, &working_dir);
         let libraries_dir = (environment.get("CLASSPATH").filter(|_| line.is_java).into_iter())
@@ -108,9 +146,9 @@ impl NodeProcess {
             Err(error) => (Default::default(), Some(error.to_string())),
         };
         Ok(Launch {
-            uid: second("Uid:")?,
-            gid: second("Gid:")?,
-            groups: numbers("Groups:"),
+            uid,
+            gid,
+            groups,
             open_files_max: second("Max open files")?.into(),
             properties_file: Some(working_dir.join(file)),
             working_dir,

@@ -34,7 +34,8 @@ fn is_small(path: &Path) -> bool {
 
 /// The lines of a small text file, without its comments. Empty for anything else, and if it cannot be read.
 pub(super) fn text_of(path: &Path) -> String {
-    let bytes = is_small(path).then(|| fs::read(path).ok()).flatten().filter(|bytes| !bytes.contains(&0)).unwrap_or_default();
+    let bytes =
+        is_small(path).then(|| fs::read(path).ok()).flatten().filter(|bytes| !bytes.contains(&0)).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     text.lines().filter(|line| !line.trim_start().starts_with('#')).flat_map(|line| [line, "\n"]).collect()
 }

@@ -181,7 +181,8 @@ mod tests {
         let environment = JVM_VARIABLES.map(|name| (name.to_owned(), agent.clone())).into();
         let launch = Launch { environment, working_dir: dir.path().to_owned(), ..Launch::default() };
         let facts = facts();
-        let saved = save_environment(&facts, &launch, &mut SavedFiles::new(&facts, dir.path().join("saved"))).unwrap();
+        let mut files = SavedFiles::new(&facts, dir.path().join("saved"));
+        let saved = save_environment(&facts, &launch, &mut files).unwrap();
 
         let copies = format!("{image}/saved/root{image}");
         for name in JVM_VARIABLES {
@@ -190,10 +191,8 @@ mod tests {
                 "{name}"
             );
         }
-        assert_eq!(
-            fs::read_to_string(format!("{copies}/rules.yml")).unwrap(),
-            format!("filename: {copies}/store.jks\n")
-        );
-        assert_eq!(fs::read(format!("{copies}/store.jks")).unwrap(), [0xfe]);
+        let copy = |name: &str| &files.files[&Path::new(&copies).join(name)];
+        assert_eq!(copy("rules.yml"), format!("filename: {copies}/store.jks\n").as_bytes());
+        assert_eq!(copy("store.jks"), &[0xfe]);
     }
 }

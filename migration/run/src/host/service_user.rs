@@ -2,6 +2,10 @@
 
 use std::{
     fs::File,
+    os::{
+        fd::AsRawFd as _,
+        unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+    },
     path::Path,
     process::{Command, Stdio},
     time::Duration,
@@ -9,6 +13,7 @@ use std::{
 
 use kedge_plan::{routes::Route, state::ProcessId, steps::Setup};
 use rustix::{
+    fs::OFlags,
     process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit, setsid},
     thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
 };
@@ -70,7 +75,12 @@ pub(super) fn become_user(Launch { uid, gid, groups, .. }: &Launch) -> Result<()
 pub(super) fn enter_environment(job: Box<Job>) -> Result<TaskOutput, HostError> {
     become_user(&job.launch)?;
     let dir = &job.launch.working_dir;
-    std::env::set_current_dir(dir).map_err(HostError::at(dir))?;
+    std::env::set_current_dir(dir).or_else(|error| {
+        refuse(format!(
+            "its user cannot enter its working directory {}: {error}. Restart the broker in another",
+            dir.display()
+        ))
+    })?;
     let mut command = Command::new(&job.assignment.host.kedge);
     command.env_clear().envs(script::environment(&job.assignment, &job.launch, Setup::Migration));
     call(command, &Request::Perform(job))
@@ -82,11 +92,16 @@ pub(super) fn detach(Detached { launch, script, output }: &Detached) -> Result<O
     setsid().and_then(|_| setrlimit(Resource::Nofile, Rlimit { current: limit, maximum: limit })).or_else(|error| {
         refuse(format!("cannot start a session with {} open files: {error}", launch.open_files_max))
     })?;
+    // A shell of root may have opened the original output. Root opens only that very file, whatever its path leads to by now.
+    let inherited = output.as_ref().and_then(|it| {
+        let file = File::options().read(true).custom_flags(OFlags::PATH.bits() as i32).open(&it.path).ok()?;
+        file.metadata().ok().filter(|file| (file.dev(), file.ino()) == it.device_and_inode && file.is_file())?;
+        File::options().append(true).open(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
+    });
     become_user(launch)?;
-    // A script that ran as root may have opened the original output.
     let append = |path: &Path| File::options().create(true).append(true).open(path).map_err(HostError::at(path));
     let spare = script.with_file_name("files").join("output.log");
-    let log = output.as_deref().and_then(|path| append(path).ok()).map_or_else(|| append(&spare), Ok)?;
+    let log = inherited.or_else(|| append(&output.as_ref()?.path).ok()).map_or_else(|| append(&spare), Ok)?;
     let mut command = Command::new("/bin/sh");
     command.arg(script).env_clear().stdin(Stdio::null()).stderr(log.try_clone().map_err(HostError::at(script))?);
     let pid = command.stdout(log).spawn().map_err(HostError::at(script))?.id();

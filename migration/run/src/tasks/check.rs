@@ -20,8 +20,8 @@ use kedge_plan::{routes::Route, steps::Setup};
 use super::{apache, report_problems, write_migration_file};
 use crate::{
     child,
-    host::{jvm_options, script},
-    protocol::{Anchor, Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
+    host::{files, jvm_options, script},
+    protocol::{Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
 };
 
 const RESERVE_KEY: &str = "kedge.log.dir.reserve.bytes";
@@ -35,7 +35,7 @@ pub(super) fn check(
     if is_going_back {
         return check_original(job);
     }
-    if let Some(anchor) = job.anchor.as_ref().filter(|anchor| Anchor::of(&anchor.path).as_ref() != Some(anchor)) {
+    if let Some(anchor) = job.anchor.as_ref().filter(|anchor| files::anchor(&anchor.path).as_ref() != Some(anchor)) {
         return Err(ToolError(format!(
             "its service cannot enter {}; change directory in the inventory",
             anchor.path.display()
@@ -200,9 +200,12 @@ fn check_voter_port(job: &Job) -> Result<(), ToolError> {
         Some((_, port)) => format!("0.0.0.0:{port}"),
         None => address.clone(),
     };
+    try_to_listen(&bound).map_err(|error| ToolError(format!("its controller listener cannot use {address}: {error}")))
+}
+
+pub(crate) fn try_to_listen(address: &str) -> Result<(), ToolError> {
     let options = SocketOptions { send_buffer_bytes: None, receive_buffer_bytes: None, backlog: 1 };
-    let unusable = |error| ToolError(format!("its controller listener cannot use {address}: {error}"));
-    block_on(async { listener::bind(&bound, options).await.map(drop).map_err(unusable) })
+    block_on(async { listener::bind(address, options).await.map(drop).map_err(ToolError::new) })
 }
 
 pub(super) fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {

@@ -19,7 +19,7 @@ ignore_old_options=
 gc_log=
 if [[ $3 = 4.* ]]; then
     # shellcheck disable=SC2016
-    gc_log='mkdir -p "$LOG_DIR"; set -- "-Xlog:gc:file=$LOG_DIR/kafkaServer-gc.log" "$@"'
+    gc_log='[ "$1" != kafka.Kafka ] || { mkdir -p "$LOG_DIR"; set -- "-Xlog:gc:file=$LOG_DIR/kafkaServer-gc.log" "$@"; }'
     cat >config/log4j2.yaml <<'END'
 Configuration:
   Appenders:

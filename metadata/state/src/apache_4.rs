@@ -46,6 +46,13 @@ pub fn is_apache_kafka_4_controller(controller: &ControllerRegistration) -> bool
     })
 }
 
+/// Whether a controller runs Apache Kafka 3. Kedge supports none of the lowest levels.
+pub fn is_apache_kafka_3_controller(controller: &ControllerRegistration) -> bool {
+    controller.features.get(METADATA_VERSION_FEATURE).is_some_and(|(lowest, highest)| {
+        *lowest < MetadataVersion::MIN.feature_level() && *highest <= LAST_LEVEL_OF_KAFKA_3
+    })
+}
+
 /// A segment size that a registered Apache Kafka 4 broker would not accept. The message is for the client.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(

@@ -26,6 +26,8 @@ pub struct Report {
     pub status: VoterStatus,
     /// It has been without a leader for the whole timeout.
     pub is_overdue: bool,
+    /// It has seen a leader disappear, or has waited far longer. After a restart of all nodes, a JVM may simply be slow to start.
+    pub has_lost_leader: bool,
     /// The ID of its metadata log, if it knows one.
     pub log_id: Option<MetadataLogId>,
 }
@@ -39,6 +41,9 @@ pub enum NotCounted {
     /// It may still be elected.
     #[error("runs Apache Kafka")]
     ApacheKafka,
+    /// It has no pre-vote, and would depose every Kedge leader when it returns. `kedge handover take` refuses that too.
+    #[error("has registered as Apache Kafka 3")]
+    ApacheKafka3,
     /// Kedge 0.2.0 does not know the request.
     #[error("refuses the request (it may run Kedge 0.2.0, which needs kedge handover take)")]
     Refuses,
@@ -81,6 +86,12 @@ pub enum Wait {
     /// The quorum was recovered or formatted again, so only an operator can tell which log is the right one.
     #[error("controller {0} has another metadata log")]
     OtherLog(BrokerId),
+    /// See [`NotCounted::ApacheKafka3`].
+    #[error("controller {0} runs Apache Kafka 3, which cannot follow a Kedge leader")]
+    ApacheKafka3(BrokerId),
+    /// All voters that count have started since there last was a leader.
+    #[error("no running voter has seen a leader yet, and Apache Kafka may still be starting")]
+    Starting,
 }
 
 struct Reasons<'a>(&'a BTreeMap<BrokerId, NotCounted>);
@@ -135,13 +146,16 @@ pub fn decide(own_id: BrokerId, reports: &BTreeMap<BrokerId, Result<Report, NotC
         }
         match report.as_ref().map_err(|reason| *reason).and_then(Report::count) {
             Ok(status) => ready.push(status),
+            Err(NotCounted::ApacheKafka3) => return Err(Wait::ApacheKafka3(*id)),
             Err(reason) => drop(not_counted.insert(*id, reason)),
         }
     }
     let has = |reason| not_counted.values().any(|it| *it == reason);
     // A voter that is not passive may just have been elected with this voter's vote.
     let gives_up = own.status.is_converted() && has(NotCounted::ApacheKafka) && !has(NotCounted::NotPassive);
+    let is_failure = reports.values().flatten().any(|report| report.has_lost_leader || report.status.is_converted());
     match plan_take(&ready, reports.len()) {
+        Ok(_) if !is_failure => Err(Wait::Starting),
         Ok(generation) if own.count().is_ok() && own.status.accepts_take(generation) => {
             Ok(Action::Convert { generation })
         }
@@ -159,7 +173,8 @@ mod tests {
 
     /// One letter for each voter, of which the first decides: an overdue **p**assive voter, one that has lost its leader **j**ust now,
     /// one that **f**ollows, a **n**ewcomer, a voter that is **c**onverted and has restarted, one that runs **o**penraft, one with a
-    /// **r**ecovered log, one that knows no ID (**u**), **a**pache Kafka, Kedge 0.**2**.0, or **s**ilent.
+    /// **r**ecovered log, one that knows no ID (**u**), one that has had no leader since it **b**egan, **a**pache Kafka,
+    /// Apache Kafka **3**, Kedge 0.**2**.0, or **s**ilent.
     fn outcome(letters: &str) -> String {
         let id = MetadataLogId::new(1, Uuid::ZERO);
         let recovery = Recovery { recovered_offset: 10, start_offset: 20, without_brokers: [].into() };
@@ -171,7 +186,7 @@ mod tests {
             log_end_offset: 100,
             is_newcomer: false,
         };
-        let passive = Report { status, is_overdue: true, log_id: Some(id.clone()) };
+        let passive = Report { status, is_overdue: true, has_lost_leader: true, log_id: Some(id.clone()) };
         let with = |status| Report { status, ..passive.clone() };
         let in_generation = |generation| with(VoterStatus { mode: VoterMode::Openraft { generation }, ..status });
         let report = |letter| match letter {
@@ -186,7 +201,9 @@ mod tests {
                 ..in_generation(0)
             }),
             'u' => Ok(Report { log_id: None, ..passive.clone() }),
+            'b' => Ok(Report { has_lost_leader: false, ..passive.clone() }),
             'a' => Err(NotCounted::ApacheKafka),
+            '3' => Err(NotCounted::ApacheKafka3),
             '2' => Err(NotCounted::Refuses),
             _ => Err(NotCounted::Silent),
         };
@@ -215,6 +232,12 @@ mod tests {
             assert!(outcome(letters).starts_with(count), "{letters}");
         }
         assert!(outcome("ppaas").starts_with("2 of 5 voters are ready, and 3 are needed"));
+    }
+
+    #[test]
+    fn a_majority_waits_for_a_slow_start_and_for_apache_kafka_3() {
+        assert!(outcome("bbs").contains("may still be starting") && outcome("bps").starts_with("Convert"));
+        assert!(outcome("pp3").starts_with("controller 2 runs Apache Kafka 3"));
     }
 
     #[test]

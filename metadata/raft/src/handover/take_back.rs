@@ -32,16 +32,25 @@ use crate::{
 /// How often a voter repeats why it waits.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
+/// How many timeouts the voters wait if none of them has had a leader since its start.
+const TIMEOUTS_AFTER_START: u32 = 15;
+
 /// It outlasts the changes of mode, because a voter that has converted its log may have to follow the others into a later generation.
 pub(crate) struct TakeBack {
     environment: Environment,
     modes: watch::Receiver<Mode>,
     is_overdue: AtomicBool,
+    has_lost_leader: AtomicBool,
 }
 
 impl TakeBack {
     pub(crate) fn new(environment: Environment, modes: watch::Receiver<Mode>) -> Arc<TakeBack> {
-        Arc::new(TakeBack { environment, modes, is_overdue: AtomicBool::new(false) })
+        Arc::new(TakeBack {
+            environment,
+            modes,
+            is_overdue: AtomicBool::new(false),
+            has_lost_leader: AtomicBool::new(false),
+        })
     }
 
     fn mode(&self) -> Mode {
@@ -50,7 +59,9 @@ impl TakeBack {
 
     pub(crate) fn report(&self) -> Report {
         let mode = self.mode();
-        Report { status: mode.status(), is_overdue: self.is_overdue.load(Ordering::Relaxed), log_id: mode.log_id() }
+        let [is_overdue, has_lost_leader] =
+            [&self.is_overdue, &self.has_lost_leader].map(|it| it.load(Ordering::Relaxed));
+        Report { status: mode.status(), is_overdue, has_lost_leader, log_id: mode.log_id() }
     }
 
     /// Runs until the supervisor has ended. The sender is weak, because the supervisor ends when the node is dropped.
@@ -63,12 +74,16 @@ impl TakeBack {
         // The pauses are added up, so that a process that was frozen does not count the time in which it could hear no leader.
         let mut waited = Duration::ZERO;
         let mut warned = None;
+        let mut has_had_leader = false;
         while modes.has_changed().is_ok() {
             sleep(config.timeouts.heartbeat).await;
             let mode = modes.borrow_and_update().clone();
             waited = if lacks_leader(&mode.status()) { waited + config.timeouts.heartbeat } else { Duration::ZERO };
             let is_overdue = waited >= config.timeouts.take_back();
             self.is_overdue.store(is_overdue, Ordering::Relaxed);
+            has_had_leader |= waited.is_zero();
+            let is_far_overdue = waited >= config.timeouts.take_back() * TIMEOUTS_AFTER_START;
+            self.has_lost_leader.store(is_far_overdue || (is_overdue && has_had_leader), Ordering::Relaxed);
             // A Raft log that no take has written becomes ready for one only by a change of mode.
             let was_never_taken = matches!(&mode, Mode::Openraft(voter) if voter.generation == 0);
             drop(mode);
@@ -108,14 +123,19 @@ impl TakeBack {
             // The answer does not depend on the sender's generation.
             calls.spawn(async move { (to, call_voter(&environment, to, 0, HandoverRpc::Report, timeout).await) });
         }
-        let reason = |error| match error {
+        let answers = calls.join_all().await;
+        let mode = self.mode();
+        let reason = |id, error| match error {
+            CallError::Transport(_) if matches!(&mode, Mode::Passive(voter) if voter.is_apache_kafka_3(id)) => {
+                NotCounted::ApacheKafka3
+            }
             CallError::Transport(TransportError::ApacheKafka { .. }) => NotCounted::ApacheKafka,
             CallError::Transport(TransportError::Unreachable { .. } | TransportError::TimedOut { .. }) => {
                 NotCounted::Silent
             }
             CallError::Refused(_) => NotCounted::Refuses,
         };
-        let others = calls.join_all().await.into_iter().map(|(id, answer)| (id, answer.map_err(reason)));
+        let others = answers.into_iter().map(|(id, answer)| (id, answer.map_err(|error| reason(id, error))));
         others.chain([(config.node_id, Ok(self.report()))]).collect()
     }
 }

@@ -130,6 +130,16 @@ impl PassiveVoter {
         self.committed().image.features.metadata_log_id.clone().or_else(|| self.log_id_at_start.clone())
     }
 
+    /// Whether a voter's latest registration is that of Apache Kafka 3.
+    pub(crate) fn is_apache_kafka_3(&self, id: i32) -> bool {
+        self.committed()
+            .image
+            .cluster
+            .controllers
+            .get(&id)
+            .is_some_and(kedge_metadata_state::apache_4::is_apache_kafka_3_controller)
+    }
+
     /// Changes the state, unless the voter has stopped. An error stops it for good, because its files are then in an unknown state.
     fn update<T>(&self, change: impl FnOnce(&mut State) -> io::Result<T>) -> Option<T> {
         let mut state = self.state();

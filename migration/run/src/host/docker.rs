@@ -36,7 +36,7 @@ use super::{
     files::{Access, read_optional, remove_file, replace_file},
     json,
     process::NodeProcess,
-    processes, refuse, script,
+    processes, references, refuse, script,
     service::{Driver, ServiceStatus},
     service_user,
 };
@@ -53,7 +53,7 @@ use crate::{
 const RECORD_FILE: &str = "container.json";
 const REPLACED_SUFFIX: &str = "-replaced-by-kedge";
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Record {
     /// As the engine has described it.
     original: Value,
@@ -181,9 +181,12 @@ impl Docker {
         Ok(())
     }
 
-    fn port_to_publish(&self, original: &Value) -> Option<u16> {
-        let (host, port) = host_and_port(self.assignment.node.voter_address.as_ref()?)?;
-        spec::port_to_publish(original, (&host, port))
+    /// With the address of the host.
+    fn port_to_publish(&self, original: &Value) -> Option<(String, u16)> {
+        let node = &self.assignment.node;
+        let (host, port) = host_and_port(node.voter_address.as_ref()?)?;
+        let broker_port = node.broker_address.as_deref().and_then(host_and_port).map(|(_, port)| port);
+        Some((spec::host_address(original, broker_port), spec::port_to_publish(original, (&host, port))?))
     }
 
     /// The name of the original image, unless that now stands for another one.
@@ -294,12 +297,11 @@ impl Docker {
         let mut dir = self.assignment.node_dir();
         if job.setup == Setup::Original {
             review::check_container(&self.name, &original, &pids_of(&original)?)?;
-            let address =
-                Some(spec::host_address(&original)).filter(|it| !it.is_empty()).unwrap_or("0.0.0.0".to_owned());
-            if let Some((port, Err(error))) =
-                port.map(|port| (port, try_to_listen(&kedge_config::address(&address, port))))
-            {
-                return refuse(format!("the host cannot publish the port {port} of its controller listener: {error}"));
+            if let Some((address, port)) = &port {
+                let address = kedge_config::address(if address.is_empty() { "0.0.0.0" } else { address }, *port);
+                try_to_listen(&address).or_else(|error| {
+                    refuse(format!("the host cannot publish its controller listener at {address}: {error}"))
+                })?;
             }
             dir = temporary.path().join("node");
             let files = dir.join("files");
@@ -317,7 +319,7 @@ impl Docker {
         output.warnings.extend(self.captured.borrow().iter().flat_map(|it| it.warnings.clone()));
         let notes = &mut output.service.notes;
         notes.push("The container is replaced. Its name, host name, volumes, networks and ports stay.".to_owned());
-        notes.extend(port.map(|port| format!("The port {port} is published too, for its controller listener.")));
+        notes.extend(port.map(|(_, port)| format!("The port {port} is published too, for its controller listener.")));
         Ok(output)
     }
 }
@@ -343,6 +345,11 @@ impl Driver for Docker {
         let id = text(&container["Id"]);
         // The restart policy is turned off below, so a repeated stop must not describe the container again.
         if self.stored_record()?.is_none_or(|it| it.stopped.as_deref() != Some(id)) {
+            // A run that continues an interrupted stop has not read the original broker yet.
+            let broker = NodeProcess::find(&pids_of(&container)?)?.filter(|_| script_of(&container).is_none());
+            if let Some(broker) = broker.filter(|_| self.captured.borrow().is_none()) {
+                self.launch(&broker)?;
+            }
             let mut record = self.record()?;
             if let Some(captured) = self.captured.borrow().as_ref().filter(|_| script_of(&container).is_none()) {
                 record.own_paths = self.save_own_files(&captured.originals)?;
@@ -360,6 +367,15 @@ impl Driver for Docker {
         let present = engine::container(&self.name)?;
         let was_stopped = |it: &Value| record.stopped.as_deref() == it["Id"].as_str();
         let has_node = !self.status()?.pids.is_empty();
+        if has_node && present.as_ref().is_some_and(was_stopped) {
+            // The operator has started it again, and it stays.
+            let policy = &spec["HostConfig"]["RestartPolicy"];
+            let limit =
+                policy["MaximumRetryCount"].as_u64().filter(|count| *count > 0).map(|count| format!(":{count}"));
+            let name = Some(text(&policy["Name"])).filter(|name| !name.is_empty()).unwrap_or("no");
+            docker(&["update", &format!("--restart={name}{}", limit.unwrap_or_default()), &self.name])?;
+            self.write(&Record { stopped: None, ..record.clone() })?;
+        }
         if let Some(old) = present.filter(|it| !has_node && (script_of(it).as_deref() != script || was_stopped(it))) {
             if engine::container(&replaced)?.is_some() {
                 docker(&["rm", &replaced])?;
@@ -435,7 +451,20 @@ impl Driver for Docker {
                 self.path(compose::FILE_NAME).display()
             )
         };
-        Ok(compose::service(&self.record()?.original).map(warning).into_iter().collect())
+        let mut warnings: Vec<String> = compose::service(&self.record()?.original).map(warning).into_iter().collect();
+        for (path, text) in references::startup_files() {
+            let creates = |line: &str| {
+                (line.contains("compose ") && line.contains(" up"))
+                    || (line.contains("docker run") && line.contains(&self.name))
+            };
+            if text.lines().any(creates) {
+                warnings.push(format!(
+                    "{} may create the original container again at boot. Change or disable that.",
+                    path.display()
+                ));
+            }
+        }
+        Ok(warnings)
     }
 
     fn add_leftovers(&self, leftovers: &mut Leftovers) -> Result<(), HostError> {

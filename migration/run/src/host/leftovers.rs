@@ -38,7 +38,23 @@ impl User {
 
     /// The text is searched too, because a path with blanks is not one word.
     fn refers_to(&self, path: &Path) -> bool {
-        self.text.contains(path.to_string_lossy().as_ref()) || self.paths.iter().any(|used| used.starts_with(path))
+        self.text.contains(path.to_string_lossy().as_ref())
+            || self.paths.iter().any(|used| used.starts_with(path))
+            || self.may_refer_indirectly(path)
+    }
+
+    /// As in `$KAFKA_HOME/bin`, or in `$DIR/bin` and `bin/NAME` beside the path of the installation.
+    fn may_refer_indirectly(&self, path: &Path) -> bool {
+        let Some(name) = PROGRAM_DIRS.iter().find(|name| path.ends_with(name)) else { return false };
+        let names_home = path.parent().is_some_and(|home| self.paths.iter().any(|used| used == home));
+        let is_use = |word: &str| match word.split_once(&format!("/{name}")) {
+            Some((".", _)) => names_home,
+            Some((variable, _)) if variable.contains('$') && !variable.contains("JAVA") => {
+                names_home || variable.contains("KAFKA")
+            }
+            _ => names_home && word.starts_with(&format!("{name}/")),
+        };
+        self.text.split_whitespace().any(is_use)
     }
 }
 
@@ -133,6 +149,9 @@ mod tests {
         assert!(is_used(format!("location={}/key.jks", libs.display())));
         assert!(is_used("CLASSPATH='a.jar:libs/*'".to_owned()));
         assert!(is_used("location=libs/../ssl/key.jks".to_owned()));
+        assert!(is_used("java -cp ${KAFKA_HOME}/libs/* Tool".to_owned()));
+        assert!(is_used(format!("DIR={}\nls \"$DIR\"/libs", link.display())));
+        assert!(!is_used("ls $OTHER/libs".to_owned()));
         assert!(!is_used(format!("cd {0}\nlocation={0}/ssl/key.jks", link.display())));
     }
 }

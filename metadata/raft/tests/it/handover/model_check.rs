@@ -219,7 +219,12 @@ impl Voter {
 
     /// Its report once its timeout has expired.
     fn overdue_report(&self) -> Report {
-        Report { status: VoterStatus { leader_id: None, ..self.status() }, is_overdue: true, log_id: None }
+        Report {
+            status: VoterStatus { leader_id: None, ..self.status() },
+            is_overdue: true,
+            has_lost_leader: true,
+            log_id: None,
+        }
     }
 
     /// The state as a number, with the other voters' IDs counted from its own, upwards or downwards.

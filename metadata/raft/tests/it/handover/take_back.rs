@@ -105,6 +105,23 @@ async fn apache_kafka_keeps_the_quorum_through_restarts_within_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn after_a_restart_of_all_voters_apache_kafka_has_minutes_to_start() {
+    let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
+    let epoch = mixed.apache[&ids[0]].epoch();
+    for id in &ids {
+        mixed.kill(*id).await;
+    }
+    for id in &ids[1..] {
+        mixed.replace_with_kedge(*id).await;
+    }
+    sleep(timeouts().take_back() * 14).await;
+    assert_all_are_passive(&mixed);
+    sleep(timeouts().take_back()).await;
+    assert_is_taken_back(&mut mixed, epoch).await;
+    mixed.return_to_kedge_and_check().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_voter_that_is_cut_off_does_not_leave_a_quorum_that_works() {
     let (mixed, ids) = Mixed::under_apache_kafka(5).await;
     mixed.cluster.network.partition(&ids[1..3]);

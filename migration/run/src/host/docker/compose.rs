@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value, json};
 
-use super::spec::{SCRIPT_LABEL, anonymous_volumes, entries, is_of_zookeeper, items, own_binds, text};
+use super::spec::{SCRIPT_LABEL, entries, is_of_zookeeper, items, own_binds, text};
 
 pub(super) const FILE_NAME: &str = "compose.override.yaml";
 
@@ -16,6 +16,24 @@ pub(super) fn service(container: &Value) -> Option<&str> {
     label(container, "service")
 }
 
+/// Whether the summary `other` is that of a further container of the same service.
+pub(super) fn is_replica(container: &Value, other: &Value) -> bool {
+    let has = |name: &str| {
+        label(container, name).is_some_and(|own| other["Labels"][format!("com.docker.compose.{name}")] == own)
+    };
+    let is_replaced = items(&other["Names"])
+        .iter()
+        .any(|name| text(name).starts_with(&format!("{}-replaced", text(&container["Name"]))));
+    has("project") && has("service") && has("oneoff") && other["Id"] != container["Id"] && !is_replaced
+}
+
+/// Whether a command line is that of a `docker compose up` that waits for its containers.
+pub(super) fn is_attached_up(words: &[String]) -> bool {
+    let has = |options: &[&str]| words.iter().any(|word| options.contains(&word.as_str()));
+    let is_compose = words.iter().take(2).any(|word| word == "compose" || word.ends_with("docker-compose"));
+    is_compose && has(&["up"]) && !has(&["-d", "--detach", "--wait"])
+}
+
 /// The services of ZooKeeper that Compose starts before this one.
 pub(super) fn zookeeper_dependencies(container: &Value) -> Vec<&str> {
     let services = label(container, "depends_on").unwrap_or_default().split(',').filter_map(|it| it.split(':').next());
@@ -25,7 +43,10 @@ pub(super) fn zookeeper_dependencies(container: &Value) -> Vec<&str> {
 /// `spec` is what the node's container was created from. None if Compose has not created the `original` one.
 pub(super) fn override_file(original: &Value, spec: &Value, node_dir: &Path) -> Option<String> {
     let (name, host) = (service(original)?, &spec["HostConfig"]);
-    let anonymous = || anonymous_volumes(original).map(|it| (text(&it["Name"]), text(&it["Destination"])));
+    // Once a container has been created again, by Compose or by a run, its settings name such a volume. The operator's files do not.
+    let is_generated = |name: &str| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let mounts = || items(&original["Mounts"]).iter().map(|it| (text(&it["Name"]), text(&it["Destination"])));
+    let anonymous = || mounts().filter(|(name, _)| is_generated(name));
     let volumes = anonymous().map(|(name, target)| format!("{name}:{target}")).chain(own_binds((node_dir, node_dir)));
     let is_new = |(port, bindings): &(&String, &Value)| original["HostConfig"]["PortBindings"][port] != **bindings;
     let ports = entries(&host["PortBindings"]).filter(is_new).flat_map(|(port, bindings)| {
@@ -57,4 +78,39 @@ pub(super) fn override_file(original: &Value, spec: &Value, node_dir: &Path) -> 
     Some(format!(
         "# Written by kedge migrate run. Name this file after your own, with -f, or copy its settings there.\n{file}"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_anonymous_volume_stays_in_the_override_after_its_container_was_created_again() {
+        let volume = "0a".repeat(32);
+        let original = json!({
+            "Config": {"Labels": {"com.docker.compose.service": "kafka"}},
+            "HostConfig": {"Mounts": [{"Type": "volume", "Source": volume, "Target": "/kafka"}]},
+            "Mounts": [{"Name": volume, "Destination": "/kafka"}, {"Name": "shop_keys", "Destination": "/keys"}],
+        });
+        let file: Value =
+            serde_yaml_ng::from_str(&override_file(&original, &original, Path::new("/n")).unwrap()).unwrap();
+        assert_eq!(file["services"]["kafka"]["volumes"][0], format!("{volume}:/kafka"));
+        assert_eq!(file["volumes"], json!({volume: {"external": true}}));
+    }
+
+    #[test]
+    fn a_scaled_service_and_an_attached_up_are_recognized() {
+        let labels = |service| json!({"com.docker.compose.project": "p", "com.docker.compose.service": service, "com.docker.compose.oneoff": "False"});
+        let own = json!({"Id": "1", "Name": "/p-kafka-1", "Config": {"Labels": labels("kafka")}});
+        let is_one = |(id, service)| is_replica(&own, &json!({"Id": id, "Labels": labels(service)}));
+        assert_eq!([("1", "kafka"), ("2", "kafka"), ("3", "zookeeper")].map(is_one), [false, true, false]);
+        let waits = |line: &str| is_attached_up(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+        let lines = [
+            "docker compose -f a up",
+            "python3 /usr/bin/docker-compose up",
+            "docker-compose up -d",
+            "ip link set a up",
+        ];
+        assert_eq!(lines.map(waits), [true, true, false, false]);
+    }
 }

@@ -1,9 +1,11 @@
 //! Refuses a container that cannot be replaced without harm.
 
+use std::path::Path;
+
 use serde_json::Value;
 
 use super::{
-    engine,
+    compose, engine,
     spec::{entries, items, text},
 };
 use crate::host::{
@@ -37,7 +39,13 @@ pub(super) fn check_container(name: &str, container: &Value, pids: &[u32]) -> Re
     }
     let is_guest =
         |other: &&Value| [id, name].iter().any(|own| other["HostConfig"]["NetworkMode"] == format!("container:{own}"));
-    if let Some(other) = items(&engine::containers()?).iter().find(is_guest) {
+    let all = engine::containers()?;
+    if items(&all).iter().any(|other| compose::is_replica(container, other)) {
+        return refuse(format!(
+            "{name} is one of several containers of its Compose service, so no Compose file could describe the result. Migrate it by hand"
+        ));
+    }
+    if let Some(other) = items(&all).iter().find(is_guest) {
         return refuse(format!(
             "the container {} uses the network of {name}, and would lose it. Give it its own",
             other["Names"][0]
@@ -45,7 +53,13 @@ pub(super) fn check_container(name: &str, container: &Value, pids: &[u32]) -> Re
     }
     let is_attached = |process: &&ProcessInfo| {
         let has = |words: &[&str]| process.words.iter().any(|word| words.contains(&word.trim_start_matches("--name=")));
-        process.program() == "docker" && has(&["run", "start"]) && has(&[name, id])
+        let project_dir = container["Config"]["Labels"]["com.docker.compose.project.working_dir"].as_str();
+        let is_in_project = |dir: &str| {
+            processes::link(process.id.pid, "cwd").is_some_and(|cwd| cwd == Path::new(dir))
+                || process.words.iter().any(|word| word.contains(dir))
+        };
+        (process.program() == "docker" && has(&["run", "start"]) && has(&[name, id]))
+            || (compose::is_attached_up(&process.words) && project_dir.is_some_and(is_in_project))
     };
     if let Some(process) = ProcessInfo::read_all(&processes::all()?)?.iter().find(is_attached) {
         return refuse(format!(

@@ -32,7 +32,7 @@ fn append(list: &mut Value, more: impl IntoIterator<Item = Value>) {
 }
 
 /// The volumes that the container's settings do not name: an image, or an option without a source, has asked for them.
-pub(super) fn anonymous_volumes(container: &Value) -> impl Iterator<Item = &Value> {
+fn anonymous_volumes(container: &Value) -> impl Iterator<Item = &Value> {
     let host = &container["HostConfig"];
     let is_named = |mount: &Value| {
         let in_binds = items(&host["Binds"]).iter().any(|bind| text(bind).split(':').next() == mount["Name"].as_str());
@@ -115,13 +115,11 @@ pub(super) fn port_to_publish(container: &Value, voter: (&str, u16)) -> Option<u
     (!is_direct && !ports.is_empty() && !ports.contains_key(&format!("{port}/tcp"))).then_some(port)
 }
 
-/// The host's address at which a further port is published. Empty for all addresses.
-pub(super) fn host_address(container: &Value) -> String {
-    published_ports(container)
-        .values()
-        .next()
-        .map(|bindings| text(&bindings[0]["HostIp"]).to_owned())
-        .unwrap_or_default()
+/// The host's address at which a further port is published: that of the broker's own port. Empty for all addresses.
+pub(super) fn host_address(container: &Value, broker_port: Option<u16>) -> String {
+    let ports = published_ports(container);
+    let own = ports.values().flat_map(items).find(|binding| text(&binding["HostPort"]).parse().ok() == broker_port);
+    own.map(|binding| text(&binding["HostIp"]).to_owned()).unwrap_or_default()
 }
 
 /// What a new container runs.
@@ -159,7 +157,8 @@ pub(super) fn own_binds((inside, outside): (&Path, &Path)) -> [String; 2] {
 /// How a node differs from its original container, besides its program.
 pub(super) struct Changes<'a> {
     pub script: &'a Path,
-    pub published_port: Option<u16>,
+    /// With the address of the host.
+    pub published_port: Option<(String, u16)>,
     /// The original's health check may need its image. The new one looks for this listening port.
     pub listener_port: Option<u16>,
     pub stays_stopped: bool,
@@ -177,10 +176,10 @@ pub(super) fn node(container: &Value, program: &Program<'_>, changes: &Changes<'
         spec["Healthcheck"]["Test"] =
             json!(["CMD-SHELL", format!("grep -qs ':{port:04X} 0*:0000 0A' /proc/net/tcp /proc/net/tcp6")]);
     }
-    if let Some(port) = changes.published_port {
+    if let Some((address, port)) = &changes.published_port {
         spec["ExposedPorts"][format!("{port}/tcp")] = json!({});
         spec["HostConfig"]["PortBindings"][format!("{port}/tcp")] =
-            json!([{"HostIp": host_address(container), "HostPort": port.to_string()}]);
+            json!([{"HostIp": address, "HostPort": port.to_string()}]);
     }
     if changes.stays_stopped {
         spec["HostConfig"]["RestartPolicy"] = json!({"Name": "no"});
@@ -285,5 +284,6 @@ mod tests {
     fn a_voters_port_is_published_only_if_its_address_is_the_hosts() {
         let published = |host| port_to_publish(&container(), (host, 9093));
         assert_eq!(["docker1", "kafka", "shop-kafka-1", "172.18.0.3"].map(published), [Some(9093), None, None, None]);
+        assert_eq!([32768, 9999, 1].map(|port| host_address(&container(), Some(port))), ["", "127.0.0.1", ""]);
     }
 }

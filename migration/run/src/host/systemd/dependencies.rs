@@ -41,12 +41,18 @@ pub(super) fn processes_of(unit: &Unit) -> Result<Vec<ProcessInfo>, HostError> {
     }
 }
 
+/// Whether a command or a script does.
+pub(super) fn starts_zookeeper(text: &str) -> bool {
+    let text = text.to_lowercase();
+    ["zookeeper-server-start", "zkserver.sh start", "org.apache.zookeeper.server."]
+        .iter()
+        .any(|sign| text.contains(sign))
+}
+
 /// It may be stopped or removed already, so its name and its command count too.
 pub(super) fn runs_zookeeper(unit: &Unit) -> Result<bool, HostError> {
     let by_name = ZooKeeper { units: BTreeSet::new(), ports: BTreeSet::new() };
-    let command = unit.get("ExecStart").to_lowercase();
-    let is_started =
-        ["zookeeper-server-start", "zkserver", "org.apache.zookeeper.server."].iter().any(|it| command.contains(it));
+    let is_started = starts_zookeeper(unit.get("ExecStart"));
     let name = unit.get("Id");
     let is_named = (name.ends_with(".service") || name.ends_with(".target")) && by_name.is_named_in(name);
     Ok(is_named || is_started || processes_of(unit)?.iter().any(ProcessInfo::is_zookeeper))

@@ -1,18 +1,21 @@
 //! Finds out, before the first stop, what the stop of a broker's unit and its new start command will change.
 
+use std::path::Path;
+
 use kedge_plan::routes::Route;
 
 use super::{
     Systemd,
-    dependencies::{dependents, processes_of, runs_zookeeper},
+    dependencies::{dependents, processes_of, runs_zookeeper, starts_zookeeper},
     unit::Unit,
-    unit_file::REMAINING_COMMANDS,
+    unit_file::{REMAINING_COMMANDS, Setting},
 };
 use crate::{
     host::{
         HostError,
         process::{HELPERS, NodeProcess, other_programs},
         processes::ProcessInfo,
+        references::scripts_in,
         refuse,
     },
     protocol::TaskOutput,
@@ -47,6 +50,15 @@ impl Systemd {
             let names: Vec<String> = others.iter().map(ProcessInfo::name).collect();
             let names = names.join(", ");
             return refuse(format!("{name} also runs {names}, which would stop and not start again. {USE_A_HOOK}"));
+        }
+        // With su, such a script's processes leave the unit.
+        let is_with_zookeeper =
+            |it: &&Setting| it.key == "ExecStart" && starts_zookeeper(&scripts_in(&it.value, Path::new("/")));
+        if let Some(it) = unit.settings()?.iter().find(is_with_zookeeper).filter(|_| is_untouched) {
+            return refuse(format!(
+                "{} of {name} also starts ZooKeeper, which would no longer start at boot. {USE_A_HOOK}",
+                it.program()
+            ));
         }
         for dependent in dependents(name)? {
             let id = dependent.get("Id");

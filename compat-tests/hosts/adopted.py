@@ -35,17 +35,23 @@ def start_brokers():
     as_kafka = "setpriv --reuid=kafka --regid=kafka --init-groups"
     (KAFKA1.root / "etc/rc.local").write_text(f"{as_kafka} {START} -daemon {FILE} >/var/lib/kafka/out 2>&1\n")
     KAFKA1.shell("systemctl daemon-reload; sh /etc/rc.local")
-    KAFKA2.shell(f"systemctl daemon-reload; cd /etc/kafka; {as_kafka} sh -c 'nohup {START} server.properties >/var/lib/kafka/out 2>&1 &'")
+    KAFKA2.shell(
+        f"systemctl daemon-reload; cd /etc/kafka; {as_kafka} sh -c 'nohup {START} server.properties >/var/lib/kafka/out 2>&1 &'"
+    )
     (KAFKA3.root / "etc/init.d").mkdir()
     (KAFKA3.root / "etc/init.d/kafka").write_text(INIT_SCRIPT)
     (KAFKA3.root / "etc/systemd/system/kafka.service").write_text(INIT_UNIT)
-    KAFKA3.shell("cd /etc/systemd/system; mkdir -p multi-user.target.wants; ln -s ../kafka.service multi-user.target.wants")
+    KAFKA3.shell(
+        "cd /etc/systemd/system; mkdir -p multi-user.target.wants; ln -s ../kafka.service multi-user.target.wants"
+    )
     KAFKA3.shell("chmod +x /etc/init.d/kafka; systemctl daemon-reload; systemctl start kafka")
 
 
 def original_brokers():
     """The user, the command line, the directory and the output of each broker."""
-    show = "pid=$(pgrep -f '^java .* kafka[.]Kafka '); ps -ww -o user=,args= $pid; readlink /proc/$pid/cwd /proc/$pid/fd/1"
+    show = (
+        "pid=$(pgrep -f '^java .* kafka[.]Kafka '); ps -ww -o user=,args= $pid; readlink /proc/$pid/cwd /proc/$pid/fd/1"
+    )
     return "\n".join(host.shell(show) for host in HOSTS)
 
 

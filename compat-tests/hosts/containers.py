@@ -46,7 +46,9 @@ def services():
     zookeeper = {"image": "zookeeper", "ports": [f"{ADDRESSES['zookeeper']}:2181:2181"], "volumes": SHARED}
     first = broker(1, "wurstmeister/kafka")
     first["ports"].append("9999")
-    second = broker(2, "confluentinc/cp-kafka", volumes=[*SHARED, "data:/var/lib/kafka/data"], networks=["default", "other"])
+    second = broker(
+        2, "confluentinc/cp-kafka", volumes=[*SHARED, "data:/var/lib/kafka/data"], networks=["default", "other"]
+    )
     second["environment"]["KAFKA_OPTS"] = f"-Dexample.truststore={OWN_FILE}"
     second["healthcheck"] = {"test": "test -e /usr/bin/kafka-server-start.sh", "interval": "5s"}
     return {"zookeeper": zookeeper, "a": first, "b": second}
@@ -62,7 +64,17 @@ def run_third(name, *options):
     shared = [f"--volume={it}" for it in SHARED] + [f"--add-host={it}" for it in EXTRA_HOSTS]
     environment = [f"--env={key}={value}" for key, value in variables(3, "KAFKA_CFG_").items()]
     publish = f"--publish={ADDRESSES['kafka3']}:9092:9092"
-    docker("run", "--detach", f"--name={name}", "--network=shop_default", publish, *shared, *environment, *options, "bitnami/kafka")
+    docker(
+        "run",
+        "--detach",
+        f"--name={name}",
+        "--network=shop_default",
+        publish,
+        *shared,
+        *environment,
+        *options,
+        "bitnami/kafka",
+    )
 
 
 def inspect(name):
@@ -71,7 +83,9 @@ def inspect(name):
 
 def is_new(mount):
     """The new containers also get the node's directory, and the empty volume that Apache Kafka's image asks for."""
-    return "/run/node-" in mount["Source"] or (mount["Destination"] == "/var/lib/kafka/data" and mount["Name"] != "shop_data")
+    return "/run/node-" in mount["Source"] or (
+        mount["Destination"] == "/var/lib/kafka/data" and mount["Name"] != "shop_data"
+    )
 
 
 def identities():
@@ -79,7 +93,11 @@ def identities():
 
     def identity(container):
         mounts = {(it.get("Name", it["Source"]), it["Destination"]) for it in container["Mounts"] if not is_new(it)}
-        ports = {port: it[0]["HostPort"] for port, it in container["NetworkSettings"]["Ports"].items() if it and port != "9093/tcp"}
+        ports = {
+            port: it[0]["HostPort"]
+            for port, it in container["NetworkSettings"]["Ports"].items()
+            if it and port != "9093/tcp"
+        }
         policy = container["HostConfig"]["RestartPolicy"]["Name"]
         return container["Config"]["Hostname"], mounts, ports, sorted(container["NetworkSettings"]["Networks"]), policy
 
@@ -91,7 +109,9 @@ def images():
 
 
 def kedge(line, *codes):
-    result = subprocess.run([os.environ["KEDGE_BIN"], *line.split()], cwd=DIRECTORY, check=False, timeout=1200, **CAPTURED)
+    result = subprocess.run(
+        [os.environ["KEDGE_BIN"], *line.split()], cwd=DIRECTORY, check=False, timeout=1200, **CAPTURED
+    )
     print(f"$ kedge {line}\n{result.stdout}")
     assert result.returncode in codes, f"the exit code is {result.returncode}, and not in {codes}"
     return " ".join(result.stdout.split())

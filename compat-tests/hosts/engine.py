@@ -57,7 +57,9 @@ def build(name, version, home, script, *instructions):
     """An image with BusyBox and this version of Apache Kafka, which starts this script."""
     root = DIRECTORY / "images" / name.replace("/", "-")
     succeed(HERE / "install_kafka.sh", root.relative_to(DIRECTORY), home, version)
-    libraries = succeed("ldd", JAVA_HOME / "bin/java", *JAVA_HOME.glob("lib/server/libjvm.so"), JAVA_HOME / "lib/libzip.so")
+    libraries = succeed(
+        "ldd", JAVA_HOME / "bin/java", *JAVA_HOME.glob("lib/server/libjvm.so"), JAVA_HOME / "lib/libzip.so"
+    )
     for path in {word for word in libraries.split() if word.startswith("/lib")}:
         (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, root / path[1:])

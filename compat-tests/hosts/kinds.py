@@ -265,6 +265,10 @@ def works(kind):
     run("--until adopt" if OFFLINE in kind.plan else "--until first-broker")
     run("--back")
     assert [process[1:] for process in brokers()] == [[user, line]] and HOST.files() == files
+    if "apache-brokers" in kind.plan:
+        # The only broker's restart in dual-write takes its partitions offline, which the guard rails notice.
+        run("--until kraft-brokers")
+        kedge("migrate resume --bootstrap-controller kafka1:9093", (0,))
     removable = removable_files(run("--approve clean-up"))
     assert any(path.endswith("server.properties") for _, path in removable), removable
     last = brokers()
@@ -310,7 +314,9 @@ def an_interruption_names_the_stopped_broker():
     one_broker.set_up(PLAIN_UNIT)
     one_broker.plan(TO_KEDGE, (), "root")
     with subprocess.Popen(HOST.command(f"exec {KEDGE} {run_arguments('')}"), **CAPTURED) as process:
-        next(line for line in process.stdout if "its process has not exited yet" in line or "its service or pod" in line)
+        next(
+            line for line in process.stdout if "its process has not exited yet" in line or "its service or pod" in line
+        )
         shell(f"pkill -{signal.SIGINT.value} -f '^{KEDGE} migrate run'")
         output = process.stdout.read()
     assert re.search(r"^\nbroker 1 on kafka1 is .*\nThe run is interrupted", output, re.MULTILINE), output

@@ -74,7 +74,11 @@ def assert_has_records():
 def brokers():
     """The process ID, the user and the command line of each broker."""
     lines = shell("ps -eww -o pid=,user=,args=").splitlines()
-    return [line.split(None, 2) for line in lines if re.search(r"^\S+ \S+ +(\S*java .* kafka\.Kafka|\S*kedge server) ", line.strip())]
+    return [
+        line.split(None, 2)
+        for line in lines
+        if re.search(r"^\S+ \S+ +(\S*java .* kafka\.Kafka|\S*kedge server) ", line.strip())
+    ]
 
 
 def kedge(arguments, codes, user="root"):

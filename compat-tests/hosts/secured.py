@@ -146,7 +146,7 @@ def ansible_restores_a_reverted_broker_and_stops_before_finalize():
 
 @step
 def the_run_ends_on_apache_kafka_4():
-    output = run("--approve finalize,upgrade-features")
+    output = run("--approve finalize,upgrade-features --sign .ssh/id_ed25519")
     assert "Do NOT stop ZooKeeper yet: broker 1 on kafka1: kafka.service stops with zookeeper.service" in output
     assert "those of Apache Kafka 4.4: metadata.version=" in output
     assert_runs(APACHE_4)

@@ -7,7 +7,7 @@
 # shellcheck disable=SC2034 # For the script that sources this.
 PART_MINUTES=30
 LONG_GROUPS=(
-    fast:3 zookeeper:1 real:4 faults:4 versions:4 apache:2 scale:6 chaos-kedge:2 chaos-combined:3 chaos-apache-brokers:3 chaos-offline:2
+    fast:3 zookeeper:1 real:4 faults:4 versions:4 apache:2 scale:7 chaos-kedge:2 chaos-combined:3 chaos-apache-brokers:3 chaos-offline:2
 )
 
 # long_parts [GROUP | PART]: prints the parts with this name, or all. The part `faults-2` is the second of the group `faults`.

@@ -32,7 +32,6 @@ pub struct Commands {
     /// In seconds. None leaves each command its default.
     pub wait_timeout: Option<Value>,
     pub has_canary: bool,
-    pub has_guard_rails: bool,
     pub signing_key: Option<Value>,
 }
 
@@ -72,7 +71,7 @@ impl Commands {
             C::Preflight => new("migrate preflight").and(self.zookeeper()).and(self.quorum()),
             C::MonitorOn => on_quorum("migrate monitor")
                 .optional("canary", self.has_canary.then_some(&on_off(true)))
-                .option("guard-rails", &on_off(self.has_guard_rails)),
+                .option("guard-rails", &on_off(true)),
             C::MonitorOff => {
                 on_quorum("migrate monitor").option("canary", &on_off(false)).option("guard-rails", &on_off(false))
             }

@@ -283,7 +283,13 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     fn emit_remaining(&mut self, observed: &Observation<'_>) {
-        let wanted = self.procedure.steps.iter().filter(|step| self.is_wanted(observed, step));
+        let is_reachable = |step: &&Step| {
+            self.options.direction == Direction::Forward
+                || !step.name.is_irreversible()
+                || observed.progress(step) == Progress::NotBegun
+        };
+        let wanted =
+            self.procedure.steps.iter().rev().take_while(is_reachable).filter(|step| self.is_wanted(observed, step));
         let restarts: usize = wanted.map(|step| observed.restarts_left(step, self.options.direction)).sum();
         let mut total_ms: u64 = 0;
         let mut count: u64 = 0;

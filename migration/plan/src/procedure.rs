@@ -129,11 +129,6 @@ impl Procedure {
         self.steps.extend(steps::clean_up(&self.node_ids()));
     }
 
-    /// The guard rails cannot tell accepted downtime in dual-write from a fault, and would put the migration on hold.
-    pub fn has_guard_rails(&self) -> bool {
-        !self.has_downtime || self.position(StepName::KraftBrokers).is_none()
-    }
-
     pub fn position(&self, name: StepName) -> Option<usize> {
         self.steps.iter().position(|step| step.name == name)
     }

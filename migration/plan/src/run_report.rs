@@ -104,10 +104,17 @@ fn sentence(procedure: &Procedure, entry: &Entry) -> Option<(String, bool)> {
         Fact::Completed if is_back => ("The step has been taken back.".to_owned(), false),
         Fact::Completed => (format!("Complete: {}.", entry.step.title()), false),
         Fact::WasFinalized => ("A finalization has been undone by hand.".to_owned(), false),
+        Fact::Stopping { node } => (format!("{} is told to stop.", procedure.node_name(*node)), false),
         Fact::Restarted { nodes, setup, duration_ms } => {
             let program = procedure.program(*nodes.first()?, *setup);
             let names = procedure.node_names(nodes);
-            (format!("{names} now: {program}. The restart and its waits took {}.", millis(*duration_ms)), false)
+            (
+                format!(
+                    "{names} now: {program}. In this run, the restart and its waits took {}.",
+                    millis(*duration_ms)
+                ),
+                false,
+            )
         }
         Fact::Canary { totals } if totals.lost + totals.duplicated > 0 => {
             (format!("Canary: {}", canary_figures(totals)), true)
@@ -116,7 +123,8 @@ fn sentence(procedure: &Procedure, entry: &Entry) -> Option<(String, bool)> {
     })
 }
 
-const INTERRUPTED: &str = "The run is interrupted after this time.";
+const INTERRUPTED: &str =
+    "The run is interrupted after this time. A node that it has stopped stays down until a later run starts it.";
 
 fn timeline(procedure: &Procedure, journal: &[Entry]) -> Vec<Line> {
     let mut lines = Vec::new();

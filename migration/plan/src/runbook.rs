@@ -63,7 +63,6 @@ fn commands(layout: &Layout<'_>, files: &Files) -> Commands {
         time: "$(date +%Y%m%d-%H%M%S)".to_owned(),
         wait_timeout: None,
         has_canary: true,
-        has_guard_rails: Procedure::new(layout, files, String::new()).has_guard_rails(),
         signing_key: None,
     }
 }

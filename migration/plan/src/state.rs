@@ -111,6 +111,10 @@ pub enum Fact {
     Completed,
     /// The operator has undone a finalization.
     WasFinalized,
+    /// The node is about to be stopped. If the run ends before `Restarted`, it may be down from here on.
+    Stopping {
+        node: BrokerId,
+    },
     Restarted {
         nodes: Vec<BrokerId>,
         setup: Setup,

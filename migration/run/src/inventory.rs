@@ -85,7 +85,9 @@ pub enum InventoryError {
     UnknownKey(String),
     #[error("{key} is {value:?}, but must be {expected}")]
     Invalid { key: String, value: String, expected: &'static str },
-    #[error("the nodes {0} and {1} have the same host and unit, or the same container")]
+    #[error(
+        "the nodes {0} and {1} have the same host and unit, or the same container; give each its own with node.ID.unit"
+    )]
     SameService(BrokerId, BrokerId),
     #[error(
         "on Kubernetes, every node must be a broker that runs Apache Kafka; write the plan with --route combined or --route offline, and with voters on the brokers"

@@ -137,7 +137,7 @@ impl PassiveVoter {
             .cluster
             .controllers
             .get(&id)
-            .is_some_and(kedge_metadata_state::apache_4::is_apache_kafka_3_controller)
+            .is_some_and(|controller| kedge_metadata_state::apache_4::is_apache_kafka_3_controller(controller))
     }
 
     /// Changes the state, unless the voter has stopped. An error stops it for good, because its files are then in an unknown state.

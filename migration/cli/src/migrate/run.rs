@@ -19,7 +19,7 @@ use kedge_config::read_text;
 use kedge_plan::{
     engine::{Options, Outcome},
     procedure::{self, Procedure},
-    state::Direction,
+    state::{Direction, Fact},
     steps::StepName,
     world::{Failure, World as _},
 };
@@ -161,9 +161,19 @@ fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outa
         (_, false) if checked.down_nodes.is_empty() => {
             (Exit::Success, format!("All hosts have passed their checks. To proceed, add: {options}"))
         }
-        (_, false) => (Exit::Blocked, format!("Start any node that no run has stopped. To continue, add: {options}")),
+        (_, false) => (
+            Exit::Blocked,
+            format!("A node that has failed by itself must be started first. To continue, add: {options}"),
+        ),
     };
-    (exit, format!("{}{NOTHING_CHANGED} {verdict}", outage.text()))
+    let was_going_back =
+        checked.journal.last().is_some_and(|last| last.direction == Direction::Back && last.fact != Fact::RunEnded);
+    let hint = if was_going_back && !args.back {
+        "The last run was going back, and has not finished. To continue that, add --back.\n"
+    } else {
+        ""
+    };
+    (exit, format!("{}{hint}{NOTHING_CHANGED} {verdict}", outage.text()))
 }
 
 /// Opens the log, and makes a signal say which nodes are down.

@@ -139,6 +139,7 @@ impl<W: World> Engine<'_, '_, W> {
         {
             self.execute(Operation::Cluster(ClusterOperation::Release(id)))?;
         }
+        self.record(intent.step, Fact::Stopping { node: id })?;
         self.world.emit(Event::Stopping { node_id: id });
         self.world.act(id, Action::Stop(intent))?;
         Ok(true)

@@ -410,8 +410,8 @@ fn a_handover_that_the_voters_take_back_is_repeated() {
     assert_eq!(run(&plan, until(StepName::Handover), &mut start), Ok(Outcome::Reached(StepName::Handover)));
 
     let mut world = start.clone();
-    world.host(3003).process.as_mut().unwrap().in_sync_at = world.now + START_TIME;
-    world.host(3001).process.as_mut().unwrap().in_sync_at = world.now + START_TIME;
+    let apache_voter = *world.stop_order.last().unwrap();
+    world.host(apache_voter).process.as_mut().unwrap().in_sync_at = world.now + START_TIME;
     world.on_sleep = |world| world.phase = Phase::Final;
     let stops = world.stop_order.len();
     assert_fails(run(&plan, FORWARD, &mut world), "have taken the quorum back");

@@ -43,7 +43,6 @@ pub(super) fn current(settings: &Settings, procedure: &Procedure) -> Commands {
         time: SystemClock.now_ms().to_string(),
         wait_timeout: Some(Value::text(settings.options.timeout.as_secs())),
         has_canary: settings.has_canary,
-        has_guard_rails: procedure.has_guard_rails(),
         signing_key: settings.signing_key.as_ref().map(Value::path),
     }
 }

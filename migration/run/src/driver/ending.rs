@@ -13,6 +13,7 @@ use kedge_plan::{
     steps::{Setup, StepName},
     world::{Failure, World as _},
 };
+use kedge_report::view::quoted;
 
 use super::{Driver, commands, failed};
 use crate::{
@@ -27,7 +28,9 @@ const LEFTOVERS_FILE: &str = "leftovers.txt";
 
 /// The message of a plan whose last step is complete.
 pub(super) fn finished(plan_dir: &Path) -> String {
-    format!("{COMPLETE}\n{}", std::fs::read_to_string(plan_dir.join(LEFTOVERS_FILE)).unwrap_or_default())
+    let found = std::fs::read_to_string(plan_dir.join(LEFTOVERS_FILE))
+        .map(|text| format!(" The clean-up has found this:\n{text}"));
+    format!("{COMPLETE}{}", found.unwrap_or_default())
 }
 
 fn section(title: &str, lines: impl Iterator<Item = String>) -> String {
@@ -124,7 +127,8 @@ impl Driver<'_> {
         let nodes = self.inspect(&self.procedure.node_ids())?;
         let lines = nodes.into_iter().map(|(id, node)| {
             let script = script::path(&self.hosts.assignments()[&id], node.setup());
-            let command = script.map_or("unchanged".to_owned(), |path| path.display().to_string());
+            let command =
+                script.map_or("unchanged".to_owned(), |path| format!("/bin/sh {}", quoted(&path.to_string_lossy())));
             format!("{}: {}, {command}", self.name_and_host(id), self.procedure.program(id, node.setup()))
         });
         let title = format!(

@@ -20,7 +20,7 @@ pub struct Outage(Arc<Mutex<BTreeMap<BrokerId, String>>>);
 pub fn trouble(procedure: &Procedure, id: BrokerId, status: &NodeStatus) -> Option<String> {
     let node = &procedure.nodes[&id];
     Some(match status.process {
-        Process::Stopping => format!("is stopping, and {STAYS_STOPPED}"),
+        Process::Stopping => format!("is being stopped. Once it has exited, it {STAYS_STOPPED}"),
         Process::Running(setup, _) if setup != status.setup() => {
             "runs another program or file than it should".to_owned()
         }

@@ -151,7 +151,7 @@ mod tests {
         assert!(is_used("location=libs/../ssl/key.jks".to_owned()));
         assert!(is_used("java -cp ${KAFKA_HOME}/libs/* Tool".to_owned()));
         assert!(is_used(format!("DIR={}\nls \"$DIR\"/libs", link.display())));
-        assert!(!is_used("ls $OTHER/libs".to_owned()));
+        assert!(!User::new(String::new(), "ls $OTHER/libs".to_owned(), Path::new("/")).refers_to(&libs));
         assert!(!is_used(format!("cd {0}\nlocation={0}/ssl/key.jks", link.display())));
     }
 }

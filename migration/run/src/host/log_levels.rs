@@ -11,7 +11,7 @@ use kedge_config::{
 pub(super) type LogLevels = BTreeMap<String, String>;
 
 /// The levels in the stock files of Apache Kafka 2.0 to 3.9.
-const STOCK: [(&str, &[&str]); 12] = [
+const STOCK: [(&str, &[&str]); 11] = [
     (ROOT, &["INFO"]),
     ("kafka", &["INFO"]),
     ("kafka.authorizer.logger", &["INFO", "WARN"]),
@@ -21,9 +21,21 @@ const STOCK: [(&str, &[&str]); 12] = [
     ("kafka.request.logger", &["WARN"]),
     ("org.I0Itec.zkclient.ZkClient", &["INFO"]),
     ("org.apache.kafka", &["INFO"]),
-    ("org.apache.kafka.controller", &["INFO"]),
     ("org.apache.zookeeper", &["INFO"]),
     ("state.change.logger", &["INFO", "TRACE"]),
+];
+/// The packages into which Apache Kafka 4 has moved a broker's code, each with its former logger.
+const MOVED: [(&str, &str); 10] = [
+    ("org.apache.kafka.controller", "kafka.controller"),
+    ("org.apache.kafka.coordinator", "kafka.coordinator"),
+    ("org.apache.kafka.coordinator.group", "kafka.coordinator.group"),
+    ("org.apache.kafka.image", "kafka.server"),
+    ("org.apache.kafka.metadata", "kafka.server"),
+    ("org.apache.kafka.network", "kafka.network"),
+    ("org.apache.kafka.raft", "kafka.raft"),
+    ("org.apache.kafka.server", "kafka.server"),
+    ("org.apache.kafka.storage", "kafka.log"),
+    ("org.apache.kafka.storage.internals.log.LogCleaner", "kafka.log.LogCleaner"),
 ];
 const AUTHORIZER: &str = "kafka.authorizer.logger";
 
@@ -62,7 +74,17 @@ pub(super) fn for_kedge(levels: &LogLevels) -> Option<String> {
 /// A Log4j 2 file that only sets levels. Log4j merges it into the installation's own file.
 pub(super) fn for_apache_4(levels: &LogLevels) -> String {
     let mut text = "# The levels of the former log4j.properties. Written by kedge migrate run.\n".to_owned();
-    for (number, (logger, level)) in levels.iter().enumerate() {
+    let mut all = levels.clone();
+    for (new, old) in MOVED {
+        let mut names = [old].into_iter().chain(old.rmatch_indices('.').map(|(end, _)| &old[..end]));
+        all.extend(
+            names
+                .find_map(|name| levels.get(name))
+                .filter(|_| !levels.contains_key(new))
+                .map(|level| (new.to_owned(), level.clone())),
+        );
+    }
+    for (number, (logger, level)) in all.iter().enumerate() {
         let prefix = if logger == ROOT { "rootLogger".to_owned() } else { format!("logger.n{number}") };
         text.extend((logger != ROOT).then(|| property_line(&format!("{prefix}.name"), logger)));
         text += &property_line(&format!("{prefix}.level"), level);
@@ -95,5 +117,10 @@ mod tests {
         let text = for_apache_4(&levels);
         assert!(text.contains("rootLogger.level=INFO\nlogger.n1.name=kafka\nlogger.n1.level=WARN\n"), "{text}");
         assert!(text.contains("logger.n2.name=kafka.authorizer.logger\nlogger.n2.level=DEBUG\n"), "{text}");
+        let level_of = |logger: &str| text.split_once(&format!("={logger}\n"))?.1.lines().next()?.split('=').nth(1);
+        assert_eq!(
+            ["org.apache.kafka.storage", "org.apache.kafka.controller"].map(level_of),
+            [Some("DEBUG"), Some("WARN")]
+        );
     }
 }

@@ -23,7 +23,10 @@ class_path() {
 }
 
 build_java() {
-    needs java javac mvn
+    needs mvn
+    # Old clients need an old Java, and the driver has to load beside them.
+    setup_java_17
+    PATH="$KEDGE_CACHE/java-17/bin:$PATH"
     local newest own consumer=Member
     newest=$(class_path 3.9.2) own=$(class_path "$version")
     javac -J-XX:TieredStopAtLevel=1 -proc:none -cp "$newest" -d . "$sources"/java/{Driver,Member,Calls}.java
@@ -31,7 +34,7 @@ build_java() {
         consumer=SimpleReader
         javac -proc:none -cp ".:$own" -d . "$sources/java/$consumer.java"
     fi
-    runs java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m -Dconsumer=$consumer \
+    runs "$KEDGE_CACHE/java-17/bin/java" -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m -Dconsumer=$consumer \
         "-Dlog4j.configuration=file:$root/compat-tests/real-parts/log4j/tool.properties" -cp "$built:$own" Driver
 }
 

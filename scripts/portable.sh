@@ -8,7 +8,7 @@ source scripts/lib/setup.sh
 source scripts/lib/binary.sh
 
 GLIBC=2.17
-ZIG_PACKAGES=(ziglang==0.17.1 cargo-zigbuild==0.24.1)
+ZIG_PACKAGES=(ziglang==0.17.1 cargo-zigbuild==0.25.1)
 zig="$KEDGE_CACHE/zig"
 host=$(rustc --print host-tuple)
 # scripts/pgo.sh builds the same profile for the same target.

@@ -20,13 +20,27 @@ jobs:
       KEDGE_REQUIRE_RIGHTS: "1"
     # The set-up installs Debian packages, and the tests create network namespaces and loop devices.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
       volumes: ["/dev:/dev"]
     steps:
       - uses: actions/checkout@v4
       # Without micromamba, the set-up compiles its tools.
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: compat-tests/clients/go/go.mod
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: bash .ci/run

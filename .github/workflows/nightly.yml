@@ -34,7 +34,7 @@ jobs:
       PART: ${{ matrix.part }}
     # The set-up installs Debian packages, and the tests create network namespaces and loop devices.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
       volumes: ["/dev:/dev"]
     steps:
@@ -43,6 +43,20 @@ jobs:
         with:
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: compat-tests/clients/go/go.mod
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: scripts/test.sh --long "$PART"
       - if: failure()

@@ -17,6 +17,8 @@ mount -t overlay overlay -o "ro,lowerdir=$KEDGE_CACHE/hosts/debian/usr:/usr" usr
 # The units and generators of this machine would act on its hardware.
 mount -t tmpfs tmpfs usr/lib/systemd/system
 mount -t tmpfs tmpfs usr/lib/systemd/system-generators
+# A newer Java there would take the place of Debian's, which the old brokers need.
+mount -t tmpfs tmpfs usr/local
 mount --bind -o ro "$KEDGE_CACHE/m2" opt/maven
 mount --bind -o ro "$KEDGE_CACHE/hosts/ansible" opt/ansible
 mount -t tmpfs -o mode=755 tmpfs run

@@ -13,7 +13,7 @@ here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 export KEDGE_CACHE="${KEDGE_CACHE:-$HOME/.cache/kedge}"
 cache="$KEDGE_CACHE/hosts"
 debian=(openssh-server openssh-sftp-server libwrap0 sudo)
-python_packages=(ansible-core==2.19.3 supervisor==4.3.0)
+python_packages=(ansible-core==2.19.15 supervisor==4.3.0)
 
 skip() {
     printf '\nSKIPPED: hosts with real systemd: %s\n' "$*" >&2

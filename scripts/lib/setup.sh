@@ -6,6 +6,7 @@
 #   cp/NAME.txt    the class path of scripts/parts/NAME.xml, full paths into m2/; with it Java starts without Maven.
 #                  Those of scripts/parts/long/ are fetched only with KEDGE_LONG=1: no test of CI needs them
 #   cp/NAME-HASH.jsa  its class data sharing archive, written by compat-tests/real-parts/examples/class_archives.rs
+#   java-17        a link to the JDK on which ZooKeeper and the releases before Apache Kafka 4 run
 #   go/            the Go client of compat-tests/clients/go, built
 #   image-packages/  Debian's packages for the container image
 #   guest/         Debian's kernel, for the test of the kernel's TLS
@@ -23,8 +24,7 @@ KEDGE_PARTS_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/../parts" && pwd)"
 # What the feature `kerberos` is built with.
 KEDGE_KERBEROS_BUILD=(libkrb5-dev libclang-dev pkg-config)
 KEDGE_LAST_RELEASE=42f17a95
-# This version of actionlint compiles with Debian 12's Go.
-declare -A KEDGE_TOOL_VERSIONS=([actionlint]=1.7.7 [cargo-deny]=0.19.0 [cargo-nextest]=0.9.132 [lychee]=0.23.0 [mdbook]=0.5.2)
+declare -A KEDGE_TOOL_VERSIONS=([actionlint]=1.7.12 [cargo-deny]=0.19.0 [cargo-nextest]=0.9.132 [lychee]=0.23.0 [mdbook]=0.5.2)
 KEDGE_NEXTEST_OF_CACHE="$KEDGE_CACHE/cargo-nextest-${KEDGE_TOOL_VERSIONS[cargo-nextest]}/bin/cargo-nextest"
 KEDGE_NEXTEST="${KEDGE_NEXTEST:-$KEDGE_NEXTEST_OF_CACHE}"
 
@@ -41,11 +41,21 @@ setup_logged() {
 # Installs Java, Maven, Python and these further Debian packages.
 setup_debian_packages() {
     local packages=("$@")
-    if ! command -v java >/dev/null || ! command -v javac >/dev/null; then packages+=(default-jdk-headless); fi
+    command -v java >/dev/null || packages+=(default-jre-headless)
     command -v mvn >/dev/null || packages+=(maven)
     command -v python3 >/dev/null || packages+=(python3)
     python3 -c 'import venv, ensurepip' 2>/dev/null || packages+=(python3-venv)
-    setup_install "${packages[@]}"
+    setup_install "${packages[@]}" && setup_java_17
+}
+
+# The releases before Apache Kafka 4 need an older Java than the one in PATH: most of them cannot use SASL on Java 24 or later.
+setup_java_17() {
+    local link="$KEDGE_CACHE/java-17" home
+    if [ -x "$link/bin/javac" ]; then return 0; fi
+    home="/usr/lib/jvm/java-17-openjdk-$(dpkg --print-architecture 2>/dev/null)"
+    [ -x "$home/bin/javac" ] || setup_install openjdk-17-jdk-headless \
+        || { setup_fail "needs a JDK 17: install one, and make $link a link to its directory"; return; }
+    ln -sfn "$home" "$link"
 }
 
 # Installs those of these Debian packages that are missing.
@@ -90,7 +100,7 @@ setup_class_path() {
     # The optimizing compiler costs more than it gains in so short a run.
     setup_logged "$KEDGE_CACHE/maven-$name.log" env MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" \
         mvn -B -q -f "$pom" -Dmaven.repo.local="$KEDGE_CACHE/m2" \
-        org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath -Dmdep.outputFile="$stored" \
+        org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath -Dmdep.outputFile="$stored" \
         || { setup_fail "the jars of $name cannot be fetched (log: $KEDGE_CACHE/maven-$name.log)"; return; }
     echo "$pom_sum" >"$stored.pom-sha256"
 }
@@ -116,10 +126,11 @@ setup_go() {
     sum="$(cat "$source"/* | sha256sum | cut -d' ' -f1)"
     if [ -x "$built/log-in" ] && [ "$(cat "$built/source-sha256" 2>/dev/null)" = "$sum" ]; then return 0; fi
 
+    command -v go >/dev/null || { setup_fail "the Go client needs Go 1.27 or newer in PATH"; return; }
     setup_say "building the Go client"
     setup_logged "$KEDGE_CACHE/go.log" env -C "$source" CGO_ENABLED=0 GOPATH="$built/work" GOMODCACHE="$built/work/modules" \
         GOCACHE="$built/work/cache" go build -mod=readonly -modcacherw -buildvcs=false -o "$built/log-in" . \
-        || { setup_fail "the Go client cannot be built; it needs Go 1.19 or newer (log: $KEDGE_CACHE/go.log)"; return; }
+        || { setup_fail "the Go client cannot be built; it needs Go 1.27 or newer (log: $KEDGE_CACHE/go.log)"; return; }
     rm -rf "$built/work"
     echo "$sum" >"$built/source-sha256"
 }
@@ -242,7 +253,6 @@ kedge_setup_tests() (
     if [ -n "${KEDGE_LONG:-}" ]; then poms+=("$KEDGE_PARTS_DIR"/long/*.xml); fi
     # A Kerberos realm, and a librdkafka that can authenticate to it.
     local packages=("${KEDGE_KERBEROS_BUILD[@]}" krb5-kdc krb5-admin-server krb5-user kcat libsasl2-modules-gssapi-mit)
-    command -v go >/dev/null || packages+=(golang-go ca-certificates)
     # Hosts of a test are network namespaces; what brokers ask of the kernel is counted.
     command -v ip >/dev/null || packages+=(iproute2)
     command -v strace >/dev/null || packages+=(strace)

@@ -81,7 +81,7 @@ def fetch_jars():
         pom.write_text("<project><modelVersion>4.0.0</modelVersion><groupId>parts</groupId><artifactId>schemas</artifactId>"
                        f"<version>1</version><packaging>pom</packaging><dependencies>{dependencies}</dependencies></project>")
         subprocess.run(["mvn", "-B", "-q", "-f", str(pom), f"-Dmaven.repo.local={M2}",
-                        "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath",
+                        "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath",
                         f"-Dmdep.outputFile={folder}/cp.txt"], check=True)
 
 

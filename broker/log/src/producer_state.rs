@@ -418,8 +418,8 @@ impl ProducerState {
             return Err("entry count does not match the size");
         }
         let mut state = ProducerState::new(end_offset);
-        for entry in body.chunks_exact(SNAPSHOT_ENTRY_BYTES) {
-            state.load(entry.try_into().expect("chunks_exact"));
+        for entry in body.as_chunks().0 {
+            state.load(entry);
         }
         Ok(state)
     }

@@ -101,8 +101,8 @@ fn last_indexed_position(file_system: &dyn FileSystem, path: &Path, segment_size
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
         read => read.map_err(LogError::storage("read", path))?,
     };
-    let positions =
-        index.chunks_exact(OffsetEntry::SIZE_BYTES).map(|entry| u64::from(OffsetEntry::decode(entry).position));
+    let (entries, _torn) = index.as_chunks::<{ OffsetEntry::SIZE_BYTES }>();
+    let positions = entries.iter().map(|entry| u64::from(OffsetEntry::decode(entry).position));
     Ok(positions.take_while(|position| (1..segment_size_bytes).contains(position)).last().unwrap_or(0))
 }
 

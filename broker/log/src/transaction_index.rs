@@ -36,7 +36,7 @@ impl IndexEntry for EndedTransaction {
 /// Whether the bytes of a file may be the index of the segment at `base_offset`. A torn last entry is none.
 pub(crate) fn is_plausible(bytes: &[u8], base_offset: i64) -> bool {
     let mut previous_offset = base_offset - 1;
-    bytes.chunks_exact(EndedTransaction::SIZE_BYTES).all(|entry| {
+    bytes.as_chunks::<{ EndedTransaction::SIZE_BYTES }>().0.iter().all(|entry| {
         let ended = EndedTransaction::decode(entry);
         let follows = ended.last_offset > std::mem::replace(&mut previous_offset, ended.last_offset);
         entry.starts_with(&VERSION) && follows && ended.first_offset < ended.last_offset

@@ -39,7 +39,7 @@ pub fn may_hang<R>(f: impl FnOnce() -> R) -> R {
         return f();
     }
     let one_more = |count: usize| (count < at_risk_max).then_some(count + 1);
-    if AT_RISK.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
+    if AT_RISK.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
         HANDED_OVER.fetch_add(1, Ordering::Relaxed);
         let result = may_block(f);
         HANDED_OVER.fetch_sub(1, Ordering::Relaxed);

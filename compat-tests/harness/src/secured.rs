@@ -178,7 +178,7 @@ impl Credentials {
     fn shell(&self, script: &str, args: &[&str]) {
         let mut command = Command::new("sh");
         command.args(["-ec", script, "sh"]).args(args).current_dir(self.site.directory());
-        command.env("KEYTOOL", Parts::locate().unwrap().javac().unwrap().with_file_name("keytool"));
+        command.env("KEYTOOL", Parts::locate().unwrap().javac().with_file_name("keytool"));
         command.env("EC", "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes");
         let made = command.env("STORE", STORE_PASSWORD).env("KEY", KEY_PASSWORD).output().unwrap();
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&[made.stdout, made.stderr].concat()));

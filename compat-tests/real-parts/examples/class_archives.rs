@@ -73,7 +73,7 @@ fn write_archive(
 ) -> Result<(), Box<dyn Error>> {
     // No JVM must ever map an incomplete archive.
     let incomplete = archive.with_extension(format!("{}.tmp", std::process::id()));
-    let output = Command::new(parts.java())
+    let output = Command::new(parts.java(class_path))
         .args(["-Xshare:dump", "-cp", &parts.class_path(class_path)?])
         .arg(format!("-XX:SharedClassListFile={}", class_list.display()))
         .arg(format!("-XX:SharedArchiveFile={}", incomplete.display()))

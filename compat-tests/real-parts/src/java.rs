@@ -27,7 +27,8 @@ pub(crate) fn java_command(class_path: ClassPath, flags: &[String]) -> Result<Co
 
 /// As [`java_command`] with the flags that Kafka's own start scripts give a broker.
 pub(crate) fn shipped_command(class_path: ClassPath, flags: &[String]) -> Result<Command, PartsError> {
-    tuned_command(&Parts::locate()?.class_path(class_path)?, SHIPPED_FLAGS, flags)
+    let parts = Parts::locate()?;
+    Ok(tuned_command(parts.java(class_path), &parts.class_path(class_path)?, SHIPPED_FLAGS, flags))
 }
 
 /// As [`java_command`], optionally with a directory of the caller's own classes.
@@ -38,7 +39,7 @@ pub(crate) fn command_with(part: ClassPath, classes: Option<&Path>, flags: &[Str
         // Last, because the JVM uses an archive only if the class path begins with the archived one.
         class_path = format!("{class_path}:{}", classes.display());
     }
-    let mut command = tuned_command(&class_path, FAST_START_FLAGS, flags)?;
+    let mut command = tuned_command(parts.java(part), &class_path, FAST_START_FLAGS, flags);
     let archive = parts.class_archive(part)?;
     if archive.exists() {
         command.arg(format!("-XX:SharedArchiveFile={}", archive.display()));
@@ -46,10 +47,10 @@ pub(crate) fn command_with(part: ClassPath, classes: Option<&Path>, flags: &[Str
     Ok(command)
 }
 
-fn tuned_command(class_path: &str, tuning: &[&str], flags: &[String]) -> Result<Command, PartsError> {
-    let mut command = Command::new(Parts::locate()?.java());
+fn tuned_command(java: &Path, class_path: &str, tuning: &[&str], flags: &[String]) -> Command {
+    let mut command = Command::new(java);
     command.args(tuning).args(flags).arg("-cp").arg(class_path);
-    Ok(command)
+    command
 }
 
 /// The flag that points log4j 1 (or reload4j) at a properties file.

@@ -20,14 +20,14 @@ pub struct JavaProgram {
 }
 
 impl JavaProgram {
-    /// Compiles `source` with the `javac` that lies beside `java`, against the class path of Apache Kafka 3.9.2.
+    /// Compiles `source` for Java 17, against the class path of Apache Kafka 3.9.2.
     ///
     /// # Errors
     /// [`PartsError`] if there is no `javac`, or if it does not like the source.
     pub fn compile(site: &TestSite, source: &Path) -> Result<JavaProgram, PartsError> {
         let parts = Parts::locate()?;
         let classes = site.unique_directory("classes")?;
-        let mut command = Command::new(parts.javac()?);
+        let mut command = Command::new(parts.javac());
         let class_path = parts.class_path(ClassPath::Kafka3_9_2)?;
         command.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &class_path, "-d"]);
         // The program may use the classes of other source files beside it.

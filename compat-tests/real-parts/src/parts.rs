@@ -97,6 +97,11 @@ impl ClassPath {
         }
     }
 
+    /// Whether it runs on current releases of Java. Most of the others cannot use SASL on Java 24 or later.
+    fn supports_current_java(self) -> bool {
+        self == ClassPath::Kafka4_4_0
+    }
+
     fn file_name(self) -> String {
         format!("{}.txt", self.name())
     }
@@ -107,7 +112,9 @@ impl ClassPath {
 pub struct Parts {
     cache: PathBuf,
     python: PathBuf,
-    java: PathBuf,
+    /// The `java` in `PATH`.
+    current_java: PathBuf,
+    java_17: PathBuf,
 }
 
 impl Parts {
@@ -125,17 +132,17 @@ impl Parts {
     }
 
     fn locate_in(cache: &Path, path: &str) -> Result<Parts, PartsError> {
-        let java = std::env::split_paths(path)
+        let current_java = std::env::split_paths(path)
             .map(|directory| directory.join("java"))
             .find(|java| java.is_file())
             .ok_or_else(|| PartsError::Missing { what: "java in PATH".to_owned() })?;
         let python = cache.join("venv/bin/python3");
-        let parts = Parts { cache: cache.to_owned(), python, java };
+        let parts = Parts { cache: cache.to_owned(), python, current_java, java_17: cache.join("java-17/bin/java") };
         for part in ClassPath::ALWAYS {
             parts.class_path(part)?;
         }
-        if !parts.python.is_file() {
-            return Err(PartsError::Missing { what: parts.python.display().to_string() });
+        if let Some(missing) = [&parts.python, &parts.java_17].into_iter().find(|program| !program.is_file()) {
+            return Err(PartsError::Missing { what: missing.display().to_string() });
         }
         Ok(parts)
     }
@@ -161,7 +168,7 @@ impl Parts {
     pub fn class_archive(&self, part: ClassPath) -> Result<PathBuf, PartsError> {
         let class_path = self.class_path(part)?;
         let mut hasher = DefaultHasher::new();
-        for file in class_path.split(':').map(Path::new).chain([self.java()]) {
+        for file in class_path.split(':').map(Path::new).chain([self.java(part)]) {
             let modified = file.metadata().and_then(|metadata| metadata.modified());
             (file, modified.map_err(PartsError::io(file.display().to_string()))?).hash(&mut hasher);
         }
@@ -173,21 +180,14 @@ impl Parts {
         &self.python
     }
 
-    /// The Java compiler: beside `java`, where a JDK has both.
-    ///
-    /// # Errors
-    /// [`PartsError::Missing`] if only a JRE is there.
-    pub fn javac(&self) -> Result<PathBuf, PartsError> {
-        // PATH usually has a link, and the JRE's package another one than the JDK's.
-        let real = std::fs::canonicalize(&self.java).unwrap_or_else(|_| self.java.clone());
-        let candidates = [&self.java, &real].map(|java| java.with_file_name("javac"));
-        let found = candidates.into_iter().find(|javac| javac.is_file());
-        found.ok_or_else(|| PartsError::Missing { what: format!("javac beside {}", self.java.display()) })
+    /// The compiler of Java 17, whose classes load beside those of every part.
+    pub fn javac(&self) -> PathBuf {
+        self.java_17.with_file_name("javac")
     }
 
-    /// The Java virtual machine.
-    pub fn java(&self) -> &Path {
-        &self.java
+    /// The Java virtual machine for this part: the one in `PATH` if the part supports it, and otherwise Java 17.
+    pub fn java(&self, part: ClassPath) -> &Path {
+        if part.supports_current_java() { &self.current_java } else { &self.java_17 }
     }
 }
 
@@ -224,7 +224,8 @@ mod tests {
         let stored = site.unique_directory("cp").unwrap().join(ClassPath::Kafka3_9_2.file_name());
         std::fs::write(stored, jar.display().to_string()).unwrap();
         let files = [&java, &jar].map(|path| std::fs::File::create(path).unwrap());
-        let parts = Parts { cache: site.directory().to_owned(), python: PathBuf::new(), java };
+        let cache = site.directory().to_owned();
+        let parts = Parts { cache, python: PathBuf::new(), current_java: PathBuf::new(), java_17: java };
         let archive = || parts.class_archive(ClassPath::Kafka3_9_2).unwrap();
         for file in files {
             let before = archive();
@@ -261,7 +262,13 @@ mod tests {
 
         std::fs::create_dir_all(cache.join("venv/bin")).unwrap();
         std::fs::write(cache.join("venv/bin/python3"), "").unwrap();
+        assert!(missing(cache).contains("java-17/bin/java is missing"));
+
+        std::fs::create_dir_all(cache.join("java-17/bin")).unwrap();
+        std::fs::write(cache.join("java-17/bin/java"), "").unwrap();
         let parts = Parts::locate_in(cache, &path).unwrap();
+        assert_eq!(parts.java(ClassPath::Kafka4_4_0), bin.join("java"));
+        assert_eq!(parts.java(ClassPath::Kafka2_8_2), cache.join("java-17/bin/java"));
         assert_eq!(parts.class_path(ClassPath::ZooKeeper3_9_5).unwrap(), jar.display().to_string());
         // What only some tests need is missed by them alone.
         let missing = parts.class_path(ClassPath::Kafka0_11_0_3).unwrap_err().to_string();

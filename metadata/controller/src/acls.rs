@@ -193,7 +193,7 @@ fn units(image: &Image, records: Vec<(Pattern<'_>, MetadataRecord)>) -> ApiResul
     }
     let mut units: BTreeMap<Option<Pattern<'_>>, Vec<MetadataRecord>> = BTreeMap::new();
     for (pattern, record) in records {
-        units.entry(Some(pattern).filter(|_| !is_quorum)).or_default().push(record);
+        units.entry((!is_quorum).then_some(pattern)).or_default().push(record);
     }
     Ok(units.into_values().map(|records| DecisionUnit::new(Subject::Security, records)).collect())
 }

@@ -210,6 +210,7 @@ impl Elections {
     }
 
     /// Decides about another voter's request for a vote.
+    #[expect(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) async fn vote(
         &self,
         raft: &Raft,

@@ -234,6 +234,7 @@ impl Connection {
         self.network.address(&self.target)
     }
 
+    #[expect(clippy::result_large_err, reason = "the error type is openraft's")]
     async fn call<T, E>(&self, rpc: RaftRpc, request: Bytes, timeout: Duration) -> Result<T, Failure<E>>
     where
         T: serde::de::DeserializeOwned,

@@ -15,10 +15,9 @@ fn murmur2(data: &[u8]) -> i32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
     let mut hash = SEED ^ data.len() as u32;
-    let chunks = data.chunks_exact(4);
-    let tail = chunks.remainder();
+    let (chunks, tail) = data.as_chunks();
     for chunk in chunks {
-        let mut word = u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]).wrapping_mul(M);
+        let mut word = u32::from_le_bytes(*chunk).wrapping_mul(M);
         word ^= word >> 24;
         hash = hash.wrapping_mul(M) ^ word.wrapping_mul(M);
     }

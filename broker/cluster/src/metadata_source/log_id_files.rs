@@ -88,7 +88,7 @@ impl LogIdFiles {
 
     /// The blocking work that makes the files name this log, unless they do already.
     pub(super) fn update_for(self: &Arc<Self>, id: &MetadataLogId) -> Option<impl FnOnce() + use<>> {
-        let wanted = Some(id).filter(|_| !self.can_roll_back());
+        let wanted = (!self.can_roll_back()).then_some(id);
         if self.dirs_without(wanted).is_empty() {
             return None;
         }

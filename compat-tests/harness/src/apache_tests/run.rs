@@ -106,14 +106,14 @@ impl Run<'_> {
         let jars = parts.class_path(ClassPath::ApacheTests3_9_2).unwrap();
         let class_path = format!("{}:{SOURCES}:{jars}", classes.display());
 
-        let mut compile = Command::new(parts.javac().unwrap());
+        let mut compile = Command::new(parts.javac());
         // The compiler is also the linter. The two warnings that are off concern the jars.
         compile.args(["-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none"]);
         compile.args(["-cp", &jars, "-d"]).arg(&classes);
         compile.args(fs::read_dir(Path::new(SOURCES).join("kedge")).unwrap().map(|file| file.unwrap().path()));
         site.run("javac", compile, BUILD_DEADLINE).unwrap().success().unwrap();
 
-        let mut patch = Command::new(parts.java());
+        let mut patch = Command::new(parts.java(ClassPath::ApacheTests3_9_2));
         patch.args(JVM_FLAGS).args(["-cp", &class_path, "kedge.Patcher"]).arg(&classes);
         patch.arg(if self.against_apache { "apache" } else { "kedge" });
         site.run("patcher", patch, BUILD_DEADLINE).unwrap().success().unwrap();
@@ -124,7 +124,10 @@ impl Run<'_> {
 /// The command of one JVM. It is the first process of a PID namespace, so the nodes that it starts cannot outlive it.
 fn runner(class_path: &str, plan: &Path, temporary: &Path) -> Command {
     let mut command = Command::new("unshare");
-    command.args(["--pid", "--kill-child", "--mount-proc"]).arg(Parts::locate().unwrap().java()).args(JVM_FLAGS);
+    command
+        .args(["--pid", "--kill-child", "--mount-proc"])
+        .arg(Parts::locate().unwrap().java(ClassPath::ApacheTests3_9_2))
+        .args(JVM_FLAGS);
     // Mockito would otherwise attach this agent through a socket that is named after the process ID.
     let agent = class_path.split(':').find(|jar| jar.contains("byte-buddy-agent")).expect("a dependency of Mockito");
     command.arg(format!("-javaagent:{agent}"));

@@ -133,7 +133,8 @@ fn a_voter_is_replaced_after_a_backup() {
 /// Three brokers of Apache Kafka on ZooKeeper, in pods that run Java and the jars of this machine.
 fn start_old_cluster(page: &Page, site: &TestSite, brokers: &str) {
     let parts = Parts::locate().unwrap();
-    let (java, jars) = (parts.java().canonicalize().unwrap(), parts.cache().join("m2").display().to_string());
+    let (java, jars) =
+        (parts.java(ClassPath::Kafka3_9_2).canonicalize().unwrap(), parts.cache().join("m2").display().to_string());
     let java_home = java.ancestors().nth(2).unwrap();
     let settings = java_home.join("lib/jvm.cfg").canonicalize().unwrap().parent().unwrap().display().to_string();
     let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);

@@ -146,7 +146,7 @@ impl Watched {
         let mut replicas: Vec<i32> = (0..BROKERS).collect();
         (0..BROKERS - 1).for_each(|_| replicas.swap(0, below(&mut self.random, BROKERS as usize)));
         replicas.truncate(1 + below(&mut self.random, 3));
-        let replicas = Some(replicas).filter(|_| below(&mut self.random, 3) > 0);
+        let replicas = (below(&mut self.random, 3) > 0).then_some(replicas);
         let topics = vec![ReassignableTopic { name, partitions: vec![(partition_id, replicas)] }];
         let request = AlterPartitionReassignmentsRequest { topics };
         self.check(|context, _| alter_partition_reassignments(context, &request));

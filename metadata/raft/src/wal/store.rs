@@ -150,6 +150,7 @@ impl WalStore {
     }
 
     /// Sees to it that this voter gives no vote in a term up to this one any more. Returns the last term that it knows of.
+    #[expect(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) async fn raise_vote(&mut self, term: u64, node_id: u64) -> Result<u64, StorageError> {
         let voted = self.read_vote().await?.map_or(0, |vote| vote.leader_id().term);
         if term > voted {

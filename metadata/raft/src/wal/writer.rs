@@ -129,8 +129,7 @@ impl Disk {
     fn open(dir: &Path, segments: Vec<SegmentFile>, state: HardState) -> Result<Disk, WalError> {
         let mut segments = VecDeque::from(segments);
         // A crash while a segment was begun leaves it without its first record: begin it again.
-        if segments.back().is_some_and(|last| last.size_bytes == 0) {
-            let empty = segments.pop_back().expect("just seen");
+        if let Some(empty) = segments.pop_back_if(|last| last.size_bytes == 0) {
             // Should it come back, the segment before it would not be the last, and no tail of it could be torn.
             fs::remove_file(&empty.path).and_then(|()| files::sync_dir(dir)).map_err(WalError::io(&empty.path))?;
         }

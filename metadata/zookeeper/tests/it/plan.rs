@@ -52,7 +52,7 @@ impl World {
     fn apply(&mut self, multis: impl IntoIterator<Item = Vec<Op>>) {
         for multi in multis {
             if let Err((index, error)) = self.model.multi(self.session, &multi) {
-                panic!("{error} at {:?}", &multi[index]);
+                panic!("{error} at {:?}", multi[index]);
             }
         }
     }

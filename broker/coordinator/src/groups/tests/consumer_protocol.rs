@@ -184,9 +184,7 @@ impl World {
     fn settle(&mut self) {
         for effect in self.core.take_effects() {
             match effect {
-                Effect::Reply(waiter, reply) => {
-                    self.hear(waiter.0 as usize, Some(reply).filter(|_| !self.loses_answers))
-                }
+                Effect::Reply(waiter, reply) => self.hear(waiter.0 as usize, (!self.loses_answers).then_some(reply)),
                 Effect::Write(write) => self.writes.push_back(write),
                 Effect::Log(_) => {}
             }

@@ -9,7 +9,7 @@ use std::{
 use kedge_real_parts::{ClassPath, Parts};
 
 pub(super) fn java() -> String {
-    let java = Parts::locate().unwrap().java().canonicalize().unwrap();
+    let java = Parts::locate().unwrap().java(ClassPath::Kafka3_9_2).canonicalize().unwrap();
     format!("{} -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1", java.display())
 }
 

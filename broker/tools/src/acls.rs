@@ -4,7 +4,10 @@
 
 mod words;
 
-use std::io::{BufRead, Write};
+use std::{
+    collections::BTreeSet,
+    io::{BufRead, Write},
+};
 
 use clap::Args;
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
@@ -234,6 +237,7 @@ async fn list(args: &AclsArgs, client: &mut AdminClient, out: &mut impl Write) -
         patterns.push(Pattern { resource_type: ANY, name: None, pattern_type: ANY });
     }
     let mut found: Vec<DescribeAclsResource> = Vec::new();
+    let mut seen = BTreeSet::new();
     for pattern in patterns {
         let make = |_| DescribeAclsRequest {
             resource_type_filter: pattern.resource_type,
@@ -247,11 +251,8 @@ async fn list(args: &AclsArgs, client: &mut AdminClient, out: &mut impl Write) -
         let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
         check(answer.error_code, answer.error_message)?;
         // Two flags may find the same.
-        answer.resources.into_iter().for_each(|resource| {
-            if !found.contains(&resource) {
-                found.push(resource);
-            }
-        });
+        let resources = answer.resources.into_iter();
+        found.extend(resources.filter(|it| seen.insert((it.resource_type, it.pattern_type, it.resource_name.clone()))));
     }
     if args.principal.is_empty() {
         return show(&found, |_| true, out);

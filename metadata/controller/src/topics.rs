@@ -151,7 +151,11 @@ fn create_topic(
     }));
     records.extend(partitions.into_iter().map(MetadataRecord::from));
     if records.len() > limits::RECORDS_PER_BATCH_MAX {
-        return Err(too_many_partitions());
+        let why = format!(
+            "a new topic may have at most {} partitions and configs together; add more partitions afterwards",
+            limits::RECORDS_PER_BATCH_MAX - 1
+        );
+        return Err(ApiError::new(ErrorCode::POLICY_VIOLATION, why));
     }
     Ok((created, DecisionUnit::new(Subject::Topic(topic_id), records)))
 }

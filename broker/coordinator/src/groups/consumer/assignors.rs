@@ -51,16 +51,20 @@ impl Assignor {
             }
             return targets;
         }
-        let mut taken = Partitions::new();
+        let mut is_taken: BTreeMap<Uuid, Vec<bool>> =
+            topics.into_iter().map(|(topic, count)| (topic, vec![false; count as usize])).collect();
         for (member, (_, before)) in members.iter().enumerate() {
-            let exists = |(topic, number): &&(Uuid, i32)| {
-                subscription(member).get(topic).is_some_and(|count| (0..*count).contains(number))
+            // With one subscription, every topic is in it.
+            let is_subscribed = |topic: &Uuid| subscriptions.len() == 1 || subscription(member).contains_key(topic);
+            let takes = |(topic, number): &(Uuid, i32)| {
+                let place = is_taken.get_mut(topic).and_then(|numbers| numbers.get_mut(*number as usize));
+                place.is_some_and(|is_taken| is_subscribed(topic) && !std::mem::replace(is_taken, true))
             };
-            targets[member].extend(before.iter().filter(exists).filter(|partition| taken.insert(**partition)));
+            targets[member] = before.iter().copied().filter(takes).collect();
         }
-        for (topic, count) in topics {
+        for (topic, is_taken) in is_taken {
             let mut by_load = BTreeSet::new();
-            for partition in (0..count).map(|number| (topic, number)).filter(|partition| !taken.contains(partition)) {
+            for partition in (0..).zip(is_taken).filter(|(_, is_taken)| !is_taken).map(|(number, _)| (topic, number)) {
                 if by_load.is_empty() {
                     by_load.extend(subscribers(topic).map(|member| (targets[member].len(), member)));
                 }

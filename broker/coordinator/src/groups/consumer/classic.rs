@@ -105,7 +105,7 @@ impl Group {
             }
             assigned.retain(|partition| !group.holders.contains_key(partition));
             let (epoch, target) = (self.generation_id, assigned.clone());
-            group.members.insert(member_id.clone(), ConsumerMember { metadata, target, ..Default::default() });
+            group.members.insert(member_id.clone(), ConsumerMember::new(metadata, target));
             group.hold(member_id, Holding { epoch, previous_epoch: epoch, assigned, ..Default::default() });
             (group.epoch, group.assignment_epoch) = (epoch, epoch);
         }

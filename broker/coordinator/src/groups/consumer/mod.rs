@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::image::ConfigMap;
 use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue};
+use twox_hash::XxHash3_128;
 
 use self::records::Key;
 pub(super) use self::subscriptions::pattern_in;
@@ -98,6 +99,8 @@ pub struct Holding {
 pub struct ConsumerMember {
     /// What it has said of itself.
     pub metadata: ConsumerGroupMemberMetadataValue,
+    /// A hash of the subscribed names in `metadata`. Comparing the names themselves would cost members × topics for each join.
+    names_hash: u128,
     /// What it holds.
     pub holding: Holding,
     /// What it is to hold in the epoch of the assignment.
@@ -117,12 +120,30 @@ impl Default for ConsumerMember {
             classic_member_metadata: None,
             ..Default::default()
         };
-        let (holding, target) = Default::default();
-        ConsumerMember { metadata, holding, target, session_deadline_ms: 0, rebalance_deadline_ms: None }
+        ConsumerMember::new(metadata, Partitions::new())
     }
 }
 
+fn hash_of(names: &[String]) -> u128 {
+    let mut bytes = Vec::new();
+    for name in names {
+        bytes.extend_from_slice(&name.len().to_le_bytes());
+        bytes.extend_from_slice(name.as_bytes());
+    }
+    XxHash3_128::oneshot(&bytes)
+}
+
 impl ConsumerMember {
+    fn new(metadata: ConsumerGroupMemberMetadataValue, target: Partitions) -> ConsumerMember {
+        let (names_hash, holding) = (hash_of(&metadata.subscribed_topic_names), Holding::default());
+        ConsumerMember { metadata, names_hash, holding, target, session_deadline_ms: 0, rebalance_deadline_ms: None }
+    }
+
+    fn set_metadata(&mut self, metadata: ConsumerGroupMemberMetadataValue) {
+        self.names_hash = hash_of(&metadata.subscribed_topic_names);
+        self.metadata = metadata;
+    }
+
     /// Whether it speaks the classic protocol.
     pub fn is_classic(&self) -> bool {
         self.metadata.classic_member_metadata.is_some()
@@ -270,7 +291,7 @@ impl ConsumerGroup {
     /// A static member goes on under a new id, with what it had.
     fn replace(&mut self, predecessor: &str, member_id: &str) {
         let ConsumerMember { holding, metadata, target, .. } = self.take(predecessor);
-        self.members.insert(member_id.to_owned(), ConsumerMember { metadata, target, ..Default::default() });
+        self.members.insert(member_id.to_owned(), ConsumerMember::new(metadata, target));
         self.hold(member_id, Holding { assigned: holding.assigned, ..Default::default() });
         Key::of_member(member_id).into_iter().for_each(|key| self.store(key));
     }

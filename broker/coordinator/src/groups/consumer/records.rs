@@ -163,7 +163,7 @@ impl ConsumerGroup {
                     self.members.remove(&id);
                 }
             }
-            Entry::Metadata(id, Some(metadata)) => self.members.entry(id).or_default().metadata = *metadata,
+            Entry::Metadata(id, Some(metadata)) => self.members.entry(id).or_default().set_metadata(*metadata),
             Entry::Target(id, Some(value)) => {
                 let topics = value.topic_partitions.into_iter();
                 let topics = topics.map(|it| TopicPartitions { topic_id: it.topic_id, partitions: it.partitions });

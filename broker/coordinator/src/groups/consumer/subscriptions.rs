@@ -53,12 +53,13 @@ impl ConsumerGroup {
     /// A member, which may be new, has said this of itself; whether that calls for a new assignment.
     pub(super) fn update(&mut self, member_id: &str, metadata: ConsumerGroupMemberMetadataValue) -> bool {
         let is_new = !self.members.contains_key(member_id);
-        let known = &mut self.members.entry(member_id.to_owned()).or_default().metadata;
+        let member = self.members.entry(member_id.to_owned()).or_default();
+        let known = &member.metadata;
         let wishes_differ = known.subscribed_topic_names != metadata.subscribed_topic_names
             || known.subscribed_topic_regex != metadata.subscribed_topic_regex
             || known.server_assignor != metadata.server_assignor;
         if is_new || *known != metadata {
-            *known = metadata;
+            member.set_metadata(metadata);
             self.store(Key::Metadata(member_id));
         }
         if is_new {
@@ -138,16 +139,14 @@ impl ConsumerGroup {
         member.metadata.subscribed_topic_names.iter().chain(matches.into_iter().flat_map(|matches| &matches.names))
     }
 
-    /// One member for each subscription that there is, and for each member which of them it has.
-    fn kinds(&self) -> (Vec<&ConsumerMember>, BTreeMap<&String, usize>) {
+    /// One member for each distinct subscription, and for each member, in their order, which of these it has.
+    fn kinds(&self) -> (Vec<&ConsumerMember>, Vec<usize>) {
         let (mut kinds, mut places) = (Vec::new(), BTreeMap::new());
-        let of_members = self.members.iter().map(|(member_id, member)| {
-            let place =
-                places.entry((&member.metadata.subscribed_topic_names, pattern_of(member))).or_insert_with(|| {
-                    kinds.push(member);
-                    kinds.len() - 1
-                });
-            (member_id, *place)
+        let of_members = self.members.values().map(|member| {
+            *places.entry((member.names_hash, pattern_of(member))).or_insert_with(|| {
+                kinds.push(member);
+                kinds.len() - 1
+            })
         });
         let of_members = of_members.collect();
         (kinds, of_members)
@@ -194,10 +193,10 @@ impl ConsumerGroup {
         let subscription = |member| self.names_of(member).filter_map(|name| sizes.get(name).copied()).collect();
         let subscriptions: Vec<Subscription> = kinds.into_iter().map(subscription).collect();
         // A static member keeps its place in the row under a new id.
-        let mut row: Vec<(&String, &ConsumerMember)> = self.members.iter().collect();
-        row.sort_by_key(|(_, member)| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
-        let candidates: Vec<Candidate<'_>> = row.iter().map(|(id, member)| (kind_of[id], &member.target)).collect();
-        let targets = row.iter().zip(self.assignor().assign(&subscriptions, &candidates));
+        let mut row: Vec<((&String, &ConsumerMember), usize)> = self.members.iter().zip(kind_of).collect();
+        row.sort_by_key(|((_, member), _)| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
+        let candidates: Vec<Candidate<'_>> = row.iter().map(|((_, member), kind)| (*kind, &member.target)).collect();
+        let targets = row.iter().map(|(member, _)| member).zip(self.assignor().assign(&subscriptions, &candidates));
         let changed = targets.filter(|((_, member), target)| member.target != *target);
         for (member_id, target) in changed.map(|((id, _), target)| ((*id).clone(), target)).collect::<Vec<_>>() {
             self.member(&member_id).target = target;

@@ -42,7 +42,7 @@ names! { IN_LOG_DIR:
         "The intact copies are used. If there is none, the broker assumes the oldest version that Kedge supports.";
     METADATA_COPY = "kedge-metadata-copy" in "{}",
         "The broker's recent metadata, for a recovery of the quorum. One log directory has it. It contains credentials.",
-        "It is ignored, and written again.";
+        "The part before the damage is used if it includes the snapshot. The file is written again.";
     INCOMPLETE_LOGS = "kedge-incomplete-logs" in "{}",
         "The logs that may have lost records, so that a clean shutdown does not hide an earlier crash.",
         "Every log of the directory counts as incomplete.";

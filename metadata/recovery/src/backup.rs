@@ -13,6 +13,7 @@ use bytes::Bytes;
 use kedge_metadata_state::{
     BrokerId, Era, Fingerprint, Image, Lineage, MetadataLogId, PartitionId, Record, SidecarRecord, TimestampMs, TopicId,
 };
+use kedge_metadata_store::OffsetAndEpoch;
 use kedge_raft::{CodecError, initial_log, recovery::StoredMetadata};
 use serde::{Deserialize, Serialize};
 
@@ -108,7 +109,7 @@ pub enum BackupError {
     Damaged(String),
 }
 
-fn damaged(problem: impl ToString) -> BackupError {
+pub(crate) fn damaged(problem: impl ToString) -> BackupError {
     BackupError::Damaged(problem.to_string())
 }
 
@@ -130,6 +131,14 @@ impl Metadata {
             snapshot_size_bytes: snapshot.len(),
             snapshot,
         })
+    }
+
+    /// The metadata at a later offset of the same era.
+    pub(crate) fn continued(&self, image: Image, end_offset: i64) -> Result<Metadata, CodecError> {
+        let end = OffsetAndEpoch { end_offset, leader_epoch: self.leader_epoch };
+        let Metadata { log_id, leader_epochs, era, lineage, is_dynamic, .. } = self.clone();
+        let stored = StoredMetadata { image, end, leader_epochs, lineage, is_dynamic };
+        Ok(Metadata { log_id, era, ..Metadata::new(&stored)? })
     }
 
     pub fn image(&self) -> Result<Image, BackupError> {
@@ -202,7 +211,19 @@ pub fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
     Ok(backups)
 }
 
-fn take_line(bytes: &mut Bytes) -> Result<Bytes, BackupError> {
+/// The size of the backup with which `bytes` begin. If that is unclear, all bytes count, and [`decode`] names the damage.
+pub(crate) fn size_at_start(bytes: &Bytes) -> usize {
+    let mut rest = bytes.clone();
+    let mut declared = || {
+        let [_name, _checksum, json] = [(); 3].map(|()| take_line(&mut rest));
+        let backups: Vec<Backup> = serde_json::from_slice(&json.ok()?).ok()?;
+        let mut snapshots = backups.iter().filter_map(|backup| backup.metadata.as_ref());
+        snapshots.try_fold(bytes.len() - rest.len(), |sum, metadata| sum.checked_add(metadata.snapshot_size_bytes))
+    };
+    declared().unwrap_or(usize::MAX).min(bytes.len())
+}
+
+pub(crate) fn take_line(bytes: &mut Bytes) -> Result<Bytes, BackupError> {
     let size_bytes = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is incomplete"))?;
     Ok(bytes.split_to(size_bytes + 1).slice(..size_bytes))
 }

@@ -3,6 +3,7 @@
 //! `kedge_server::cli::metadata_quorum`.
 //!
 //! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.
+//! - [`broker_copy`]: the file in which a broker keeps a backup up to date.
 //! - [`source`]: a backup, and where it comes from.
 //! - `branches`: which copies of the metadata continue which.
 //! - [`choice`]: whether a recovery may go ahead, and from which backup.
@@ -11,6 +12,7 @@
 
 pub mod backup;
 mod branches;
+pub mod broker_copy;
 pub mod choice;
 pub mod rebuild;
 pub mod secrets;

@@ -1,5 +1,6 @@
 //! The choice of the metadata, and the leaders that a recovery elects.
 
+mod broker_copy;
 mod history;
 mod secrets;
 

@@ -1,7 +1,8 @@
 //! `kedge-metadata-copy`: a broker's recent metadata on disk, for the case that all controllers are lost. Apache Kafka ignores the file.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io::{self, Write},
     path::{Path, PathBuf},
     sync::{Arc, Weak},
     time::Duration,
@@ -14,7 +15,10 @@ use kedge_metadata_state::Authority;
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_net::blocking::elsewhere;
 use kedge_raft::{CodecError, recovery::StoredMetadata};
-use kedge_recovery::backup::{self, Backup, Metadata};
+use kedge_recovery::{
+    backup::{self, Backup, Metadata},
+    broker_copy::{self, WrittenCopy},
+};
 use kedge_replica::{Published, SourceStamp};
 use tokio::{
     sync::watch,
@@ -25,7 +29,7 @@ use tracing::warn;
 
 /// Lets a failover finish first.
 const DELAY_MIN: Duration = Duration::from_secs(1);
-/// Each write has all the metadata. This keeps their share of the time the same in a cluster of any size.
+/// Limits the share of the time that writes take, however much changes.
 const DELAY_PER_WRITE_TIME: u32 = 20;
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A disk that hangs is taken offline, and a later write goes to the next one.
@@ -63,6 +67,7 @@ async fn keep_written(broker: Arc<Broker>, lineage: SharedLineage, mut stopping:
     let mut images = broker.image.subscribe();
     // None once the file has been deleted.
     let mut written = Some(Weak::new());
+    let mut file = None;
     let mut delay = DELAY_MIN;
     let mut is_stopping = false;
     while !is_stopping {
@@ -77,14 +82,16 @@ async fn keep_written(broker: Arc<Broker>, lineage: SharedLineage, mut stopping:
             () = async { drop(images.wait_for(is_due).await); sleep(delay).await } => false,
         };
         let published = broker.image.load();
-        if !is_due(&published) {
+        // A file with appended changes is written anew at a shutdown, because Kedge 0.2.0 would take it for damaged.
+        let had_changes = file.take_if(|_| is_stopping).is_some_and(|file: CopyFile| file.has_changes);
+        if !is_due(&published) && !had_changes {
             continue;
         }
         let content = (published.stamp.authority == Authority::KRaft).then(|| Arc::downgrade(&published.image));
         let started = Instant::now();
-        match write_in_background(broker.clone(), published, lineage.clone()).await {
-            Ok(()) => {
-                written = content;
+        match write_in_background(broker.clone(), published, lineage.clone(), file.take()).await {
+            Ok(now) => {
+                (written, file) = (content, now);
                 delay = DELAY_MIN.max(started.elapsed() * DELAY_PER_WRITE_TIME);
             }
             Err(error) => {
@@ -95,40 +102,85 @@ async fn keep_written(broker: Arc<Broker>, lineage: SharedLineage, mut stopping:
     }
 }
 
-async fn write_in_background(broker: Arc<Broker>, published: Published, lineage: SharedLineage) -> io::Result<()> {
-    timeout(WRITE_TIMEOUT, elsewhere(move || write(&broker, &published, &lineage))).await??
+async fn write_in_background(
+    broker: Arc<Broker>,
+    published: Published,
+    lineage: SharedLineage,
+    file: Option<CopyFile>,
+) -> io::Result<Option<CopyFile>> {
+    timeout(WRITE_TIMEOUT, elsewhere(move || write(&broker, &published, &lineage, file))).await??
+}
+
+fn stored(published: &Published, lineage: &SharedLineage) -> StoredMetadata {
+    let SourceStamp { controller_epoch, metadata_offset, .. } = published.stamp;
+    let end = OffsetAndEpoch { end_offset: metadata_offset + 1, leader_epoch: controller_epoch };
+    StoredMetadata { lineage: lineage.until(end.end_offset), ..StoredMetadata::of_image(&published.image, end) }
 }
 
 /// The backup has no metadata unless the broker follows a metadata log.
 pub(super) fn take(broker: &Broker, published: &Published, lineage: &SharedLineage) -> Result<Backup, CodecError> {
-    let SourceStamp { authority, controller_epoch, metadata_offset } = published.stamp;
-    let end = OffsetAndEpoch { end_offset: metadata_offset + 1, leader_epoch: controller_epoch };
-    let has_metadata = authority == Authority::KRaft && published.image.features.metadata_version.is_some();
-    let stored =
-        StoredMetadata { lineage: lineage.until(end.end_offset), ..StoredMetadata::of_image(&published.image, end) };
+    backup_of(broker, published.stamp.authority, &stored(published, lineage))
+}
+
+fn backup_of(broker: &Broker, authority: Authority, stored: &StoredMetadata) -> Result<Backup, CodecError> {
+    let has_metadata = authority == Authority::KRaft && stored.image.features.metadata_version.is_some();
     Ok(Backup {
         cluster_id: broker.cluster_id.clone(),
         node_id: broker.broker_id,
         created_ms: broker.clock.now_ms(),
-        metadata: has_metadata.then(|| Metadata::new(&stored)).transpose()?,
+        metadata: has_metadata.then(|| Metadata::new(stored)).transpose()?,
         broker: None,
         has_leader: false,
     })
 }
 
-/// Writes the file to the first log directory that takes it, and deletes it from the others. On ZooKeeper, it deletes all.
-fn write(broker: &Broker, published: &Published, lineage: &SharedLineage) -> io::Result<()> {
+/// The file that this process has written last.
+struct CopyFile {
+    dir: PathBuf,
+    size_bytes: u64,
+    content: WrittenCopy,
+    has_changes: bool,
+}
+
+impl CopyFile {
+    /// None if the file has to be written anew: also after an error, and if someone else has changed it.
+    fn append(self, stored: &StoredMetadata) -> Option<CopyFile> {
+        let (change, content) = self.content.change_to(stored)?;
+        let mut file = File::options().append(true).open(self.dir.join(METADATA_COPY)).ok()?;
+        if file.metadata().ok()?.len() != self.size_bytes {
+            return None;
+        }
+        file.write_all(&change).and_then(|()| file.sync_data()).ok()?;
+        Some(CopyFile { dir: self.dir, size_bytes: self.size_bytes + change.len() as u64, content, has_changes: true })
+    }
+}
+
+/// Appends to `file` if it can. Otherwise writes the file to the first log directory that takes it, and deletes it from the others. On
+/// ZooKeeper, it deletes all.
+fn write(
+    broker: &Broker,
+    published: &Published,
+    lineage: &SharedLineage,
+    file: Option<CopyFile>,
+) -> io::Result<Option<CopyFile>> {
     let dirs = broker.replicas.logs().dirs().into_iter().filter(|dir| dir.online);
     let mut dirs = Vec::from_iter(dirs.map(|dir| dir.path));
+    let mut new_file = None;
     if published.stamp.authority == Authority::KRaft {
-        let content = backup::encode(&[take(broker, published, lineage).map_err(io::Error::other)?]);
+        let stored = stored(published, lineage);
+        if let Some(file) = file.filter(|file| dirs.contains(&file.dir)).and_then(|file| file.append(&stored)) {
+            return Ok(Some(file));
+        }
+        let bytes = backup::encode(&[backup_of(broker, Authority::KRaft, &stored).map_err(io::Error::other)?]);
         let mut written = Err(io::Error::other("all log directories are offline"));
         for (index, dir) in dirs.iter().enumerate() {
-            written = written.or_else(|_| replace(dir, &content).map(|()| index));
+            written = written.or_else(|_| replace(dir, &bytes).map(|()| index));
         }
-        dirs.remove(written?);
+        let (dir, content) = (dirs.remove(written?), WrittenCopy::new(stored, bytes.len()));
+        new_file = Some(CopyFile { dir, size_bytes: bytes.len() as u64, content, has_changes: false });
     }
-    dirs.iter().try_for_each(|dir| kedge_files::remove(&dir.join(METADATA_COPY))).map_err(io::Error::other)
+    dirs.iter().try_for_each(|dir| kedge_files::remove(&dir.join(METADATA_COPY))).map_err(io::Error::other)?;
+    Ok(new_file)
 }
 
 fn replace(dir: &Path, content: &[u8]) -> io::Result<()> {
@@ -140,8 +192,11 @@ fn replace(dir: &Path, content: &[u8]) -> io::Result<()> {
 pub fn read(log_dirs: &[PathBuf], damage: &mut Vec<String>) -> Option<Metadata> {
     let mut copies = Vec::new();
     for path in log_dirs.iter().map(|dir| dir.join(METADATA_COPY)) {
-        match fs::read(&path).and_then(|bytes| backup::decode(bytes.into()).map_err(io::Error::other)) {
-            Ok(backups) => copies.extend(backups.into_iter().filter_map(|backup| backup.metadata)),
+        match fs::read(&path).and_then(|bytes| broker_copy::decode(bytes.into()).map_err(io::Error::other)) {
+            Ok((metadata, damaged_end)) => {
+                copies.extend(metadata);
+                damage.extend(damaged_end.map(|error| format!("the end of {}: {error}", path.display())));
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => damage.push(format!("{}: {error}", path.display())),
         }

@@ -15,7 +15,7 @@ use kedge_log::ProducerState;
 use kedge_protocol::{
     batch::{
         BatchHeader, BatchView, Compression, ControlKey, ControlType, HEADER_SIZE_BYTES, RecordView, TimestampType,
-        increment_sequence,
+        UNPACKED_BATCH_BYTES_MAX, increment_sequence,
     },
     wire::DecodeError,
 };
@@ -27,9 +27,6 @@ use decoder_classes::DecoderClass;
 mod decoder_classes;
 mod group_records;
 mod transaction_records;
-
-/// A batch that unfolds to more is not dumped.
-const DECOMPRESSED_MAX_BYTES: usize = 1 << 30;
 
 /// Arguments of `kedge dump-log`.
 #[derive(Debug, Default, Args)]
@@ -156,7 +153,7 @@ fn dump_batches(path: &Path, args: &DumpLogArgs, out: &mut impl Write) -> Result
         let view = BatchView { header, position: 0, bytes: &batch };
         print_batch(&header, position, view.validate_crc().is_ok(), out)?;
         if args.deep_iteration || contents != Contents::Nothing {
-            for record in view.unpack(DECOMPRESSED_MAX_BYTES).map_err(ToolError::new)?.records() {
+            for record in view.unpack(UNPACKED_BATCH_BYTES_MAX).map_err(ToolError::new)?.records() {
                 let record = record.map_err(ToolError::new)?;
                 if last_offset.is_some_and(|last| record.record_offset != last + 1) {
                     gaps.push((last_offset, record.record_offset));

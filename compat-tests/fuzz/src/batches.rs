@@ -106,7 +106,7 @@ pub(crate) fn with_checksums(bytes: &[u8]) -> Vec<u8> {
 pub(crate) fn to_legacy(batch: &[u8], magic: i8) -> Vec<u8> {
     let batch = BatchIter::new(batch).next().unwrap().unwrap();
     let mut messages = Vec::new();
-    down_convert(&batch, (magic, 0), UNPACKED_BYTES_MAX, &mut messages).unwrap();
+    down_convert(&batch, (magic, 0), &mut messages).unwrap();
     messages
 }
 

@@ -3,12 +3,9 @@
 use std::collections::BTreeSet;
 
 use kedge_protocol::{
-    batch::{BatchError, BatchIter, ControlKey, ControlType, RecordView, TimestampType},
+    batch::{BatchError, BatchIter, ControlKey, ControlType, RecordView, TimestampType, UNPACKED_BATCH_BYTES_MAX},
     messages::fetch_response::AbortedTransaction,
 };
-
-/// A batch that decompresses to more than this is rejected.
-const DECOMPRESSED_MAX_BYTES: usize = 1 << 30;
 
 /// Calls `visit` for each record in `bytes` at or after `position`, until it returns false. Returns the next position. `aborted` lists
 /// the transactions to skip, and is empty for `read_uncommitted`.
@@ -37,7 +34,7 @@ pub fn visit_records(
             if checks_crcs {
                 batch.validate_crc()?;
             }
-            for record in batch.unpack(DECOMPRESSED_MAX_BYTES)?.records() {
+            for record in batch.unpack(UNPACKED_BATCH_BYTES_MAX)?.records() {
                 let record = record?;
                 if header.is_control() {
                     let control = record.key.and_then(ControlKey::parse);

@@ -31,7 +31,7 @@ pub use range::CleanableRange;
 
 pub(crate) use offset_map::{KeyHash, OffsetMap, SLOT_BYTES};
 pub(crate) use range::{LogFacts, SegmentFacts, group_segments};
-pub(crate) use survivors::{DECOMPRESSED_BYTES_MAX, Knowledge, LastOfProducer, Survivor, Survivors};
+pub(crate) use survivors::{Knowledge, LastOfProducer, Survivor, Survivors};
 pub(crate) use transactions::{AbortedTransactions, control_type};
 
 /// Memory that one cleaning may use.

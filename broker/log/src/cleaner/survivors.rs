@@ -13,14 +13,11 @@
 
 use std::collections::BTreeMap;
 
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, ControlType, RecordView, rewrite};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, ControlType, RecordView, Rewriter};
 
 use super::offset_map::{KeyHash, OffsetMap};
 use super::transactions::{AbortedTransactions, OpenTransactions, control_type};
 use crate::producer_state::EndedTransaction;
-
-/// Most bytes one batch may decompress to; a larger one makes the log uncleanable.
-pub(crate) const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
 
 /// The last that a producer wrote, as long as the log remembers the producer.
 #[derive(Debug, Clone, Copy)]
@@ -77,8 +74,8 @@ impl<H: Fn(&[u8]) -> KeyHash> Survivors<H> {
 
     /// Decides about the next batch.
     pub(crate) fn judge(&mut self, batch: &BatchView<'_>) -> Result<Survivor, BatchError> {
-        let unpacked = batch.unpack(DECOMPRESSED_BYTES_MAX)?;
-        let header = &unpacked.header;
+        let records = batch.open_records()?;
+        let header = &records.header;
         let control_type = if header.is_control() { control_type(batch) } else { None };
         let ended = self.open.note(header, control_type);
         // A control record that is no marker is nothing of ours to take away.
@@ -86,35 +83,35 @@ impl<H: Fn(&[u8]) -> KeyHash> Survivors<H> {
         let is_marker_of_nothing = is_marker && ended.is_none();
         self.aborted.extend(ended.filter(|_| control_type == Some(ControlType::Abort)));
 
-        let (mut left, mut count, mut may_expire) = (Vec::new(), 0, is_marker_of_nothing);
-        for record in unpacked.records() {
-            let record = record?;
-            count += 1;
+        // For each record, whether it stays.
+        let (mut stays, mut may_expire) = (Vec::new(), is_marker_of_nothing);
+        records.walk(|record| {
             let is_left = match header.is_control() {
                 true => !(is_marker_of_nothing && self.has_expired(header)),
                 false => self.retains(header, &record),
             };
-            if is_left {
-                may_expire |= !header.is_control() && record.value.is_none() && self.is_mapped(&record);
-                left.push(record);
+            may_expire |= is_left && !header.is_control() && record.value.is_none() && self.is_mapped(&record);
+            stays.push(is_left);
+            true
+        })?;
+        let is_emptied = !stays.contains(&true);
+        if is_emptied && !self.must_stay(header) {
+            return Ok(Survivor::Gone);
+        }
+        let gets_horizon = !is_emptied && may_expire && header.delete_horizon_ms().is_none();
+        if !gets_horizon && !stays.contains(&false) {
+            return Ok(Survivor::Whole);
+        }
+        let new_horizon_ms = gets_horizon.then(|| self.known.now_ms.saturating_add(self.known.delete_retention_ms));
+        let mut rewriter = Rewriter::new(header, new_horizon_ms.or(header.delete_horizon_ms()));
+        let mut stays = stays.into_iter();
+        records.walk(|record| {
+            if stays.next() == Some(true) {
+                rewriter.push(&record);
             }
-        }
-        if left.is_empty() {
-            return Ok(match (self.must_stay(header), count) {
-                (false, _) => Survivor::Gone,
-                (true, 0) => Survivor::Whole,
-                (true, _) => Survivor::Rewritten(rewrite(header, &left, None)),
-            });
-        }
-        let delete_horizon_ms = header.delete_horizon_ms();
-        if may_expire && delete_horizon_ms.is_none() {
-            let horizon_ms = self.known.now_ms.saturating_add(self.known.delete_retention_ms);
-            return Ok(Survivor::Rewritten(rewrite(header, &left, Some(horizon_ms))));
-        }
-        Ok(match left.len() == count {
-            true => Survivor::Whole,
-            false => Survivor::Rewritten(rewrite(header, &left, delete_horizon_ms)),
-        })
+            true
+        })?;
+        Ok(Survivor::Rewritten(rewriter.finish()))
     }
 
     fn is_mapped(&self, record: &RecordView<'_>) -> bool {

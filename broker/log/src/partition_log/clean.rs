@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, patch};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, RecordView, patch};
 
 use super::PartitionLog;
 use crate::LogConfig;
 use crate::cleaner::{
-    AbortedTransactions, CleanableRange, Cleaned, CleanerMemory, DECOMPRESSED_BYTES_MAX, KeyHash, Knowledge,
-    LastOfProducer, LogFacts, OffsetMap, Pace, SLOT_BYTES, SegmentFacts, Survivor, Survivors, control_type,
-    group_segments,
+    AbortedTransactions, CleanableRange, Cleaned, CleanerMemory, KeyHash, Knowledge, LastOfProducer, LogFacts,
+    OffsetMap, Pace, SLOT_BYTES, SegmentFacts, Survivor, Survivors, control_type, group_segments,
 };
 use crate::error::{LogError, Result};
 use crate::producer_state::ProducerEntry;
@@ -173,17 +172,17 @@ impl Cleaning<'_> {
                 if header.is_control() || aborted.as_ref().is_some_and(|aborted| aborted.contain(header)) {
                     return Ok(true);
                 }
-                let unpacked =
-                    batch.unpack(DECOMPRESSED_BYTES_MAX).map_err(|source| corrupt(segment, batch, source))?;
-                for record in unpacked.records() {
-                    let record = record.map_err(|source| corrupt(segment, batch, source))?;
-                    let Some(key) = record.key.filter(|_| record.record_offset >= first_dirty_offset) else { continue };
-                    if !newest.insert(hash(key), record.record_offset) {
+                let mut has_room = true;
+                let map = |record: RecordView<'_>| {
+                    let key = record.key.filter(|_| record.record_offset >= first_dirty_offset);
+                    has_room = key.is_none_or(|key| newest.insert(hash(key), record.record_offset));
+                    if !has_room {
                         mapped_to = record.record_offset;
-                        return Ok(false);
                     }
-                }
-                Ok(true)
+                    has_room
+                };
+                let walked = batch.open_records().and_then(|records| records.walk(map));
+                walked.map(|()| has_room).map_err(|source| corrupt(segment, batch, source))
             })?;
             if mapped_to < end_offset {
                 break;

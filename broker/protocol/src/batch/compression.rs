@@ -1,8 +1,13 @@
 //! Reads and writes compressed record blocks: gzip, snappy (xerial framing or raw), LZ4 frames, zstd. What is read is always bounded.
 
+mod lz4;
+
 use std::io::{self, BufRead, BufReader, Read, Write};
 
-use super::{BatchError, BatchView, Compression, TimestampType};
+use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+
+use self::lz4::{Lz4Reader, is_kafka_frame};
+use super::{BatchError, BatchHeader, BatchView, Compression, TimestampType};
 
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Largest xerial block that is decompressed in one piece, in bytes. snappy-java's default block is 32 KiB.
@@ -10,39 +15,87 @@ const SNAPPY_BLOCK_BYTES_MAX: usize = 64 << 20;
 /// Largest zstd window that is accepted, as a power of two: what Kafka's own reader (zstd-jni's default) accepts.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
+/// A record's length is a varint.
+const RECORD_LENGTH_BYTES_MAX: usize = 5;
+
 /// Plain bytes in one xerial block: snappy-java's default.
 const SNAPPY_BLOCK_BYTES: usize = 32 << 10;
 /// Kafka's default level.
 const ZSTD_LEVEL: i32 = 3;
 
+/// The most that the records of a produced batch may decompress to. Clients and tools hold all of them in memory.
+pub const UNPACKED_BATCH_BYTES_MAX: usize = 1 << 30;
+/// The same for one record, which the broker's own readers hold in memory.
+pub const UNPACKED_RECORD_BYTES_MAX: usize = 256 << 20;
+
 /// `plain` as a block that Kafka's clients read.
 pub fn compress(compression: Compression, plain: &[u8]) -> Vec<u8> {
-    let compressed = match compression {
-        Compression::None => Ok(plain.to_vec()),
-        Compression::Gzip => {
-            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-            encoder.write_all(plain).and_then(|()| encoder.finish())
-        }
-        Compression::Snappy => Ok(compress_xerial(plain)),
-        Compression::Lz4 => {
-            let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
-            encoder.write_all(plain).and_then(|()| encoder.finish().map_err(io::Error::other))
-        }
-        Compression::Zstd => zstd::encode_all(plain, ZSTD_LEVEL),
-    };
-    compressed.expect("memory takes every write")
+    Compressor::new(compression).finish(plain)
 }
 
-fn compress_xerial(plain: &[u8]) -> Vec<u8> {
-    let mut out = XERIAL_MAGIC.to_vec();
-    // Version of the framing, and the oldest that can read it.
-    out.extend_from_slice(&[0, 0, 0, 1, 0, 0, 0, 1]);
-    for block in plain.chunks(SNAPPY_BLOCK_BYTES) {
-        let block = snap::raw::Encoder::new().compress_vec(block).expect("a block is far below snappy's limit");
-        out.extend_from_slice(&(block.len() as u32).to_be_bytes());
-        out.extend_from_slice(&block);
+/// Compresses a block piece by piece.
+pub(super) enum Compressor {
+    None(Vec<u8>),
+    Gzip(flate2::write::GzEncoder<Vec<u8>>),
+    Snappy(Vec<u8>),
+    Lz4(Box<FrameEncoder<Vec<u8>>>),
+    Zstd(zstd::Encoder<'static, Vec<u8>>),
+}
+
+impl Compressor {
+    /// [`Compressor::drain_if_large`] leaves less than this alone, so that a usual batch is compressed in one piece.
+    const PIECE_BYTES: usize = 4 << 20;
+
+    pub(super) fn new(compression: Compression) -> Compressor {
+        match compression {
+            Compression::None => Compressor::None(Vec::new()),
+            Compression::Gzip => Compressor::Gzip(flate2::write::GzEncoder::new(Vec::new(), Default::default())),
+            // The version of the framing, and the oldest that can read it.
+            Compression::Snappy => Compressor::Snappy([XERIAL_MAGIC, [0, 0, 0, 1, 0, 0, 0, 1]].concat()),
+            Compression::Lz4 => {
+                // Kafka's block size. Its clients allocate what the frame declares.
+                let frame = FrameInfo::new().block_size(BlockSize::Max64KB);
+                Compressor::Lz4(Box::new(FrameEncoder::with_frame_info(frame, Vec::new())))
+            }
+            Compression::Zstd => Compressor::Zstd(zstd::Encoder::new(Vec::new(), ZSTD_LEVEL).expect("a valid level")),
+        }
     }
-    out
+
+    /// Takes the bytes out of `plain` if they are many.
+    pub(super) fn drain_if_large(&mut self, plain: &mut Vec<u8>) {
+        if plain.len() >= Compressor::PIECE_BYTES {
+            self.write(plain);
+            plain.clear();
+        }
+    }
+
+    /// The block, with `plain` as its last piece.
+    pub(super) fn finish(mut self, plain: &[u8]) -> Vec<u8> {
+        self.write(plain);
+        let block = match self {
+            Compressor::None(out) | Compressor::Snappy(out) => Ok(out),
+            Compressor::Gzip(encoder) => encoder.finish(),
+            // Without the flush, the header would have the content size, which Kafka's clients before 0.10 refuse.
+            Compressor::Lz4(mut encoder) => encoder.flush().and_then(|()| encoder.finish().map_err(io::Error::other)),
+            Compressor::Zstd(encoder) => encoder.finish(),
+        };
+        block.expect("memory takes every write")
+    }
+
+    fn write(&mut self, plain: &[u8]) {
+        let written = match self {
+            Compressor::None(out) => out.write_all(plain),
+            Compressor::Gzip(encoder) => encoder.write_all(plain),
+            Compressor::Snappy(out) => plain.chunks(SNAPPY_BLOCK_BYTES).try_for_each(|block| {
+                let block = snap::raw::Encoder::new().compress_vec(block)?;
+                out.write_all(&(block.len() as u32).to_be_bytes())?;
+                out.write_all(&block)
+            }),
+            Compressor::Lz4(encoder) => encoder.write_all(plain),
+            Compressor::Zstd(encoder) => encoder.write_all(plain),
+        };
+        written.expect("memory takes every write, and a block is far below snappy's limit");
+    }
 }
 
 /// The decompressed records of `block`, a batch's bytes after its header.
@@ -64,7 +117,11 @@ pub fn decompressor<'a>(compression: Compression, block: &'a [u8]) -> Result<Box
         Compression::None => Box::new(block),
         Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(block)),
         Compression::Snappy => Box::new(SnappyReader::new(block)),
-        Compression::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(block)),
+        Compression::Lz4 if is_kafka_frame(block) => {
+            Box::new(Lz4Reader::new(block).map_err(|error| decompress_error(compression, &error))?)
+        }
+        // Produce refuses other frames, but the logs of Kedge 0.2.0 can have them.
+        Compression::Lz4 => Box::new(FrameDecoder::new(block)),
         Compression::Zstd => {
             let mut decoder = zstd::stream::read::Decoder::with_buffer(block)
                 .map_err(|error| decompress_error(compression, &error))?;
@@ -91,19 +148,60 @@ pub struct SkimmedRecord {
 
 /// Walks the records of a compressed batch in constant memory, checking that every length fits, that there are as many records as
 /// the header says and nothing after them. `visit` returns false to stop early.
+///
+/// This is Produce's check, so it also refuses what some reader could not read: see [`UNPACKED_BATCH_BYTES_MAX`] and
+/// [`UNPACKED_RECORD_BYTES_MAX`].
 pub fn skim_compressed(batch: &BatchView<'_>, mut visit: impl FnMut(SkimmedRecord) -> bool) -> Result<(), BatchError> {
     let compression = batch.header.compression();
-    let mut input = BufReader::with_capacity(16 << 10, decompressor(compression, batch.body())?);
+    if compression == Compression::Lz4 && !is_kafka_frame(batch.body()) {
+        let detail = "Kafka's clients need a frame of independent blocks, without a dictionary".to_owned();
+        return Err(BatchError::Decompress { compression, detail });
+    }
+    let mut input = buffered_decompressor(compression, batch.body())?;
+    let mut room_bytes = UNPACKED_BATCH_BYTES_MAX;
     for index in 0..batch.header.records_count {
-        let record = skim_record(&mut input, batch).map_err(|fault| fault.at(compression, index))?;
+        let length = record_length(&mut input).map_err(|fault| fault.at(compression, index))?;
+        let too_large = || BatchError::DecompressedTooLarge { limit_bytes: UNPACKED_BATCH_BYTES_MAX };
+        room_bytes = room_bytes.checked_sub(length + RECORD_LENGTH_BYTES_MAX).ok_or_else(too_large)?;
+        let record = skim_record(&mut input, length, batch).map_err(|fault| fault.at(compression, index))?;
         if !visit(record) {
             return Ok(());
         }
     }
-    let rest = input.fill_buf().map_err(|error| decompress_error(compression, &error))?;
+    check_end(&mut input, &batch.header)
+}
+
+/// Calls `visit` with the bytes of each record of a compressed batch, without its length, until it returns false.
+pub(super) fn visit_record_bytes(
+    header: &BatchHeader,
+    block: &[u8],
+    mut visit: impl FnMut(i32, &[u8]) -> Result<bool, BatchError>,
+) -> Result<(), BatchError> {
+    let compression = header.compression();
+    let (mut input, mut record) = (buffered_decompressor(compression, block)?, Vec::new());
+    for index in 0..header.records_count {
+        let length = record_length(&mut input).map_err(|fault| fault.at(compression, index))?;
+        record.clear();
+        let read = input.by_ref().take(length as u64).read_to_end(&mut record);
+        if read.map_err(|error| decompress_error(compression, &error))? < length {
+            return Err(BatchError::InvalidRecord { index, what: "record length exceeds the batch" });
+        }
+        if !visit(index, &record)? {
+            return Ok(());
+        }
+    }
+    check_end(&mut input, header)
+}
+
+fn buffered_decompressor(compression: Compression, block: &[u8]) -> Result<impl BufRead, BatchError> {
+    Ok(BufReader::with_capacity(16 << 10, decompressor(compression, block)?))
+}
+
+fn check_end(input: &mut impl BufRead, header: &BatchHeader) -> Result<(), BatchError> {
+    let rest = input.fill_buf().map_err(|error| decompress_error(header.compression(), &error))?;
     if !rest.is_empty() {
         let what = "bytes left over after the last record";
-        return Err(BatchError::InvalidRecord { index: batch.header.records_count, what });
+        return Err(BatchError::InvalidRecord { index: header.records_count, what });
     }
     Ok(())
 }
@@ -111,6 +209,7 @@ pub fn skim_compressed(batch: &BatchView<'_>, mut visit: impl FnMut(SkimmedRecor
 enum SkimFault {
     Codec(io::Error),
     Record(&'static str),
+    RecordTooLarge,
 }
 
 impl SkimFault {
@@ -118,15 +217,21 @@ impl SkimFault {
         match self {
             SkimFault::Codec(error) => decompress_error(compression, &error),
             SkimFault::Record(what) => BatchError::InvalidRecord { index, what },
+            SkimFault::RecordTooLarge => BatchError::DecompressedTooLarge { limit_bytes: UNPACKED_RECORD_BYTES_MAX },
         }
     }
 }
 
-fn skim_record(input: &mut impl BufRead, batch: &BatchView<'_>) -> Result<SkimmedRecord, SkimFault> {
-    let mut prefix = Skim { input, remaining: u64::MAX };
-    let length = prefix.varint()?;
-    let length = u64::try_from(length).map_err(|_| SkimFault::Record("record length is negative"))?;
-    let mut record = Skim { input: prefix.input, remaining: length };
+fn record_length(input: &mut impl BufRead) -> Result<usize, SkimFault> {
+    match usize::try_from(Skim { input, remaining: u64::MAX }.varint()?) {
+        Ok(length @ ..=UNPACKED_RECORD_BYTES_MAX) => Ok(length),
+        Ok(_) => Err(SkimFault::RecordTooLarge),
+        Err(_) => Err(SkimFault::Record("record length is negative")),
+    }
+}
+
+fn skim_record(input: &mut impl BufRead, length: usize, batch: &BatchView<'_>) -> Result<SkimmedRecord, SkimFault> {
+    let mut record = Skim { input, remaining: length as u64 };
     record.byte()?;
     let timestamp_delta = record.unsigned(10)?;
     let timestamp_delta = (timestamp_delta >> 1) as i64 ^ -((timestamp_delta & 1) as i64);

@@ -6,7 +6,9 @@ use twox_hash::XxHash32;
 
 use super::{
     BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, Compression, LOG_OVERHEAD_BYTES, NO_TIMESTAMP,
-    TimestampType, Unpacked, compress, decompress,
+    TimestampType, Unpacked, compress,
+    compression::Compressor,
+    decompress,
     header::{MAGIC_AT, TIMESTAMP_TYPE_BIT},
     legacy::{CRC_AT, key_at},
     rewrite::assemble,
@@ -137,7 +139,6 @@ pub fn up_convert(messages: &[u8], limit_bytes: usize) -> Result<Vec<u8>, BatchE
 pub fn down_convert(
     batch: &BatchView<'_>,
     (magic, from_offset): (i8, i64),
-    limit_bytes: usize,
     out: &mut Vec<u8>,
 ) -> Result<(), BatchError> {
     let compression = batch.header.compression();
@@ -157,19 +158,21 @@ pub fn down_convert(
     let attributes = if is_append_time { TIMESTAMP_TYPE_BIT as u8 } else { 0 };
     let is_wrapped = compression != Compression::None;
     let (mut wrapped, mut first_offset, mut last_offset, mut max_timestamp) = (Vec::new(), None, 0, NO_TIMESTAMP);
-    for record in batch.unpack(limit_bytes)?.records() {
-        let record = record?;
+    let mut compressor = Compressor::new(compression);
+    batch.open_records()?.walk(|record| {
         if record.record_offset < from_offset {
-            continue;
+            return true;
         }
         let first_offset = *first_offset.get_or_insert(record.record_offset);
         (last_offset, max_timestamp) = (record.record_offset, max_timestamp.max(record.timestamp_ms));
         let offset = if is_wrapped && magic > 0 { last_offset - first_offset } else { last_offset };
         let into = if is_wrapped { &mut wrapped } else { &mut *out };
         put_message(into, offset, (magic, attributes), record.timestamp_ms, [record.key, record.value]);
-    }
-    if !wrapped.is_empty() {
-        let mut block = compress(compression, &wrapped);
+        compressor.drain_if_large(&mut wrapped);
+        true
+    })?;
+    if is_wrapped && first_offset.is_some() {
+        let mut block = compressor.finish(&wrapped);
         if compression == Compression::Lz4 && magic == 0 {
             set_lz4_checksum(&mut block, 0);
         }

@@ -25,7 +25,10 @@ mod unpacked;
 
 pub use builder::BatchBuilder;
 #[cfg(feature = "compression")]
-pub use compression::{SkimmedRecord, compress, decompress, decompressor, skim_compressed};
+pub use compression::{
+    SkimmedRecord, UNPACKED_BATCH_BYTES_MAX, UNPACKED_RECORD_BYTES_MAX, compress, decompress, decompressor,
+    skim_compressed,
+};
 pub use control::{ControlKey, ControlType};
 #[cfg(feature = "compression")]
 pub use conversion::{down_convert, up_convert};
@@ -37,9 +40,9 @@ pub use iter::{BatchIter, BatchView};
 pub use produce::{ProduceError, ProduceLimits, ProducedBatch, RecordFault, validate_produced};
 pub use record::{HeaderIter, RecordIter, RecordView};
 #[cfg(feature = "compression")]
-pub use rewrite::{recompress, rewrite};
+pub use rewrite::{Rewriter, recompress, rewrite};
 #[cfg(feature = "compression")]
-pub use unpacked::Unpacked;
+pub use unpacked::{BatchRecords, Unpacked};
 
 /// Size of a v2 batch header, and of a batch without records, in bytes.
 pub const HEADER_SIZE_BYTES: usize = 61;

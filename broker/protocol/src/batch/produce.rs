@@ -113,6 +113,7 @@ impl ProduceError {
             ProduceError::Batch(
                 BatchError::Crc { .. } | BatchError::Incomplete { .. } | BatchError::InvalidLength { .. },
             ) => ErrorCode::CORRUPT_MESSAGE,
+            ProduceError::Batch(BatchError::DecompressedTooLarge { .. }) => ErrorCode::MESSAGE_TOO_LARGE,
             ProduceError::InvalidRecord(_) | ProduceError::InvalidRecords(_) | ProduceError::Batch(_) => {
                 ErrorCode::INVALID_RECORD
             }

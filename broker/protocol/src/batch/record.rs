@@ -79,7 +79,15 @@ impl<'a> RecordIter<'a> {
     #[inline(always)]
     fn read(&mut self) -> Result<RecordView<'a>, &'static str> {
         let length = self.cursor.varint("record length is not a varint")?;
-        let mut record = Cursor { bytes: self.cursor.take(length, "record length exceeds the batch")? };
+        RecordView::parse(&self.header, self.cursor.take(length, "record length exceeds the batch")?)
+    }
+}
+
+impl<'a> RecordView<'a> {
+    /// `bytes` are a record of the batch with this header, without its length.
+    #[inline(always)]
+    pub(super) fn parse(header: &BatchHeader, bytes: &'a [u8]) -> Result<RecordView<'a>, &'static str> {
+        let mut record = Cursor { bytes };
         record.take(1, "attributes are missing")?;
         let timestamp_delta = record.varlong("timestamp delta is not a varlong")?;
         let offset_delta = record.varint("offset delta is not a varint")?;
@@ -96,14 +104,14 @@ impl<'a> RecordIter<'a> {
         if !record.bytes.is_empty() {
             return Err("bytes left over inside the record");
         }
-        if offset_delta < 0 || offset_delta > self.header.last_offset_delta {
+        if offset_delta < 0 || offset_delta > header.last_offset_delta {
             return Err("offset delta lies outside the batch");
         }
-        let timestamp_ms = match self.header.timestamp_type() {
-            TimestampType::LogAppendTime => self.header.max_timestamp,
-            TimestampType::CreateTime => self.header.base_timestamp.wrapping_add(timestamp_delta),
+        let timestamp_ms = match header.timestamp_type() {
+            TimestampType::LogAppendTime => header.max_timestamp,
+            TimestampType::CreateTime => header.base_timestamp.wrapping_add(timestamp_delta),
         };
-        let record_offset = self.header.base_offset + i64::from(offset_delta);
+        let record_offset = header.base_offset + i64::from(offset_delta);
         Ok(RecordView { record_offset, offset_delta, timestamp_ms, key, value, headers_count, headers })
     }
 }

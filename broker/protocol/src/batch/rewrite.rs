@@ -2,7 +2,7 @@
 
 use super::{
     BatchError, BatchHeader, Compression, HEADER_SIZE_BYTES, LOG_OVERHEAD_BYTES, NO_TIMESTAMP, RecordView,
-    TimestampType, compress, decompress, header::seal,
+    TimestampType, compress, compression::Compressor, decompress, header::seal,
 };
 
 /// The batch of `header` with only `records`, which are some of its own, compressed as it was.
@@ -11,27 +11,59 @@ use super::{
 /// The largest timestamp is that of the records left, or as it was if none is. `delete_horizon_ms` is when tombstones and markers in
 /// it may go (attribute bit 6, KIP-534).
 pub fn rewrite(header: &BatchHeader, records: &[RecordView<'_>], delete_horizon_ms: Option<i64>) -> Vec<u8> {
-    let compression = if records.is_empty() { Compression::None } else { header.compression() };
-    let delete_horizon_ms = delete_horizon_ms.filter(|_| !records.is_empty());
-    let first_timestamp = records.first().map_or(NO_TIMESTAMP, |record| record.timestamp_ms);
-    let base_timestamp = delete_horizon_ms.unwrap_or(first_timestamp);
-    let (mut plain, mut scratch) = (Vec::new(), Vec::new());
-    for record in records {
-        record.write(base_timestamp, &mut scratch, &mut plain);
+    let mut rewriter = Rewriter::new(header, delete_horizon_ms);
+    records.iter().for_each(|record| rewriter.push(record));
+    rewriter.finish()
+}
+
+/// [`rewrite`] for records that come one at a time. It keeps them compressed.
+pub struct Rewriter {
+    /// That of the new batch, as far as it is known.
+    header: BatchHeader,
+    delete_horizon_ms: Option<i64>,
+    compressor: Compressor,
+    plain: Vec<u8>,
+    scratch: Vec<u8>,
+}
+
+impl Rewriter {
+    /// See [`rewrite`] for the arguments.
+    pub fn new(header: &BatchHeader, delete_horizon_ms: Option<i64>) -> Rewriter {
+        Rewriter {
+            header: BatchHeader { records_count: 0, base_timestamp: NO_TIMESTAMP, ..*header },
+            delete_horizon_ms,
+            compressor: Compressor::new(header.compression()),
+            plain: Vec::new(),
+            scratch: Vec::new(),
+        }
     }
-    let body = if compression == Compression::None { plain } else { compress(compression, &plain) };
-    let newest = records.iter().map(|record| record.timestamp_ms).max();
-    let rewritten = BatchHeader {
-        attributes: header.attributes_with(compression, delete_horizon_ms.is_some()),
-        base_timestamp,
-        max_timestamp: match header.timestamp_type() {
-            TimestampType::CreateTime => newest.unwrap_or(header.max_timestamp),
-            TimestampType::LogAppendTime => header.max_timestamp,
-        },
-        records_count: i32::try_from(records.len()).expect("some of the records of one batch"),
-        ..*header
-    };
-    assemble(rewritten, &body)
+
+    /// Adds the next record.
+    pub fn push(&mut self, record: &RecordView<'_>) {
+        let header = &mut self.header;
+        let is_first = header.records_count == 0;
+        if is_first {
+            header.base_timestamp = self.delete_horizon_ms.unwrap_or(record.timestamp_ms);
+        }
+        if header.timestamp_type() == TimestampType::CreateTime
+            && (is_first || record.timestamp_ms > header.max_timestamp)
+        {
+            header.max_timestamp = record.timestamp_ms;
+        }
+        header.records_count += 1;
+        record.write(header.base_timestamp, &mut self.scratch, &mut self.plain);
+        self.compressor.drain_if_large(&mut self.plain);
+    }
+
+    /// The batch.
+    pub fn finish(self) -> Vec<u8> {
+        let Rewriter { header, delete_horizon_ms, compressor, plain, .. } = self;
+        let (attributes, body) = match header.records_count {
+            0 => (header.attributes_with(Compression::None, false), Vec::new()),
+            _ => (header.attributes_with(header.compression(), delete_horizon_ms.is_some()), compressor.finish(&plain)),
+        };
+        assemble(BatchHeader { attributes, ..header }, &body)
+    }
 }
 
 /// The same batch with its records, at most `limit_bytes` of them, in another codec.

@@ -319,6 +319,53 @@ mod compressed {
     const CODECS: [(Compression, u8); 4] =
         [(Compression::Gzip, 1), (Compression::Snappy, 2), (Compression::Lz4, 3), (Compression::Zstd, 4)];
 
+    fn with_body(code: u8, records_count: i32, body: &[u8]) -> Bytes {
+        let header = BatchHeader::parse(&sample().build()).unwrap();
+        let (attributes, last_offset_delta) = (header.attributes | i16::from(code), records_count - 1);
+        rewrite::assemble(BatchHeader { attributes, records_count, last_offset_delta, ..header }, body).into()
+    }
+
+    fn produce_error(batch: &Bytes) -> Option<ErrorCode> {
+        validate_produced(batch, &ProduceLimits::default()).err().map(|error| error.error_code())
+    }
+
+    #[test]
+    fn produce_refuses_lz4_that_the_java_client_cannot_read_but_a_stored_batch_is_read() {
+        let linked = lz4_flex::frame::FrameInfo::new().block_mode(lz4_flex::frame::BlockMode::Linked);
+        let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(linked, vec![]);
+        let plain = sample().build().split_off(HEADER_SIZE_BYTES);
+        encoder.write_all(&plain).unwrap();
+        let frame = encoder.finish().unwrap();
+        assert_eq!(produce_error(&with_body(3, 3, &frame)), Some(ErrorCode::INVALID_RECORD));
+        assert_eq!(decompress(Compression::Lz4, &frame, 1_000).unwrap(), plain);
+    }
+
+    #[test]
+    fn produce_refuses_a_record_or_a_batch_that_decompresses_to_too_much() {
+        const VALUE_BYTES: usize = 200 << 20;
+        let zstd = |plain: &[u8]| compress(Compression::Zstd, plain);
+        let megabyte = zstd(&vec![0; 1 << 20]);
+        // A zstd stream may consist of many frames.
+        let record = |offset_delta: i32, value_bytes: usize| {
+            let (mut head, mut fields) = (Vec::new(), vec![0, 0]);
+            [offset_delta, -1, value_bytes as i32].into_iter().for_each(|it| record::put_varint(&mut fields, it));
+            record::put_varint(&mut head, (fields.len() + value_bytes + 1) as i32);
+            [zstd(&[head, fields].concat()), megabyte.repeat(value_bytes >> 20), zstd(&[0])].concat()
+        };
+        let batch = |count: i32, value_bytes: usize| {
+            with_body(4, count, &(0..count).flat_map(|index| record(index, value_bytes)).collect::<Vec<u8>>())
+        };
+        assert_eq!(produce_error(&batch(2, VALUE_BYTES)), None);
+        assert_eq!(produce_error(&batch(1, UNPACKED_RECORD_BYTES_MAX)), Some(ErrorCode::MESSAGE_TOO_LARGE));
+        assert_eq!(produce_error(&batch(6, VALUE_BYTES)), Some(ErrorCode::MESSAGE_TOO_LARGE));
+
+        let (accepted, mut sizes) = (batch(2, VALUE_BYTES), Vec::new());
+        let records = BatchIter::new(&accepted).next().unwrap().unwrap().open_records().unwrap();
+        let visit = |record: RecordView<'_>| *sizes.push_mut(record.value.unwrap().len()) > 0;
+        records.walk(visit).unwrap();
+        assert_eq!(sizes, [VALUE_BYTES; 2]);
+    }
+
     #[test]
     fn every_codec_gives_the_records_back() {
         let plain = sample().build();

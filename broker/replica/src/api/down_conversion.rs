@@ -13,8 +13,6 @@ use crate::{Partition, PartitionFetch, Reader};
 
 /// What is read for one response, beyond its first batch.
 pub(super) const RESPONSE_BYTES_MAX: usize = 8 << 20;
-/// What one batch may unpack to.
-const UNPACKED_BYTES_MAX: usize = 64 << 20;
 
 /// The newest format that a version of Fetch knows; none if it knows all.
 pub(super) fn magic_for(api_version: i16) -> Option<i8> {
@@ -50,7 +48,7 @@ pub(super) fn convert(
             let before = out.len();
             let converted = batch.and_then(|batch| {
                 next_offset = Some(batch.header.next_offset());
-                down_convert(&batch, (magic, fetch.fetch_offset), UNPACKED_BYTES_MAX, &mut out)?;
+                down_convert(&batch, (magic, fetch.fetch_offset), &mut out)?;
                 if batch.header.magic > magic && !batch.header.is_control() {
                     partition
                         .count(|metrics| &metrics.fetch_conversions, batch.header.records_count.unsigned_abs().into());

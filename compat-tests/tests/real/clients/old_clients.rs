@@ -26,7 +26,7 @@ fn records(magic: i8, codec: Compression) -> Vec<u8> {
     }
     let mut old = Vec::new();
     let view = BatchIter::of_any_format(&batch).next().unwrap().unwrap();
-    down_convert(&view, (magic, 0), LIMIT_BYTES, &mut old).unwrap();
+    down_convert(&view, (magic, 0), &mut old).unwrap();
     old
 }
 

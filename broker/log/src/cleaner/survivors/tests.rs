@@ -1,6 +1,6 @@
 //! What is left of one batch, case by case.
 
-use kedge_protocol::batch::{BatchBuilder, BatchIter};
+use kedge_protocol::batch::{BatchBuilder, BatchIter, Compression, recompress};
 
 use super::*;
 
@@ -130,4 +130,21 @@ fn aborted_records_go_at_once_and_markers_after_their_transactions() {
     survivors.known.now_ms += DELETE_RETENTION_MS;
     assert_eq!(judge(&mut survivors, &stamped), None);
     assert_eq!(survivors.take_aborted(), []);
+}
+
+#[test]
+fn a_batch_that_is_too_large_to_keep_decompressed_is_cleaned_like_any_other() {
+    let value = vec![7; 1 << 20];
+    let mut builder = BatchBuilder::new(0);
+    b"aabcdefghi".iter().for_each(|key| builder.append(5, Some(&[*key]), Some(&value), &[]));
+    let plain = builder.build();
+    for codec in [Compression::Snappy, Compression::Lz4, Compression::Zstd] {
+        let bytes = recompress(&plain, codec, 0).unwrap();
+        let judged = survivors(&[("a", 1), ("e", 50)]).judge(&view(&bytes)).unwrap();
+        let Survivor::Rewritten(rewritten) = judged else { panic!("two records go") };
+        let left = view(&rewritten).unpack(plain.len()).unwrap();
+        let left: Vec<_> = left.records().map(Result::unwrap).collect();
+        assert_eq!(left.iter().map(|record| record.record_offset).collect::<Vec<_>>(), [1, 2, 3, 4, 6, 7, 8, 9]);
+        assert!(left.iter().all(|record| record.value == Some(&value[..])), "{codec}");
+    }
 }

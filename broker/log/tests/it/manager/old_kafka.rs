@@ -33,7 +33,7 @@ fn wrapped(first_offset: i64, keys: &str) -> Bytes {
         batch.append(START_MS + offset, Some(&[key]), Some(b"value"), &[]);
     }
     let (batch, mut old) = (recompress(&batch.build(), Compression::Snappy, LIMIT_BYTES).unwrap(), Vec::new());
-    down_convert(&BatchIter::new(&batch).next().unwrap().unwrap(), (1, 0), LIMIT_BYTES, &mut old).unwrap();
+    down_convert(&BatchIter::new(&batch).next().unwrap().unwrap(), (1, 0), &mut old).unwrap();
     old.into()
 }
 

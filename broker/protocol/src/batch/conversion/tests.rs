@@ -50,7 +50,7 @@ fn seen(batches: &[u8]) -> Result<Vec<Seen>, BatchError> {
 fn down(batch: &[u8], magic: i8, from_offset: i64) -> Result<Vec<u8>, BatchError> {
     let mut out = Vec::new();
     for batch in BatchIter::of_any_format(batch) {
-        down_convert(&batch?, (magic, from_offset), LIMIT_BYTES, &mut out)?;
+        down_convert(&batch?, (magic, from_offset), &mut out)?;
     }
     Ok(out)
 }

@@ -18,7 +18,6 @@ use kedge_controller_shell::token_keys::IndexedTokenKey;
 use kedge_log::LogManagerConfig;
 use kedge_metadata_state::MetadataVersion;
 use kedge_net::{
-    limits,
     listener::{ConnectionLimits, SocketOptions},
     quotas::{Quotas, Windows},
 };
@@ -155,14 +154,6 @@ pub fn socket_options(config: &KafkaConfig) -> SocketOptions {
     }
 }
 
-/// KiB of requests in memory at once: `queued.max.request.bytes`, by default Kedge's own bound.
-pub fn frame_budget_kib(config: &KafkaConfig) -> usize {
-    match usize::try_from(config.queued_max_request_bytes) {
-        Ok(bytes) if bytes > 0 => bytes.div_ceil(1024),
-        _ => limits::FRAME_BUDGET_KIB,
-    }
-}
-
 /// How long leaderships may take to be handed over at a stop: the tries that ZooKeeper mode has, and at least 15 s.
 pub fn controlled_shutdown_timeout(config: &KafkaConfig) -> Duration {
     let tries = u32::try_from(config.controlled_shutdown_max_retries).unwrap_or(0);
@@ -215,7 +206,7 @@ mod tests {
     #[test]
     fn settings_reach_their_parts() {
         let text = "broker.id=0\nlog.dirs=/data\nzookeeper.connect=zk:2181\nnum.replica.fetchers=2\nlog.cleanup.interval.mins=10\n\
-                    num.partitions=2\ndefault.replication.factor=3\nsocket.request.max.bytes=5000\nqueued.max.request.bytes=10000\n\
+                    num.partitions=2\ndefault.replication.factor=3\nsocket.request.max.bytes=5000\n\
                     max.connections.per.ip.overrides=127.0.0.2:7\nsocket.listen.backlog.size=9\nsocket.send.buffer.bytes=-1\n\
                     controlled.shutdown.max.retries=5\ncontrolled.shutdown.retry.backoff.ms=4000\nlog.flush.interval.ms=1000\n\
                     num.recovery.threads.per.data.dir=4\n";
@@ -231,7 +222,6 @@ mod tests {
         let limits = connection_limits(&config);
         assert_eq!(limits.frame_max_bytes, 5000);
         assert_eq!(limits.per_ip_overrides, [("127.0.0.2".parse().unwrap(), 7)].into());
-        assert_eq!(frame_budget_kib(&config), 10);
         let options = socket_options(&config);
         assert_eq!(
             (options.backlog, options.send_buffer_bytes, options.receive_buffer_bytes),

@@ -9,7 +9,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use kedge_files::{DiskSpace, Volume};
@@ -33,6 +33,9 @@ pub struct FileCache {
     clock: Arc<dyn Clock>,
     capacity: usize,
     open: Mutex<Vec<Weak<Slot>>>,
+    /// How many [`Lease`]s exist. Each may keep a file open that the cache has closed, so they count against the capacity.
+    leases: AtomicUsize,
+    changes_in_place: AtomicU64,
     pub(crate) deletions: Deletions,
     /// A log has a sealed segment to flush, or a `flush.ms` to keep. Most brokers have neither most of the time, and look at no log.
     pub(crate) awaits_flush: AtomicBool,
@@ -68,6 +71,8 @@ impl FileCache {
             clock,
             capacity,
             open: Mutex::default(),
+            leases: AtomicUsize::new(0),
+            changes_in_place: AtomicU64::new(0),
             deletions: Deletions::default(),
             awaits_flush: AtomicBool::new(true),
             flush_times: Default::default(),
@@ -87,6 +92,11 @@ impl FileCache {
     /// Removes what was deleted `file.delete.delay.ms` ago. Returns how many files and directories wait still.
     pub fn remove_deleted(&self) -> Result<usize> {
         self.deletions.remove_due(self, self.clock.monotonic_now())
+    }
+
+    /// How often a segment of any log has been changed other than by an append.
+    pub(crate) fn changes_in_place(&self) -> u64 {
+        self.changes_in_place.load(Ordering::Acquire)
     }
 
     /// Number of files the cache holds open.
@@ -120,19 +130,38 @@ impl FileCache {
         if !slot.listed.swap(true, Ordering::Relaxed) {
             open.push(Arc::downgrade(slot));
         }
-        if open.len() <= self.capacity {
+        let capacity = self.capacity - self.leases.load(Ordering::Relaxed);
+        if open.len() <= capacity {
             return;
         }
         let mut slots: Vec<Arc<Slot>> = open.drain(..).filter_map(|slot| slot.upgrade()).collect();
         // Asked once each: files are in use meanwhile.
         slots.sort_by_cached_key(|slot| (slot.is_open(), slot.last_used_ms.load(Ordering::Relaxed)));
         // The last is the caller's own; closing it would only cost its next use an open.
-        let excess = (slots.len() - self.capacity.min(slots.len()) + self.capacity / 8).min(slots.len());
+        let excess = (slots.len() - capacity.min(slots.len()) + capacity / 8).min(slots.len());
         for victim in slots.drain(..excess) {
             victim.close();
             victim.listed.store(false, Ordering::Relaxed);
         }
         open.extend(slots.iter().map(Arc::downgrade));
+    }
+}
+
+/// The right to keep a file open for as long as a client takes to read it. A quarter of the cache's capacity is available for that.
+pub(crate) struct Lease(Arc<FileCache>);
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.0.leases.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Counts a change in place when it is dropped, so also after an error.
+pub(crate) struct ChangeInPlace<'a>(&'a FileCache);
+
+impl Drop for ChangeInPlace<'_> {
+    fn drop(&mut self) {
+        self.0.changes_in_place.fetch_add(1, Ordering::Release);
     }
 }
 
@@ -336,6 +365,18 @@ impl LogFile {
     /// The open file; stays valid even if the cache closes its own handle meanwhile.
     pub fn get(&self) -> Result<Arc<dyn RawFile>> {
         self.open(false)
+    }
+
+    /// To be held while the segment of this file is changed other than by an append.
+    pub(crate) fn change_in_place(&self) -> ChangeInPlace<'_> {
+        ChangeInPlace(&self.cache)
+    }
+
+    /// None if all leases are taken.
+    pub(crate) fn lease(&self) -> Option<Lease> {
+        let one_more = |count: usize| (count < self.cache.capacity / 4).then_some(count + 1);
+        let taken = self.cache.leases.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more);
+        taken.ok().map(|_| Lease(self.cache.clone()))
     }
 
     fn open(&self, create: bool) -> Result<Arc<dyn RawFile>> {

@@ -82,7 +82,7 @@ pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, ver
 pub use names::{DirectoryKind, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicPartition, directory_kind};
 pub use partition_log::{
     AppendOptions, CheckedBatch, Completeness, FetchSlice, Findings, LoadReport, LogAppendInfo, LogScrub, OpenLog,
-    PartitionLog, RecoveryPointLowered, RepairScope, SliceCheck, TimestampedOffset, VerifiedBatches,
+    PartitionLog, RecoveryPointLowered, RepairScope, SliceCheck, SliceFile, TimestampedOffset, VerifiedBatches,
 };
 pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,

@@ -232,6 +232,7 @@ impl Segment {
     }
 
     pub(crate) fn replace_aborted(&self, aborted: Vec<EndedTransaction>) -> Result<()> {
+        let _change = self.log.change_in_place();
         self.indexes_synced.store(false, Ordering::Release);
         self.transaction_index.replace(aborted)
     }
@@ -500,6 +501,7 @@ impl Segment {
 
     /// Cuts everything from the first batch that ends at or after `record_offset`.
     pub(crate) fn truncate_to(&self, record_offset: i64) -> Result<()> {
+        let _change = self.log.change_in_place();
         self.state().ends.clear();
         let Some((position, _)) = self.start_of(record_offset)? else { return Ok(()) };
         self.offset_index.truncate_to(|entry| u64::from(entry.position) < position)?;

@@ -28,7 +28,7 @@ use tokio::{
 };
 
 #[cfg(test)]
-pub(crate) use self::send::send_bytes;
+pub(crate) use self::send::{Patience, send_bytes};
 use self::{frames::FrameBounds, log_in::Session, waits::IdleLimit};
 pub use self::{frames::FrameBudget, log_in::SaslListener};
 pub(crate) use self::{pipeline::Pipeline, send::write_reply};
@@ -46,6 +46,7 @@ use crate::{
     progress::{Later, Progress},
     quotas::Payer,
     request_metrics::{Connected, ConnectionTask, ListenerMetrics, LogEntry, Phase, RequestTimer, SentBytes},
+    response_budget::Turn,
     wrong_node::WrongNodeDetector,
 };
 
@@ -132,6 +133,7 @@ pub(super) struct Connection {
     client_software: Option<Arc<str>>,
     wrong_node: WrongNodeDetector,
     payer: Payer,
+    turn: Arc<Turn>,
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
     read_ahead: BytesMut,
     pipeline: Pipeline,
@@ -157,6 +159,7 @@ impl Connection {
             counted,
             task: shared.requests.new_task(),
             payer: Payer::new(shared.quotas.clone()),
+            turn: Turn::new(shared.responses.clone()),
             idle_limit: IdleLimit::new(shared.limits.idle, shutdown.clone()),
             shared,
             shutdown,
@@ -301,6 +304,9 @@ impl Connection {
         }
         let sent = match self.payer.sending(pin!(write_reply(&mut self.stream, reply, self.shared.limits.idle))).await {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => return Err(Ended::Idle),
+            Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
+                return Err(Ended::Refused(error.to_string()));
+            }
             sent => sent?,
         };
         timer.finish(sent);
@@ -354,6 +360,7 @@ impl Connection {
             is_from_kedge_node: header.addressee.is_some(),
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
+            turn: self.turn.clone(),
         };
         self.shared.census.old_clients.note(&context, || self.shared.clock.now_ms());
         let log_entry = LogEntry::begin(&context, &frame, self.peer, self.shared.security_protocol());
@@ -379,8 +386,9 @@ impl Connection {
             api_key == ApiKey::API_VERSIONS && !(0..=ApiVersionsRequest::MAX_VERSION).contains(&api_version);
         let counted_version = if is_unknown { 0 } else { api_version };
         let mut timer = RequestTimer::start(self.task.clone(), api_key, counted_version, input.remaining(), log_entry);
-        let mut progress =
-            self.beside_pipeline(timer.step(Phase::Remote, pin!(shared.apis.begin(context, input)))).await?;
+        let turn = self.turn.clone();
+        let handler = pin!(shared.apis.begin(context, input));
+        let mut progress = self.beside_pipeline(timer.step(Phase::Remote, pin!(turn.run(handler)))).await?;
         let mut partitions = Vec::new();
         let handled = loop {
             match progress {

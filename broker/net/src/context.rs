@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use crate::{
     quotas::{Bill, Client, Payer},
     refusals::Refusals,
+    response_budget::Turn,
     rights::rights_of,
 };
 
@@ -100,7 +101,7 @@ pub trait Authorizer: Send + Sync + std::fmt::Debug {
         None
     }
 
-    /// There is no authorizer: everybody may do everything, so that one answer serves all.
+    /// There is no authorizer: everybody may do everything.
     fn allows_all(&self) -> bool {
         false
     }
@@ -152,6 +153,8 @@ pub struct RequestContext {
     pub refusals: Arc<Refusals>,
     /// Who pays; nobody for a request that a broker has forwarded.
     pub payer: Option<Payer>,
+    /// What a handler waits for before it builds a large response.
+    pub turn: Arc<Turn>,
 }
 
 impl RequestContext {
@@ -171,6 +174,7 @@ impl RequestContext {
             is_from_kedge_node: false,
             refusals: Arc::default(),
             payer: None,
+            turn: Turn::unlimited(),
         }
     }
 

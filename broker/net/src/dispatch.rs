@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use kedge_protocol::{
     ApiKey, ErrorCode, Message, Request,
     header::{self, RequestHeader},
@@ -32,6 +32,7 @@ use crate::{
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
     request_name::RequestName,
+    response_budget::{Charge, is_listing},
     rights::is_private,
     wrong_node::is_elsewhere,
 };
@@ -52,14 +53,27 @@ pub enum Answer<R> {
         /// File ranges by slot.
         files: Vec<FileRange>,
     },
-    /// A response that is encoded for the request's version already, and the error codes in it.
-    Encoded(Bytes, ErrorCounts),
+    /// A response that is already encoded for the request's version.
+    Encoded(SharedResponse),
     /// No response is due (acks=0).
     Nothing,
     /// The connection is closed; the reason goes to the log.
     Close(String),
     /// Like `Close`, for a request without a response that has failed. The error codes are counted.
     Failed(String, ErrorCounts),
+}
+
+/// An encoded response that any number of clients can get without a copy.
+#[derive(Clone, Debug)]
+pub struct SharedResponse {
+    /// The body, without the header.
+    pub body: Bytes,
+    /// Whether the body begins with the throttle time, which is replaced for each client.
+    pub has_throttle_time: bool,
+    /// The error codes in it.
+    pub errors: ErrorCounts,
+    /// Its share of the response budget.
+    pub charge: Arc<Charge>,
 }
 
 impl<R> From<R> for Answer<R> {
@@ -278,6 +292,9 @@ impl ApiTable {
         }
         let reason = match self.entry(context.api_key) {
             Some(entry) if entry.versions.contains(&context.api_version) => {
+                if is_listing(context.api_key) {
+                    context.turn.wait().await;
+                }
                 // The size of a Produce request is that of its records, which cost little.
                 if input.remaining() < LARGE_MESSAGE_BYTES || context.api_key == ApiKey::PRODUCE {
                     return (entry.handler)(context, input).await;
@@ -497,14 +514,19 @@ where
     };
     let (mut body, files) = match answer {
         Answer::Response { body, files } => (body, files),
-        Answer::Encoded(body, errors) => {
-            // It has no place left for what is to be told.
-            settle(Some(&mut 0));
+        Answer::Encoded(SharedResponse { mut body, has_throttle_time, errors, charge }) => {
+            let mut throttle_time_ms = 0;
+            settle(has_throttle_time.then_some(&mut throttle_time_ms));
             let mut out = Encoder::new();
             header::encode_response_header(R::KEY, api_version, correlation_id, &mut out);
-            out.raw(&body);
-            let mut reply = Reply::new(out, Vec::new());
+            if has_throttle_time {
+                out.i32(throttle_time_ms);
+                body.advance(size_of::<i32>());
+            }
+            let mut reply = Reply::with_tail(out, Vec::new(), Some(body));
             reply.summary.errors = errors;
+            reply.summary.throttle_time_ms = throttle_time_ms.max(0).unsigned_abs();
+            reply.charge = Some(charge);
             return Handled::Reply(reply);
         }
         Answer::Nothing => {

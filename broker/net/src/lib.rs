@@ -37,6 +37,7 @@ pub mod refusals;
 pub mod reply;
 pub mod request_metrics;
 mod request_name;
+pub mod response_budget;
 pub mod rights;
 pub mod runtime;
 pub mod scrub_api;

@@ -20,9 +20,12 @@ pub const LARGE_MESSAGE_BYTES: usize = 64 * 1024;
 pub const REQUEST_HEADER_MIN_BYTES: usize = 8;
 /// Bytes of partly and wholly read frames that all connections together may hold, in KiB (`queued.max.request.bytes` when unset).
 pub const FRAME_BUDGET_KIB: usize = 1024 * 1024;
+/// Bytes of large responses that may wait to be sent before further ones have to wait.
+pub const RESPONSE_BUDGET_BYTES: usize = 256 * 1024 * 1024;
 /// How long a connection waits for a share of the frame budget before it is closed.
 pub const FRAME_BUDGET_WAIT: Duration = Duration::from_secs(10);
 /// While the budget is used up, a frame with a share of it must grow by [`FREE_FRAME_BYTES`] in this time, or its connection is closed.
+/// The same time applies to a client that reads nothing of a response while the response budget is used up.
 pub const FRAME_STALL_MAX: Duration = Duration::from_secs(4);
 /// Largest request of the node API. Parsing JSON takes many times its size.
 pub const NODE_REQUEST_BYTES_MAX: usize = 256 * 1024;

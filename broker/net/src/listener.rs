@@ -31,6 +31,7 @@ use crate::{
     quotas::{Quotas, Windows},
     refusals::Refusals,
     request_metrics::{RequestMetrics, RequestName},
+    response_budget::ResponseBudget,
 };
 
 /// Bounds of a listener's connections.
@@ -137,8 +138,10 @@ pub struct ListenerShared {
     pub census: Arc<Census>,
     /// Brokers come by this listener and clients by others: `max.connections` is not held against it.
     pub is_protected: bool,
-    /// Memory for frames, shared by the process.
+    /// Memory for requests, shared by the listeners of a role.
     pub budget: FrameBudget,
+    /// Memory for responses, shared by the same listeners.
+    pub responses: Arc<ResponseBudget>,
     /// Counts of requests, by API.
     pub requests: Arc<RequestMetrics>,
     /// The node's clock.
@@ -180,6 +183,7 @@ impl ListenerShared {
             census: Arc::default(),
             is_protected: false,
             budget: FrameBudget::new(1 << 20),
+            responses: ResponseBudget::new(1 << 30, 2),
             requests: Arc::default(),
             clock: Arc::new(crate::clock::SystemClock),
             authorizer: Arc::new(crate::context::AllowAll),
@@ -449,3 +453,5 @@ mod tests;
 mod tests_of_pipelining;
 #[cfg(test)]
 mod tests_of_quotas;
+#[cfg(test)]
+mod tests_of_responses;

@@ -1,22 +1,22 @@
 //! A response on its way out: encoded bytes interleaved with ranges of log files that go out by `sendfile`.
 
-use std::{collections::VecDeque, os::fd::BorrowedFd, sync::Arc};
+use std::{collections::VecDeque, io, os::fd::BorrowedFd, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kedge_protocol::wire::{Chunk, Encoder, ErrorCounts};
 
-use crate::request_name::RequestName;
+use crate::{request_name::RequestName, response_budget::Charge};
 
-/// An open file whose bytes may be sent.
+/// A file whose bytes may be sent.
 pub trait FileSource: Send + Sync + std::fmt::Debug {
-    /// Its descriptor.
-    fn fd(&self) -> BorrowedFd<'_>;
+    /// Calls `step` with the file's descriptor. The file may be closed between two calls, so a slow client need not hold a descriptor.
+    fn with_descriptor(&self, step: &mut dyn FnMut(BorrowedFd<'_>) -> io::Result<usize>) -> io::Result<usize>;
 }
 
 /// A range of a file.
 #[derive(Clone, Debug)]
 pub struct FileRange {
-    /// The file; kept open while the range is on its way.
+    /// The file.
     pub file: Arc<dyn FileSource>,
     /// Where the range starts, in bytes.
     pub position: u64,
@@ -53,6 +53,8 @@ pub struct Reply {
     pub is_elsewhere: bool,
     /// For the metrics.
     pub summary: ResponseSummary,
+    /// Its share of the response budget, if it is large.
+    pub charge: Option<Arc<Charge>>,
 }
 
 impl Reply {
@@ -60,11 +62,21 @@ impl Reply {
     ///
     /// # Panics
     /// If a slot has no file, or another size than its file range: the client would lose its place in the stream.
-    pub fn new(mut out: Encoder, files: Vec<FileRange>) -> Reply {
+    pub fn new(out: Encoder, files: Vec<FileRange>) -> Reply {
+        Reply::with_tail(out, files, None)
+    }
+
+    /// The size of the parts that are in memory.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.parts.iter().map(|part| if let Part::Bytes(bytes) = part { bytes.len() } else { 0 }).sum()
+    }
+
+    /// Like [`Reply::new`], but `tail` follows the encoded bytes. It is not copied.
+    pub(crate) fn with_tail(mut out: Encoder, files: Vec<FileRange>, tail: Option<Bytes>) -> Reply {
         let summary = ResponseSummary { errors: out.take_error_counts(), ..ResponseSummary::default() };
         let mut size_bytes = 0usize;
         let mut parts = VecDeque::new();
-        for chunk in out.finish() {
+        for chunk in out.finish().into_iter().chain(tail.map(Chunk::Bytes)) {
             match chunk {
                 Chunk::Bytes(bytes) => {
                     size_bytes += bytes.len();
@@ -85,6 +97,6 @@ impl Reply {
         let mut prefix = BytesMut::with_capacity(4);
         prefix.put_i32(frame_bytes);
         parts.push_front(Part::Bytes(prefix.freeze()));
-        Reply { parts, is_elsewhere: false, summary }
+        Reply { parts, is_elsewhere: false, summary, charge: None }
     }
 }

@@ -3,11 +3,10 @@
 use std::{fs::File, future::Future, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use kedge_api::{descriptors::Descriptors, services::Broker, settings};
+use kedge_api::{descriptors::Descriptors, memory::MemoryBudgets, services::Broker, settings};
 use kedge_cluster::{lifecycle::BrokerState, metadata_source::SourceFault};
 use kedge_config::{FirstStart, KafkaConfig};
 use kedge_metadata_store::LeaderAndEpoch;
-use kedge_net::connection::FrameBudget;
 pub use kedge_replica::{forbid_restart, restart_process};
 use tokio::{
     sync::watch,
@@ -19,8 +18,8 @@ use tracing::{error, info, warn};
 use crate::{
     monitoring::{admin, canary},
     node::{
-        Common, ControllerThreads, Ending, Environment,
-        listeners::LISTENER_GRACE,
+        Common, Ending, Environment, ThreadHandles,
+        listeners::{LISTENER_GRACE, ListenerBudgets},
         log_dirs::{add_directory_id, cluster_id, directory_id, format_if_new, is_log_dir_from_zookeeper_mode},
     },
     quorum::{
@@ -61,7 +60,7 @@ pub struct Node {
 /// Starts a node, and runs it with [`serve_until`].
 pub async fn run(
     config: KafkaConfig,
-    threads: &ControllerThreads,
+    threads: &ThreadHandles,
     stop: impl Future<Output = ()>,
 ) -> Result<Ending, StartupError> {
     Ok(serve_until(start(config, threads).await?, stop).await)
@@ -138,7 +137,7 @@ async fn unless_metadata_ends<T>(
 }
 
 /// Starts the roles that `process.roles` names, or a ZooKeeper-mode broker if it is not set.
-pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
+pub async fn start(config: KafkaConfig, threads: &ThreadHandles) -> Result<Node, StartupError> {
     start_in(Environment::of_process(), config, threads).await
 }
 
@@ -146,7 +145,7 @@ pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<N
 pub async fn start_in(
     environment: Environment,
     mut config: KafkaConfig,
-    threads: &ControllerThreads,
+    threads: &ThreadHandles,
 ) -> Result<Node, StartupError> {
     if config.node_id == KafkaConfig::NO_NODE_ID {
         config.node_id = zookeeper_mode::broker_id(&config).await?;
@@ -157,6 +156,12 @@ pub async fn start_in(
         "the open file limit (ulimit -n) is {}: up to {} for log files and {} for connections",
         descriptors.limit, descriptors.log_files, descriptors.connections
     );
+    let budgets = MemoryBudgets::new(&config, environment.memory_limit_bytes);
+    info!(
+        "up to {} MiB of memory are for requests and {} MiB for large responses",
+        budgets.request_bytes >> 20,
+        budgets.response_bytes >> 20
+    );
     let clock = environment.clock.clone();
     let mut security = security::read(&config, &clock).await?;
     security.to_brokers = environment.connector_or(security.to_brokers);
@@ -165,7 +170,8 @@ pub async fn start_in(
         certificates: Arc::new(Certificates::new(config.clone(), &security)),
         security,
         clock,
-        budget: FrameBudget::new(settings::frame_budget_kib(&config)),
+        broker_budgets: ListenerBudgets::new(budgets),
+        controller_budgets: ListenerBudgets::new(budgets),
         requests: Arc::default(),
         controller_metrics: Arc::default(),
         metadata_metrics: Arc::default(),
@@ -180,7 +186,8 @@ pub async fn start_in(
         secret_changes: Default::default(),
         lineage: Default::default(),
         zookeeper: ZooKeeperKeys::read(&config)?,
-        controller_threads: threads.clone(),
+        controller_threads: threads.controller.clone(),
+        client_threads: threads.clients.clone(),
         environment,
     };
     let metadata_fault = common.metadata_fault.subscribe();

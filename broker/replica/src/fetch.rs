@@ -88,7 +88,8 @@ impl ReplicaManager {
         let deadline = Instant::now() + params.max_wait;
         let (waiter, is_session) = (wait.waiter().clone(), wait.is_session());
         let looked = Vec::with_capacity(targets.len());
-        let mut gathered = Gathered { params, looked, size_bytes: 0, available_bytes: 0, urgent: 0 };
+        let mut gathered =
+            Gathered { params, looked, places: HashMap::new(), size_bytes: 0, available_bytes: 0, urgent: 0 };
         let mut budget = Budget { remaining_bytes: params.max_bytes, min_one_batch: true };
         for target in targets {
             let partition = target.id.and_then(|id| match params.reader {
@@ -155,6 +156,8 @@ fn register_session(reader: Reader, partition: &Found, waiter: &Arc<Waiter>, num
 struct Gathered<'a> {
     params: &'a FetchParams,
     looked: Vec<Looked>,
+    /// The place in `looked` of each target's number. It is filled only once the request has had to wait.
+    places: HashMap<usize, usize>,
     size_bytes: usize,
     /// Counts towards `min_bytes`.
     available_bytes: usize,
@@ -214,8 +217,9 @@ impl Gathered<'_> {
         if moved.is_empty() {
             return;
         }
-        let places: HashMap<usize, usize> =
-            self.looked.iter().enumerate().map(|(place, looked)| (looked.target.number, place)).collect();
+        let mut places = std::mem::take(&mut self.places);
+        let added = self.looked.iter().enumerate().skip(places.len());
+        places.extend(added.map(|(place, looked)| (looked.target.number, place)));
         for place in moved.iter().filter_map(|target| places.get(&target.number)) {
             // What was read before is read again from its start.
             let before = std::mem::replace(&mut self.looked[*place].read, Err(ErrorCode::NONE));
@@ -247,6 +251,7 @@ impl Gathered<'_> {
                 }
             }
         }
+        self.places = places;
     }
 }
 
@@ -282,7 +287,12 @@ impl Budget {
         let partition = partition.as_ref().map_err(|code| *code)?;
         let reader = (params.reader, &params.source);
         let read = may_hang(|| {
-            partition.read(reader, &target.fetch, self.remaining_bytes, self.min_one_batch, records_progress)
+            let mut read =
+                partition.read(reader, &target.fetch, self.remaining_bytes, self.min_one_batch, records_progress)?;
+            if let Some(slice) = &mut read.slice {
+                slice.limit_descriptor();
+            }
+            Ok::<_, ErrorCode>(read)
         })?;
         if read.size_bytes() > 0 {
             self.min_one_batch = false;

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_api::settings;
+use kedge_api::{memory::MemoryBudgets, settings};
 use kedge_config::{KafkaConfig, Properties};
 use kedge_controller::Random;
 use kedge_log::{
@@ -26,6 +26,7 @@ use kedge_net::{
     context::AllowAll,
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
+    response_budget::ResponseBudget,
 };
 use kedge_protocol::{Uuid, split_mix::mix};
 use parking_lot::Mutex;
@@ -221,6 +222,7 @@ impl Site {
         apis: ApiTable,
         config: &KafkaConfig,
     ) -> RunningListener {
+        let budgets = MemoryBudgets::new(config, None);
         let shared = ListenerShared {
             node_id: Some(config.node_id),
             listener_name: name.into(),
@@ -230,7 +232,8 @@ impl Site {
             limits: settings::connection_limits(config),
             census: Arc::default(),
             is_protected: false,
-            budget: FrameBudget::new(settings::frame_budget_kib(config)),
+            budget: FrameBudget::new(budgets.request_bytes.div_ceil(1024)),
+            responses: ResponseBudget::new(budgets.response_bytes, 1),
             requests: Arc::default(),
             clock: self.clock.clone(),
             authorizer: Arc::new(AllowAll),

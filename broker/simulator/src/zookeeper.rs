@@ -18,7 +18,7 @@ use std::{
 use kedge_controller::Random;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_node::{
-    node::{ControllerThreads, Ending, Environment},
+    node::{Ending, Environment, ThreadHandles},
     startup,
 };
 use kedge_raft::WriteThread;
@@ -146,6 +146,7 @@ impl Ensemble {
             zookeeper: Some(Arc::new(connector)),
             second_reader: Some(Arc::new(ModelReader::new(self.cluster.clone()))),
             raft_write_thread: WriteThread::Caller,
+            memory_limit_bytes: None,
         }
     }
 
@@ -162,7 +163,7 @@ impl Ensemble {
         let config = site.config(broker_id);
         let reported = status.clone();
         let live = async move {
-            let node = match startup::start_in(environment, config, &ControllerThreads::current()).await {
+            let node = match startup::start_in(environment, config, &ThreadHandles::current()).await {
                 Ok(node) => node,
                 Err(problem) => return reported.exit(Exit::StartFailed(problem.to_string())),
             };

@@ -9,6 +9,7 @@
 //! - v8: authorized operations, if asked for; those of the cluster until v10.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -20,9 +21,9 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, PartitionImage, TopicImage},
 };
 use kedge_net::{
-    blocking::may_take_long_over,
+    blocking::{are_many, may_take_long_over},
     context::{Operation, RequestContext, Resource},
-    dispatch::Answer,
+    dispatch::{Answer, SharedResponse},
 };
 use kedge_protocol::{
     ErrorCode, Message, Uuid,
@@ -31,16 +32,20 @@ use kedge_protocol::{
         metadata_request::MetadataRequestTopic,
         metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic},
     },
-    wire::{Encoder, LazyArray},
+    wire::{EncodeError, Encoder, LazyArray},
 };
 
 use super::auto_creation;
-use crate::services::Broker;
+use crate::services::{Asked, Broker};
 
 /// Kafka's MetadataResponse.NO_CONTROLLER_ID.
 const UNKNOWN_CONTROLLER: BrokerId = -1;
 /// Versions 10 and 11 have the field for a topic id, but Kafka refuses requests that use it.
 const FIRST_VERSION_BY_ID: i16 = 12;
+/// From this version on, a response begins with the throttle time.
+const FIRST_VERSION_WITH_THROTTLE_TIME: i16 = 3;
+/// A response for named topics with more partitions than this waits for the response budget.
+const LARGE_PARTITIONS_COUNT: usize = 1_000;
 /// Error code of a topic that the client may not know of.
 const REFUSED: i16 = ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;
 
@@ -49,9 +54,15 @@ pub(crate) async fn handle(
     context: RequestContext,
     request: MetadataRequest,
 ) -> Answer<MetadataResponse> {
-    let image = broker.image.load().image;
-    let view = View::new(&image, &context);
     let asked_topics = request.topics.filter(|topics| context.api_version > 0 || !topics.is_empty());
+    let mut image = broker.image.load().image;
+    if is_large(&image, asked_topics.as_ref()) {
+        // Requests that wait must not keep old images in memory, or answer from them.
+        drop(image);
+        context.turn.wait().await;
+        image = broker.image.load().image;
+    }
+    let view = View::new(&image, &context);
     // After a response with topics but no brokers, librdkafka forgets all addresses and does not connect again.
     let lists_itself = view.reachable.is_empty() && asked_topics.as_ref().is_none_or(|topics| !topics.is_empty());
     let mut response = MetadataResponse {
@@ -60,25 +71,15 @@ pub(crate) async fn handle(
         controller_id: controller_id(&broker, &image, &context.listener_name),
         ..Default::default()
     };
-    let is_same_for_all = context.authorizer.allows_all()
-        && !request.include_cluster_authorized_operations
-        && !request.include_topic_authorized_operations;
+    let lists_operations = request.include_cluster_authorized_operations || request.include_topic_authorized_operations;
     match asked_topics {
-        None if is_same_for_all => {
-            let asked = (context.listener_name.clone(), context.api_version, response.controller_id);
-            let encoded = broker.all_topics.answer(&image, asked, || {
-                may_take_long_over(image.topics.partitions(), || {
-                    let mut out = Encoder::new();
-                    response.topics = view.all_topics();
-                    response.encode(context.api_version, &mut out).map(|()| (out.take_error_counts(), out.into_bytes()))
-                })
-            });
-            return match encoded {
-                Ok((errors, body)) => Answer::Encoded(body, errors),
+        None if !lists_operations => {
+            return match may_take_long_over(image.topics.partitions(), || shared(&broker, &image, &view, response)) {
+                Ok(response) => Answer::Encoded(response),
                 Err(error) => Answer::Close(format!("cannot encode the Metadata response for all topics: {error}")),
             };
         }
-        None => response.topics = may_take_long_over(image.topics.partitions(), || view.all_topics()),
+        None => response.topics = may_take_long_over(image.topics.partitions(), || view.topics(&view.visibility())),
         Some(topics)
             if context.api_version < FIRST_VERSION_BY_ID
                 && topics.iter().any(|it| it.name.is_none() || it.topic_id != Uuid::ZERO) =>
@@ -130,6 +131,40 @@ pub(crate) async fn handle(
         }
     }
     response.into()
+}
+
+/// Whether the response may be large enough for the response budget. A partition takes about 50 bytes.
+fn is_large(image: &Image, asked_topics: Option<&LazyArray<MetadataRequestTopic>>) -> bool {
+    let Some(topics) = asked_topics else { return are_many(image.topics.partitions()) };
+    let partitions_count = |asked: Cow<'_, MetadataRequestTopic>| {
+        let found = image.topics.by_id.get(&asked.topic_id).or_else(|| image.topics.get(asked.name.as_deref()?));
+        found.map_or(1, |topic| topic.partitions.len())
+    };
+    topics.len() > LARGE_PARTITIONS_COUNT || topics.iter().map(partitions_count).sum::<usize>() > LARGE_PARTITIONS_COUNT
+}
+
+/// `response` with all topics that the client may see.
+fn shared(
+    broker: &Broker,
+    image: &Arc<Image>,
+    view: &View<'_>,
+    mut response: MetadataResponse,
+) -> Result<SharedResponse, EncodeError> {
+    let RequestContext { listener_name, api_version, turn, .. } = view.context;
+    let asked = Asked {
+        listener_name: listener_name.clone(),
+        api_version: *api_version,
+        controller_id: response.controller_id,
+        is_visible: view.visibility(),
+    };
+    broker.all_topics.answer(image, asked, turn.budget().cache_bytes_max(), |asked| {
+        let mut out = Encoder::new();
+        response.topics = view.topics(&asked.is_visible);
+        response.encode(*api_version, &mut out)?;
+        let (errors, body) = (out.take_error_counts(), out.into_bytes());
+        let has_throttle_time = *api_version >= FIRST_VERSION_WITH_THROTTLE_TIME;
+        Ok(SharedResponse { charge: turn.budget().charge(body.len()), body, has_throttle_time, errors })
+    })
 }
 
 /// The requested topics without repetitions. A topic that is requested by id has no name.
@@ -195,13 +230,19 @@ impl<'a> View<'a> {
             .collect()
     }
 
-    fn all_topics(&self) -> Vec<MetadataResponseTopic> {
-        self.image
-            .topics
-            .by_name
-            .iter()
-            .filter(|(name, _)| self.context.would_authorize(Operation::Describe, Resource::Topic(name)))
-            .filter_map(|(_, topic_id)| self.image.topics.by_id.get(topic_id))
+    /// For each topic, in order of their names, whether the client may see it.
+    fn visibility(&self) -> Vec<bool> {
+        let names = &self.image.topics.by_name;
+        if self.context.authorizer.allows_all() {
+            return vec![true; names.len()];
+        }
+        names.keys().map(|name| self.context.would_authorize(Operation::Describe, Resource::Topic(name))).collect()
+    }
+
+    fn topics(&self, is_visible: &[bool]) -> Vec<MetadataResponseTopic> {
+        let visible = self.image.topics.by_name.values().zip(is_visible).filter(|(_, is_visible)| **is_visible);
+        visible
+            .filter_map(|(topic_id, _)| self.image.topics.by_id.get(topic_id))
             .filter(|topic| !is_going_away(self.image, topic))
             .map(|topic| self.existing(topic))
             .collect()

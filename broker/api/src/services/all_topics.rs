@@ -1,46 +1,58 @@
-//! Metadata of all topics, encoded once for all clients that ask for it: after a restart they come at once, and answers that are written
-//! anew for each of them keep a broker from its heartbeats.
+//! The Metadata response for all topics, encoded once for all clients that may see the same topics. After a restart, they all ask at once.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
 
-use bytes::Bytes;
 use kedge_metadata_state::{BrokerId, Image};
-use kedge_protocol::wire::ErrorCounts;
+use kedge_net::dispatch::SharedResponse;
 use parking_lot::Mutex;
 
-/// What an answer depends on beside the image: listener, version and the controller that it names.
-type Asked = (Arc<str>, i16, BrokerId);
+/// What a response depends on besides the image.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Asked {
+    pub(crate) listener_name: Arc<str>,
+    pub(crate) api_version: i16,
+    pub(crate) controller_id: BrokerId,
+    /// For each of the image's topics, in order of their names, whether the client may see it. The authorizer decides this for each
+    /// request, so a change of the ACLs takes effect at once.
+    pub(crate) is_visible: Vec<bool>,
+}
 
-/// The error codes of a response, and its body.
-type Encoded = (ErrorCounts, Bytes);
-
-/// The answers that belong to the present image.
+/// The responses that belong to the present image.
 #[derive(Debug, Default)]
 pub struct AllTopics(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    image: Option<Arc<Image>>,
-    answers: BTreeMap<Asked, Encoded>,
+    image: Weak<Image>,
+    responses: BTreeMap<Asked, SharedResponse>,
+    size_bytes: usize,
 }
 
 impl AllTopics {
-    /// The answer, made by `encode` if it is the first of its kind. Whoever comes meanwhile waits for it.
+    /// The response, which `encode` makes unless it is kept. Other callers wait meanwhile. At most `size_bytes_max` are kept.
     pub(crate) fn answer<E>(
         &self,
         image: &Arc<Image>,
         asked: Asked,
-        encode: impl FnOnce() -> Result<Encoded, E>,
-    ) -> Result<Encoded, E> {
+        size_bytes_max: usize,
+        encode: impl FnOnce(&Asked) -> Result<SharedResponse, E>,
+    ) -> Result<SharedResponse, E> {
         let mut kept = self.0.lock();
-        if !kept.image.as_ref().is_some_and(|known| Arc::ptr_eq(known, image)) {
-            *kept = Kept { image: Some(image.clone()), answers: BTreeMap::new() };
+        if kept.image.as_ptr() != Arc::as_ptr(image) {
+            *kept = Kept { image: Arc::downgrade(image), ..Kept::default() };
         }
-        if let Some(answer) = kept.answers.get(&asked) {
-            return Ok(answer.clone());
+        if let Some(response) = kept.responses.get(&asked) {
+            return Ok(response.clone());
         }
-        let answer = encode()?;
-        kept.answers.insert(asked, answer.clone());
-        Ok(answer)
+        let response = encode(&asked)?;
+        let size_bytes = kept.size_bytes + response.body.len() + asked.is_visible.len();
+        if size_bytes <= size_bytes_max {
+            kept.size_bytes = size_bytes;
+            kept.responses.insert(asked, response.clone());
+        }
+        Ok(response)
     }
 }

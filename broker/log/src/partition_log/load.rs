@@ -549,6 +549,7 @@ impl Loader {
             completeness: Mutex::new(completeness),
             file_markers: FileMarkers::new(self.open.is_replica, self.recorded_start, self.segment_records),
             recent: Mutex::default(),
+            sealed: Mutex::default(),
             scrubbed_at_ms: AtomicI64::new(0),
             offline: OnceLock::new(),
             disruptions: AtomicU64::new(0),

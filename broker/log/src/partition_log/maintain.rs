@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use kedge_files::write_aside;
 use kedge_protocol::{MonotonicTime, Uuid};
+use parking_lot::MutexGuard;
 
 use super::producers::replay_producers;
 use super::{Appender, Completeness, OfflineCause, PartitionLog};
@@ -231,6 +232,8 @@ impl PartitionLog {
         for segment in gone {
             tracing::info!("deleting {} due to retention", segment.log.path().display());
             self.remove_segment_files(segment, &mut appender.snapshots, config.file_delete_delay_ms)?;
+            // A producer waits for one segment, not for thousands. The flush lock keeps truncations out.
+            MutexGuard::bump(&mut appender);
         }
         Ok(expired)
     }
@@ -610,7 +613,7 @@ impl PartitionLog {
     }
 
     /// Renames a segment's files to `.deleted` and has them removed after `delay_ms`; with 0 they go at once. Readers that hold a
-    /// slice keep their descriptor.
+    /// descriptor keep it, and the others cannot open a later segment of the same name.
     pub(super) fn remove_segment_files(
         &self,
         segment: &Segment,
@@ -620,6 +623,7 @@ impl PartitionLog {
         self.forget_segment(segment)?;
         snapshots.remove(&segment.base_offset);
         segment.release();
+        segment.retire();
         self.set_aside(segment.base_offset, &SEGMENT_FILES, delay_ms)?;
         self.remove_roll_markers_of(segment)?;
         self.remove_damage_marker(segment)?;

@@ -19,6 +19,7 @@ mod replace;
 mod rewrite;
 mod roll_markers;
 mod scrub;
+mod sealed;
 mod suspended_recovery;
 
 use std::collections::BTreeSet;
@@ -32,7 +33,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
 pub use completeness::Completeness;
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
-pub use read::{FetchSlice, SliceCheck, TimestampedOffset};
+pub use read::{FetchSlice, SliceCheck, SliceFile, TimestampedOffset};
 pub(crate) use rewrite::Rewrite;
 pub use rewrite::{RepairScope, VerifiedBatches};
 pub use scrub::{Findings, LogScrub};
@@ -89,6 +90,7 @@ pub struct PartitionLog {
     completeness: Mutex<Completeness>,
     file_markers: file_markers::FileMarkers,
     recent: Mutex<recent::RecentAppends>,
+    sealed: Mutex<sealed::SealedSummary>,
     scrubbed_at_ms: AtomicI64,
     /// Set when a change has stopped half-way, so that memory and disk no longer match.
     offline: OnceLock<OfflineCause>,

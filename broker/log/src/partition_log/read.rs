@@ -1,28 +1,27 @@
 //! Reads: a range of a segment file for a fetch, and offsets by timestamp.
 
 mod check;
+mod slice_file;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::BatchIter;
+use kedge_protocol::batch::{BatchIter, RecordView};
 
 use super::PartitionLog;
 use crate::error::{LogError, Result, misplaced};
-use crate::files::{RawFile, read_full};
+use crate::files::read_full;
 use crate::segment::{BatchPosition, Segment};
 
 pub use check::SliceCheck;
-
-/// Most bytes one batch may decompress to when a timestamp is looked up inside it.
-const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
+pub use slice_file::SliceFile;
 
 /// A range of a segment file: whole batches from the one that holds the fetch offset on; only the last may be torn by the size limit.
 #[derive(Clone)]
 pub struct FetchSlice {
-    /// The open file; None if the slice is empty. It stays readable even when the segment is deleted meanwhile.
-    pub file: Option<Arc<dyn RawFile>>,
+    /// None if the slice is empty. It stays readable even when the segment is deleted, except after [`FetchSlice::limit_descriptor`].
+    pub file: Option<SliceFile>,
     /// Where the slice starts in the file, in bytes.
     pub position: u64,
     /// Its size, in bytes.
@@ -52,11 +51,18 @@ impl FetchSlice {
         self.size_bytes == 0
     }
 
+    /// For a slice that a client may keep for long: closes its file if descriptors are scarce. See [`SliceFile`].
+    pub fn limit_descriptor(&mut self) {
+        if let Some(file) = &mut self.file {
+            file.limit_descriptor();
+        }
+    }
+
     /// The bytes, read into memory; where `sendfile` cannot be used.
     pub fn read_bytes(&self) -> Result<Bytes> {
-        let Some(file) = &self.file else { return Ok(Bytes::new()) };
+        let Some(file) = self.file.as_ref().map_or(Ok(None), SliceFile::get)? else { return Ok(Bytes::new()) };
         let mut buffer = vec![0; self.size_bytes];
-        let read = read_full(&**file, &mut buffer, self.position);
+        let read = read_full(&*file, &mut buffer, self.position);
         let read = read.map_err(|error| LogError::storage("read", &self.path)(error))?;
         // A truncation may have taken the end of the range since.
         buffer.truncate(read);
@@ -190,7 +196,7 @@ impl PartitionLog {
             slice.first_batch_incomplete = limit < first_size;
             slice.is_at_segment_end = next_base_offset <= bound_offset || damage_position == Some(end);
             slice.is_recent = self.recent.lock().contains(first.header.base_offset, self.cache.clock().monotonic_now());
-            slice.file = Some(segment.log.get()?);
+            slice.file = Some(SliceFile::open(segment)?);
             slice.segment_base_offset = segment.base_offset;
             break;
         }
@@ -231,7 +237,8 @@ impl PartitionLog {
 
     fn try_offset_for_timestamp(&self, timestamp_ms: i64) -> Result<Option<TimestampedOffset>> {
         let start_offset = self.log_start_offset();
-        for segment in self.segments().iter() {
+        let segments = self.segments();
+        for segment in &segments[self.first_segment_reaching(&segments, timestamp_ms)?..] {
             if segment.max_timestamp()?.0 < timestamp_ms {
                 continue;
             }
@@ -257,20 +264,14 @@ impl PartitionLog {
     }
 
     fn try_offset_of_max_timestamp(&self) -> Result<Option<TimestampedOffset>> {
-        let mut newest: Option<(i64, Arc<Segment>)> = None;
-        for segment in self.segments().iter() {
-            let (timestamp_ms, _) = segment.max_timestamp()?;
-            if timestamp_ms >= 0 && newest.as_ref().is_none_or(|(newest_ms, _)| timestamp_ms > *newest_ms) {
-                newest = Some((timestamp_ms, segment.clone()));
-            }
-        }
-        let Some((timestamp_ms, segment)) = newest else { return Ok(None) };
+        let segments = self.segments();
+        let (timestamp_ms @ 0.., segment) = self.latest_segment(&segments)? else { return Ok(None) };
         segment.check_undamaged(self.log_start_offset()..i64::MAX)?;
         let Some(batch) = segment.find_by_timestamp(timestamp_ms, self.log_start_offset())? else { return Ok(None) };
         if batch.header.records_count == 0 {
             return self.offset_of_max_timestamp_left();
         }
-        find_record(&segment, &batch, |record_timestamp_ms, _| record_timestamp_ms == timestamp_ms)
+        find_record(segment, &batch, |record_timestamp_ms, _| record_timestamp_ms == timestamp_ms)
     }
 
     /// The same where compaction emptied the batch with the largest timestamp, which keeps it: by a walk over all headers.
@@ -303,15 +304,16 @@ fn find_record(
     let view = BatchIter::of_any_format(&bytes[..read]).next().transpose().map_err(corrupt)?;
     let Some(view) = view else { return Ok(None) };
     view.validate_crc().map_err(corrupt)?;
-    for record in view.unpack(DECOMPRESSED_BYTES_MAX).map_err(corrupt)?.records() {
-        let record = record.map_err(corrupt)?;
-        if wanted(record.timestamp_ms, record.record_offset) {
-            return Ok(Some(TimestampedOffset {
-                timestamp_ms: record.timestamp_ms,
-                record_offset: record.record_offset,
-                leader_epoch: view.header.partition_leader_epoch,
-            }));
-        }
-    }
-    Ok(None)
+    let mut found = None;
+    let leader_epoch = view.header.partition_leader_epoch;
+    let look = |RecordView { timestamp_ms, record_offset, .. }: RecordView<'_>| {
+        found = wanted(timestamp_ms, record_offset).then_some(TimestampedOffset {
+            timestamp_ms,
+            record_offset,
+            leader_epoch,
+        });
+        found.is_none()
+    };
+    view.open_records().and_then(|records| records.walk(look)).map_err(corrupt)?;
+    Ok(found)
 }

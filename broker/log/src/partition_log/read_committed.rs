@@ -24,7 +24,7 @@ impl PartitionLog {
             if slice.is_empty() {
                 return Ok((slice, Vec::new()));
             }
-            let aborted = aborted_in(&slice, start_offset, &segments);
+            let aborted = aborted_in(self, &slice, start_offset, &segments);
             // A segment that was taken away meanwhile took its index along: the slice is still good, the list may not be.
             if Arc::ptr_eq(&segments, &self.segments()) {
                 return Ok((slice, aborted?));
@@ -33,19 +33,27 @@ impl PartitionLog {
     }
 }
 
-fn aborted_in(slice: &FetchSlice, start_offset: i64, segments: &[Arc<Segment>]) -> Result<Vec<EndedTransaction>> {
+fn aborted_in(
+    log: &PartitionLog,
+    slice: &FetchSlice,
+    start_offset: i64,
+    segments: &Arc<Vec<Arc<Segment>>>,
+) -> Result<Vec<EndedTransaction>> {
     let first = segments.partition_point(|segment| segment.base_offset < slice.segment_base_offset);
-    let segments = &segments[first..];
     let is_below = |ended: &EndedTransaction| ended.last_offset < start_offset;
     let mut aborted = Vec::new();
     let mut end_offset = None;
-    for segment in segments {
+    let mut next = first;
+    loop {
+        let place = log.next_segment_with_aborts(segments, next)?;
+        let Some(segment) = segments.get(place) else { break };
+        next = place + 1;
         if segment.transaction_index.last()?.is_none_or(|last| is_below(&last)) {
             continue;
         }
         let end_offset = match end_offset {
             Some(known) => known,
-            None => *end_offset.insert(end_offset_of(slice, segments)?),
+            None => *end_offset.insert(end_offset_of(slice, &segments[first..])?),
         };
         let mut is_complete = false;
         segment.transaction_index.visit_from(is_below, |ended| {

@@ -1,5 +1,7 @@
 //! One partition's log: offsets, reads and their bounds, rolls, retention, truncation, look-ups.
 
+mod many_readers;
+
 use std::path::Path;
 
 use bytes::Bytes;

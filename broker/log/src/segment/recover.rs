@@ -50,6 +50,7 @@ impl Segment {
         producers: &mut ProducerState,
         mut visit: impl FnMut(&IntactBatch),
     ) -> Result<Recovered> {
+        let _change = self.log.change_in_place();
         self.offset_index.reset()?;
         self.time_index.reset()?;
         self.transaction_index.clear()?;
@@ -146,6 +147,7 @@ impl Segment {
     ///
     /// Nothing changes until all headers are read. Retention would delete the segment too early by the timestamps of only a part.
     pub(crate) fn rebuild_indexes(&self, config: &LogConfig) -> Result<()> {
+        let _change = self.log.change_in_place();
         let path = self.log.path();
         let file = self.log.get()?;
         let mut scanner = self.scanner(&*file, &path, 0);

@@ -3,6 +3,7 @@
 use std::{
     io::{self, IoSliceMut},
     os::fd::{AsFd, BorrowedFd},
+    sync::Arc,
     time::Duration,
 };
 
@@ -17,9 +18,10 @@ use super::waits::lazy_timeout;
 use crate::{
     blocking::may_block,
     connector::Stream,
-    limits::{COPY_STEP_BYTES, JOINED_PART_BYTES, SENDFILE_STEP_BYTES},
+    limits::{COPY_STEP_BYTES, FRAME_STALL_MAX, JOINED_PART_BYTES, SENDFILE_STEP_BYTES},
     reply::{FileRange, Part, Reply},
     request_metrics::SentBytes,
+    response_budget::Charge,
 };
 
 /// The page cache holds no less of a file.
@@ -29,10 +31,34 @@ const RECENT_BYTES: u64 = 1 << 20;
 /// The parts of a response up to this size are joined without a reallocation.
 const SMALL_RESPONSE_BYTES: usize = 256;
 
+/// How long a client may read nothing of a response.
+pub(crate) struct Patience {
+    /// `connections.max.idle.ms`.
+    pub(crate) idle: Duration,
+    /// The response's share of the budget. While the budget is used up, the limit is [`FRAME_STALL_MAX`].
+    pub(crate) charge: Option<Arc<Charge>>,
+}
+
+impl Patience {
+    /// Waits for one step of the sending.
+    async fn wait_for<T>(&self, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        let Some(charge) = &self.charge else { return lazy_timeout(self.idle, step).await? };
+        tokio::select! {
+            biased;
+            done = lazy_timeout(self.idle, step) => done?,
+            () = charge.is_needed_after(FRAME_STALL_MAX) => {
+                let reason = "the client stopped reading a large response, and other responses need its memory";
+                Err(io::Error::new(io::ErrorKind::QuotaExceeded, reason))
+            }
+        }
+    }
+}
+
 /// Writes a response; file ranges go from the page cache to the socket without passing through us, unless this process encrypts them.
 ///
 /// A peer that takes nothing for as long as `idle` must not hold a response for ever: `TimedOut`. One that reads slowly gets it all.
 pub(crate) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Duration) -> io::Result<SentBytes> {
+    let patience = &Patience { idle, charge: reply.charge.take() };
     let mut sent = SentBytes::default();
     // Small responses are one write: prefix, header and body are joined, large ones keep their own buffers.
     let mut pending = BytesMut::with_capacity(SMALL_RESPONSE_BYTES);
@@ -50,54 +76,53 @@ pub(crate) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Dur
         match part {
             Part::Bytes(bytes) if bytes.len() <= JOINED_PART_BYTES => pending.extend_from_slice(&bytes),
             Part::Bytes(mut bytes) => {
-                send_bytes(stream, &mut pending, idle).await?;
-                send_bytes(stream, &mut bytes, idle).await?;
+                send_bytes(stream, &mut pending, patience).await?;
+                send_bytes(stream, &mut bytes, patience).await?;
             }
             Part::File(range) => {
-                send_bytes(stream, &mut pending, idle).await?;
+                send_bytes(stream, &mut pending, patience).await?;
                 match stream {
-                    Stream::Plain(socket) => sent.by_sendfile += send_file(socket, range, idle).await?,
+                    Stream::Plain(socket) => sent.by_sendfile += send_file(socket, range, patience).await?,
                     Stream::KernelTls(tls) => {
                         tls.sent_bytes += u64::from(range.size_bytes);
-                        sent.by_sendfile += send_file(&mut tls.socket, range, idle).await?;
+                        sent.by_sendfile += send_file(&mut tls.socket, range, patience).await?;
                     }
-                    Stream::Tls(_) | Stream::Memory(_) => sent.copied += copy_file(stream, range, idle).await?,
+                    Stream::Tls(_) | Stream::Memory(_) => sent.copied += copy_file(stream, range, patience).await?,
                 }
             }
         }
     }
-    send_bytes(stream, &mut pending, idle).await?;
+    send_bytes(stream, &mut pending, patience).await?;
     cork(stream, false)?;
     // What TLS has taken may not be with the socket yet.
-    lazy_timeout(idle, stream.flush()).await??;
+    patience.wait_for(stream.flush()).await?;
     Ok(sent)
 }
 
-/// Sends all of `bytes`, each step within `idle`.
+/// Sends all of `bytes`.
 pub(crate) async fn send_bytes(
     socket: &mut (impl AsyncWrite + Unpin),
     bytes: &mut impl Buf,
-    idle: Duration,
+    patience: &Patience,
 ) -> io::Result<()> {
     while bytes.has_remaining() {
-        if lazy_timeout(idle, socket.write_buf(bytes)).await?? == 0 {
+        if patience.wait_for(socket.write_buf(bytes)).await? == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }
     }
     Ok(())
 }
 
-/// Sends the whole range, each step within `idle`, and says how many bytes that were. What has to come from the disk does not hold up
+/// Sends the whole range, and says how many bytes that were. What has to come from the disk does not hold up
 /// the other tasks of this thread.
-async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> io::Result<u64> {
+async fn send_file(socket: &mut TcpStream, range: FileRange, patience: &Patience) -> io::Result<u64> {
     let mut position = range.position;
     let end = range.position + u64::from(range.size_bytes);
-    let file = range.file.fd();
     // The end of the step that was last found in memory. A full socket takes a step in several calls.
     let mut in_memory_end = position;
     while position < end {
-        lazy_timeout(idle, socket.writable()).await??;
-        let sent = socket.try_io(Interest::WRITABLE, || {
+        patience.wait_for(socket.writable()).await?;
+        let mut send_step = |file: BorrowedFd<'_>| {
             let step_end = end.min(position + SENDFILE_STEP_BYTES as u64);
             let is_one_page = position / PAGE_BYTES_MIN == (step_end - 1) / PAGE_BYTES_MIN;
             if position >= in_memory_end
@@ -111,8 +136,8 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> 
             };
             let sent = if position < in_memory_end { send_to(in_memory_end) } else { may_block(|| send_to(step_end)) };
             sent.map_err(io::Error::from)
-        });
-        match sent {
+        };
+        match socket.try_io(Interest::WRITABLE, || range.file.with_descriptor(&mut send_step)) {
             Ok(0) => return Err(cut_short()),
             Ok(count) => position += count as u64,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -139,27 +164,28 @@ fn is_near_end(file: BorrowedFd<'_>, position: u64) -> bool {
 }
 
 /// The same where there is no plain socket.
-async fn copy_file(stream: &mut Stream, range: FileRange, idle: Duration) -> io::Result<u64> {
+async fn copy_file(stream: &mut Stream, range: FileRange, patience: &Patience) -> io::Result<u64> {
     let mut buffer = vec![0; COPY_STEP_BYTES.min(range.size_bytes as usize)];
     let mut copied = 0;
     while copied < u64::from(range.size_bytes) {
         let step = buffer.len().min(range.size_bytes as usize - copied as usize);
-        let (file, position) = (range.file.fd(), range.position + copied);
-        let into = &mut buffer[..step];
-        let count = match rustix::io::preadv2(file, &mut [IoSliceMut::new(into)], position, ReadWriteFlags::NOWAIT) {
-            Ok(count @ 1..) => count,
-            other if other != Err(Errno::AGAIN) && is_near_end(file, position) => {
-                rustix::io::pread(file, into, position)?
-            }
-            _ => may_block(|| rustix::io::pread(file, into, position))?,
-        };
+        let position = range.position + copied;
+        let count = range.file.with_descriptor(&mut |file| Ok(read_at(file, &mut buffer[..step], position)?))?;
         if count == 0 {
             return Err(cut_short());
         }
-        send_bytes(stream, &mut &buffer[..count], idle).await?;
+        send_bytes(stream, &mut &buffer[..count], patience).await?;
         copied += count as u64;
     }
     Ok(copied)
+}
+
+fn read_at(file: BorrowedFd<'_>, into: &mut [u8], position: u64) -> Result<usize, Errno> {
+    match rustix::io::preadv2(file, &mut [IoSliceMut::new(into)], position, ReadWriteFlags::NOWAIT) {
+        Ok(count @ 1..) => Ok(count),
+        other if other != Err(Errno::AGAIN) && is_near_end(file, position) => rustix::io::pread(file, into, position),
+        _ => may_block(|| rustix::io::pread(file, into, position)),
+    }
 }
 
 /// The log was cut under us: the frame's length has been announced, so the connection cannot go on.

@@ -31,7 +31,7 @@ use crate::{
     request_metrics::{RequestMetrics, SentBytes},
 };
 use crate::{
-    connection::{Connection, FrameBudget, send_bytes, write_reply},
+    connection::{Connection, FrameBudget, Patience, send_bytes, write_reply},
     listener::{Census, ConnectionLimits, ListenerShared, RunningListener, SocketOptions, bind, start},
     reply::{FileRange, FileSource, Part, Reply},
 };
@@ -162,8 +162,11 @@ async fn a_frame_above_the_bound_closes_its_connection_and_is_logged() {
 struct Segment(std::fs::File);
 
 impl FileSource for Segment {
-    fn fd(&self) -> BorrowedFd<'_> {
-        self.0.as_fd()
+    fn with_descriptor(
+        &self,
+        step: &mut dyn FnMut(BorrowedFd<'_>) -> std::io::Result<usize>,
+    ) -> std::io::Result<usize> {
+        step(self.0.as_fd())
     }
 }
 
@@ -177,7 +180,7 @@ async fn ranges_of_files_go_by_sendfile_and_the_rest_is_copied() {
     let client = TcpStream::connect(socket.local_addr().unwrap());
     let (client, accepted) = tokio::join!(client, socket.accept());
     let (mut client, (accepted, _)) = (client.unwrap(), accepted.unwrap());
-    let reply = Reply { parts: parts.into(), is_elsewhere: false, summary: Default::default() };
+    let reply = Reply { parts: parts.into(), is_elsewhere: false, summary: Default::default(), charge: None };
     let mut stream = Stream::Plain(accepted);
     let sent = write_reply(&mut stream, reply, Duration::from_secs(20)).await.unwrap();
     assert_eq!(sent, SentBytes { copied: 3, by_sendfile: 5 });
@@ -190,7 +193,7 @@ async fn ranges_of_files_go_by_sendfile_and_the_rest_is_copied() {
 /// A response that took longer than `connections.max.idle.ms` in all was cut, and fetched again for ever.
 #[tokio::test(start_paused = true)]
 async fn a_slow_reader_gets_everything_and_one_that_has_stopped_is_left() {
-    const IDLE: Duration = Duration::from_secs(10);
+    let patience = Patience { idle: Duration::from_secs(10), charge: None };
     let (mut node, mut client) = tokio::io::duplex(4);
     let read_slowly = async {
         for _ in 0..5 {
@@ -199,9 +202,9 @@ async fn a_slow_reader_gets_everything_and_one_that_has_stopped_is_left() {
         }
     };
     let mut response = &[7; 24][..];
-    let send = async { send_bytes(&mut node, &mut response, IDLE).await.expect("every step is in time") };
+    let send = async { send_bytes(&mut node, &mut response, &patience).await.expect("every step is in time") };
     tokio::join!(send, read_slowly);
-    let stuck = send_bytes(&mut node, &mut [7].as_slice(), IDLE).await;
+    let stuck = send_bytes(&mut node, &mut [7].as_slice(), &patience).await;
     assert_eq!(stuck.unwrap_err().kind(), std::io::ErrorKind::TimedOut);
 }
 

@@ -52,7 +52,7 @@ pub(super) fn registry(
         broker: broker.map(|broker| (broker.services.clone(), broker.lifecycle.state.subscribe())),
         zookeeper_controller: zookeeper.map(|parts| parts.controller.clone()),
         quorum_controller: controller.clone(),
-        threads: IdleThreads::new(Handle::current().metrics()),
+        threads: IdleThreads::new(broker.map_or_else(Handle::current, |_| common.client_threads.clone()).metrics()),
         quorum: QuorumCollector::default(),
         fetch_session_evictions: Meter::default(),
     });

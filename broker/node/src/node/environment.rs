@@ -33,6 +33,8 @@ pub struct Environment {
     pub second_reader: Option<Arc<dyn SecondReader>>,
     /// Which thread writes the Raft log.
     pub raft_write_thread: WriteThread,
+    /// How much memory the process may use, if that is limited.
+    pub memory_limit_bytes: Option<usize>,
 }
 
 impl Environment {
@@ -47,6 +49,7 @@ impl Environment {
             zookeeper: None,
             second_reader: None,
             raft_write_thread: WriteThread::Dedicated,
+            memory_limit_bytes: kedge_api::memory::limit_of_process(),
         }
     }
 

@@ -3,21 +3,39 @@
 //! A broker listens only when it can serve, as Apache Kafka does. Until then, clients are refused and try another broker, and a readiness
 //! probe of the port fails.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use kedge_api::{descriptors::Descriptors, settings};
+use kedge_api::{descriptors::Descriptors, memory::MemoryBudgets, settings};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_net::{
+    connection::FrameBudget,
     connector::memory::MemoryNetwork,
     dispatch::ApiTable,
     listener::{self, BoundSocket, Incoming, ListenerShared, RunningListener},
+    response_budget::ResponseBudget,
 };
 
-use super::Common;
+use super::{Common, threads::cores};
 use crate::startup_error::StartupError;
 
 /// How long requests in progress may take when a listener stops.
 pub(crate) const LISTENER_GRACE: Duration = Duration::from_secs(2);
+
+/// The memory that the listeners of a role share.
+#[derive(Clone)]
+pub(crate) struct ListenerBudgets {
+    requests: FrameBudget,
+    responses: Arc<ResponseBudget>,
+}
+
+impl ListenerBudgets {
+    pub(crate) fn new(budgets: MemoryBudgets) -> ListenerBudgets {
+        ListenerBudgets {
+            requests: FrameBudget::new(budgets.request_bytes.div_ceil(1024)),
+            responses: ResponseBudget::new(budgets.response_bytes, cores()),
+        }
+    }
+}
 
 /// A listener's address before it takes connections.
 pub(crate) enum Bound {
@@ -77,6 +95,19 @@ pub(crate) async fn bind_broker_listeners<'a>(
     Ok(sockets)
 }
 
+/// Listens, and serves the connections on the clients' runtime.
+pub(crate) fn serve_clients(
+    socket: Bound,
+    listener: &ListenerConfig,
+    apis: ApiTable,
+    config: &KafkaConfig,
+    common: &Common,
+) -> Result<RunningListener, StartupError> {
+    let _entered = common.client_threads.enter();
+    serve(socket.listen(listener)?, listener, apis, config, common)
+}
+
+/// Serves the connections on the caller's runtime.
 pub(crate) fn serve(
     socket: Incoming,
     listener: &ListenerConfig,
@@ -89,6 +120,7 @@ pub(crate) fn serve(
     let has_clients_elsewhere = settings::broker_listeners(config).count() > 1;
     let mut limits = settings::connection_limits(config);
     limits.connections_max = limits.connections_max.min(Descriptors::of_process().connections);
+    let budgets = if is_controller { &common.controller_budgets } else { &common.broker_budgets };
     let shared = ListenerShared {
         node_id: Some(config.node_id),
         census: if is_controller { common.controller_census.clone() } else { common.broker_census.clone() },
@@ -98,7 +130,8 @@ pub(crate) fn serve(
         sasl: secured.sasl,
         apis,
         limits,
-        budget: common.budget.clone(),
+        budget: budgets.requests.clone(),
+        responses: budgets.responses.clone(),
         requests: common.requests.clone(),
         clock: common.clock.clone(),
         authorizer: if is_controller { &common.controller_authorizer } else { &common.broker_authorizer }.decider(),

@@ -2,6 +2,7 @@
 //! `Common` hands them to the roles.
 
 mod environment;
+pub mod free_memory;
 pub(crate) mod listeners;
 pub mod log_dirs;
 pub(crate) mod threads;
@@ -15,16 +16,16 @@ use kedge_controller_shell::{push::PushConfig, runtime::ControllerMetrics};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
 use kedge_migration::node_api::{NodeDescription, OldClient};
 use kedge_net::{
-    clock::SharedClock, connection::FrameBudget, listener::Census, node_api::KEDGE_VERSION, quotas::Quotas,
-    request_metrics::RequestMetrics,
+    clock::SharedClock, listener::Census, node_api::KEDGE_VERSION, quotas::Quotas, request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::{sync::watch, time::Instant};
+use tokio::{runtime::Handle, sync::watch, time::Instant};
 
 pub use self::{
     environment::Environment,
-    threads::{ControllerThreads, Ending, Threads},
+    threads::{Ending, ThreadHandles, Threads},
 };
+use self::{listeners::ListenerBudgets, threads::ControllerThreads};
 use crate::{
     secret_changes::SecretChanges,
     security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
@@ -37,7 +38,9 @@ pub(crate) struct Common {
     pub(crate) clock: SharedClock,
     pub(crate) security: Security,
     pub(crate) certificates: Arc<Certificates>,
-    pub(crate) budget: FrameBudget,
+    /// Memory for requests and responses, separate for each role, so that clients cannot use up the controller's.
+    pub(crate) broker_budgets: ListenerBudgets,
+    pub(crate) controller_budgets: ListenerBudgets,
     pub(crate) requests: Arc<RequestMetrics>,
     pub(crate) controller_metrics: Arc<ControllerMetrics>,
     pub(crate) metadata_metrics: Arc<MetadataMetrics>,
@@ -59,6 +62,8 @@ pub(crate) struct Common {
     pub(crate) lineage: SharedLineage,
     pub(crate) zookeeper: ZooKeeperKeys,
     pub(crate) controller_threads: ControllerThreads,
+    /// The runtime of the broker's listeners.
+    pub(crate) client_threads: Handle,
 }
 
 impl Common {

@@ -1,4 +1,8 @@
-//! The threads of a node: one runtime that serves requests, and a separate one for the controller.
+//! The threads of a node: a runtime for the broker's listeners, one for the controller, and a main one for everything else.
+//!
+//! Tokio runs the tasks of a runtime in turn, so a task waits for all that are ready before it, and clients decide how many those are.
+//! Heartbeats, the ZooKeeper session, metadata updates and replica fetchers must keep their deadlines under any load. They run on the main
+//! runtime, which serves no client, and whose threads the operating system schedules independently of the others.
 //!
 //! A controller's work grows with the cluster, and a thread that is busy with it polls no socket. So on a broker, the controller has its
 //! own runtime, and delays a producer no more than another program would. On a controller-only node the migration uses that runtime
@@ -7,7 +11,10 @@
 use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_net::{blocking::may_block_in_each_step, runtime};
+use kedge_net::{
+    blocking::{is_any_worker_at_risk, may_block_in_each_step},
+    runtime,
+};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
 
@@ -20,6 +27,8 @@ const CONTROLLER_THREADS_MIN: usize = 2;
 /// With several log directories. Each connection can lose a thread to a disk that hangs, until the broker has noticed that. The runtime
 /// stops when none is left. They are started only when they are needed.
 const BLOCKING_THREADS_MAX: usize = 8_192;
+/// How often the main runtime looks whether the clients' runtime may be stuck.
+const WAKE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How a node stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,27 +47,28 @@ pub enum Ending {
 /// The tokio runtimes of a node.
 #[derive(Debug)]
 pub struct Threads {
-    /// Runs everything that is not on the controller's runtime.
-    pub serving: Runtime,
+    /// Runs everything that is not on one of the other two.
+    pub main: Runtime,
+    clients: Runtime,
     controller: Runtime,
 }
 
 impl Threads {
-    /// Starts both runtimes.
+    /// Starts the runtimes.
     pub fn start(log_dirs_count: usize) -> io::Result<Threads> {
-        let mut serving = Builder::new_multi_thread();
-        if log_dirs_count > 1 {
-            serving.max_blocking_threads(BLOCKING_THREADS_MAX);
-            // No other thread can take the task in that slot, so it would hang together with a write to one of the disks.
-            #[cfg(tokio_unstable)]
-            serving.disable_lifo_slot();
+        let has_several_dirs = log_dirs_count > 1;
+        let main = storage_runtime("main", has_several_dirs)?;
+        let clients = storage_runtime("clients", has_several_dirs)?;
+        if has_several_dirs {
+            main.spawn(keep_awake(clients.handle().clone()));
         }
-        Ok(Threads { serving: runtime::build(&mut serving)?, controller: controller_runtime("controller", cores())? })
+        Ok(Threads { main, clients, controller: controller_runtime("controller", cores())? })
     }
 
-    /// A handle to the controller's runtime.
-    pub fn of_controller(&self) -> ControllerThreads {
-        ControllerThreads(self.controller.handle().clone())
+    /// What a node needs to start tasks on the other runtimes.
+    pub fn handles(&self) -> ThreadHandles {
+        let controller = ControllerThreads(self.controller.handle().clone());
+        ThreadHandles { clients: self.clients.handle().clone(), controller }
     }
 
     /// Shuts the runtimes down, and only then logs that a clean shutdown is complete. Scripts wait for that line before they remove the
@@ -71,7 +81,8 @@ impl Threads {
             }
             // A thread that hangs on a failed disk must not keep the process from exiting.
             Ending::Failed | Ending::Abandoned | Ending::Restart => {
-                self.serving.shutdown_background();
+                self.clients.shutdown_background();
+                self.main.shutdown_background();
                 self.controller.shutdown_background();
             }
         }
@@ -79,13 +90,38 @@ impl Threads {
 
     /// Lets the threads finish their current work. Unlike a drop, it does not wait forever for one that hangs.
     pub fn shut_down(self) {
-        self.serving.shutdown_timeout(GRACE);
+        self.clients.shutdown_timeout(GRACE);
+        self.main.shutdown_timeout(GRACE);
         self.controller.shutdown_timeout(GRACE);
     }
 }
 
-fn cores() -> usize {
+pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, NonZero::get)
+}
+
+/// A runtime whose tasks read and write logs.
+fn storage_runtime(thread_name: &str, has_several_dirs: bool) -> io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    if has_several_dirs {
+        // Only half of the workers may use the disks at once, and that should still be one for each core.
+        builder.worker_threads(2 * cores()).max_blocking_threads(BLOCKING_THREADS_MAX);
+        // No other thread can take the task in that slot, so it would hang together with a write to one of the disks.
+        #[cfg(tokio_unstable)]
+        builder.disable_lifo_slot();
+    }
+    runtime::build(builder.thread_name(thread_name))
+}
+
+/// A worker that hangs on a disk may have left its runtime's sockets and timers unattended. Any new task wakes another worker. The disk
+/// watchdog does the same for the main runtime.
+async fn keep_awake(clients: Handle) {
+    loop {
+        tokio::time::sleep(WAKE_INTERVAL).await;
+        if is_any_worker_at_risk() {
+            clients.spawn(async {});
+        }
+    }
 }
 
 fn controller_runtime(thread_name: &str, cores: usize) -> io::Result<Runtime> {
@@ -116,16 +152,25 @@ impl Drop for OwnThreads {
     }
 }
 
-/// A handle to the runtime of a controller. See [`Threads::of_controller`].
+/// Handles to the runtimes besides the main one. See [`Threads::handles`].
 #[derive(Clone, Debug)]
-pub struct ControllerThreads(Handle);
+pub struct ThreadHandles {
+    pub(crate) clients: Handle,
+    pub(crate) controller: ControllerThreads,
+}
+
+impl ThreadHandles {
+    /// The caller's own runtime, for a node that has only one.
+    pub fn current() -> ThreadHandles {
+        ThreadHandles { clients: Handle::current(), controller: ControllerThreads(Handle::current()) }
+    }
+}
+
+/// A handle to the runtime of a controller.
+#[derive(Clone, Debug)]
+pub(crate) struct ControllerThreads(Handle);
 
 impl ControllerThreads {
-    /// The caller's own runtime, for a node that has only one.
-    pub fn current() -> ControllerThreads {
-        ControllerThreads(Handle::current())
-    }
-
     /// Polls `start` in the context of this runtime, so that the tasks, sockets and timers that it creates belong to this runtime.
     pub(crate) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
         let mut start = pin!(start);
@@ -152,7 +197,7 @@ mod tests {
         let lines = LinesForTest::default();
         let _captured = lines.capture();
         let (threads, work) = (Threads::start(1).unwrap(), Arc::new(()));
-        for runtime in [&threads.serving, &threads.controller].repeat(4) {
+        for runtime in [&threads.main, &threads.clients, &threads.controller].repeat(4) {
             let work = work.clone();
             runtime.spawn(async move {
                 let _held = work;
@@ -208,15 +253,15 @@ mod tests {
     #[test]
     fn a_controller_that_holds_all_its_threads_holds_up_no_client() {
         let threads = Threads::start(1).unwrap();
-        let held = threads.serving.metrics().num_workers() * 2;
+        let held = threads.main.metrics().num_workers() * 2;
         let (releases, holds): (Vec<_>, Vec<_>) = (0..held).map(|_| mpsc::channel::<()>()).unzip();
         let start = async {
             tokio::task::yield_now().await;
             holds.into_iter().for_each(|hold| drop(tokio::spawn(async move { hold.recv() })));
         };
-        threads.serving.block_on(threads.of_controller().adopt(start));
+        threads.main.block_on(threads.handles().controller.adopt(start));
         let (served, heard) = mpsc::channel();
-        threads.serving.spawn(async move { served.send(()) });
+        threads.clients.spawn(async move { served.send(()) });
         let heard = heard.recv_timeout(GRACE);
         drop(releases);
         heard.expect("served meanwhile");

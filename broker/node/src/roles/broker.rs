@@ -47,7 +47,7 @@ use crate::{
     migration::handover,
     node::{
         Common, Environment, description, list_old_clients,
-        listeners::{Bound, bind_broker_listeners, serve},
+        listeners::{Bound, bind_broker_listeners, serve_clients},
         log_dirs::{add_registered_directory_ids, directory_id},
     },
     quorum::new_metadata_log::{self, QuorumMatch},
@@ -147,7 +147,7 @@ pub(crate) async fn start(
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
         recovery::api::serve_on_broker(&mut apis, services.clone(), common);
         apis.hold_until(is_listed.clone(), [NODE_API]);
-        listeners.push(serve(socket.listen(listener)?, listener, apis, config, common)?);
+        listeners.push(serve_clients(socket, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;
     let (stop, heartbeats) = stay_alive(&lifecycle);

@@ -96,7 +96,7 @@ use crate::{
     },
     node::{
         Common,
-        listeners::{bind_broker_listeners, serve},
+        listeners::{bind_broker_listeners, serve_clients},
     },
     quorum::voters::KnownControllers,
     recovery::{self, broker_copy::CopyWriter},
@@ -583,7 +583,7 @@ pub(crate) async fn start(
         node.serve(&mut table, &listener.name);
         recovery::api::serve_on_broker(&mut table, services.clone(), common);
         table.hold_until(is_listed.clone(), SERVED_FIRST);
-        listeners.push(serve(socket.listen(listener)?, listener, table, config, common)?);
+        listeners.push(serve_clients(socket, listener, table, config, common)?);
     }
     let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);

@@ -8,15 +8,18 @@
 //! - A read_committed reader is told what was aborted; the list is null, not empty, for everybody else and where nothing was read.
 //! - Other records leave as ranges of log files: a response slot per partition, nothing read into memory here.
 
-use std::{cell::RefCell, collections::HashMap, ops::RangeInclusive, os::fd::BorrowedFd, sync::Arc, time::Duration};
+use std::{
+    cell::RefCell, collections::HashMap, io, ops::RangeInclusive, os::fd::BorrowedFd, sync::Arc, time::Duration,
+};
 
 use bytes::Bytes;
-use kedge_log::{EndedTransaction, RawFile};
+use kedge_log::{EndedTransaction, RawFile, SliceFile};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
-    blocking::may_block,
+    blocking::{may_block, may_hang},
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
+    limits::LARGE_MESSAGE_BYTES,
     reply::{FileRange, FileSource},
 };
 use kedge_protocol::{
@@ -128,11 +131,15 @@ pub async fn fetch(
             replicas.fetch(&params, &targets, &mut wait).await.expect("only a session's request is overtaken")
         }
     };
-    let size_bytes = looked.iter().filter_map(|looked| looked.read.as_ref().ok()).map(PartitionRead::size_bytes).sum();
+    let size_bytes: usize =
+        looked.iter().filter_map(|looked| looked.read.as_ref().ok()).map(PartitionRead::size_bytes).sum();
     if let Err(throttle_time_ms) = if is_follower { Ok(()) } else { context.charge_fetch(size_bytes) } {
         // The session looks at the same partitions again, since it is not told that this look is over.
         let session_id = if let Mode::Incremental { session_id, .. } = mode { session_id } else { NO_SESSION };
         return FetchResponse { throttle_time_ms, session_id, ..Default::default() }.into();
+    }
+    if size_bytes >= LARGE_MESSAGE_BYTES && down_conversion::magic_for(context.api_version).is_some() {
+        context.turn.wait().await;
     }
     let named = |looked: &Looked| {
         let wanted = wanted.remove(&looked.target.number).expect("what was looked at was wanted");
@@ -314,7 +321,7 @@ fn outcome_of(reader: Reader, looked: &Looked) -> Outcome {
 }
 
 /// A log file as the network layer sends it.
-struct LogFileSource(Arc<dyn RawFile>);
+struct LogFileSource(SliceFile);
 
 impl std::fmt::Debug for LogFileSource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -323,8 +330,19 @@ impl std::fmt::Debug for LogFileSource {
 }
 
 impl FileSource for LogFileSource {
-    fn fd(&self) -> BorrowedFd<'_> {
-        self.0.descriptor().expect("only files with a descriptor become a source")
+    fn with_descriptor(&self, step: &mut dyn FnMut(BorrowedFd<'_>) -> io::Result<usize>) -> io::Result<usize> {
+        let mut step_in =
+            |file: &dyn RawFile| step(file.descriptor().expect("only files with a descriptor become a source"));
+        if let Some(file) = self.0.kept_open() {
+            return step_in(file);
+        }
+        match may_hang(|| self.0.get()).map_err(io::Error::other)? {
+            Some(file) => step_in(&*file),
+            None => Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                "the segment was deleted while the response was being sent",
+            )),
+        }
     }
 }
 
@@ -413,7 +431,7 @@ impl<'a> ResponseBuilder<'a> {
             }
             return data;
         }
-        match slice.file.as_ref().filter(|file| file.descriptor().is_some()) {
+        match slice.file.as_ref().filter(|file| file.has_descriptor()) {
             Some(file) => {
                 let size_bytes =
                     u32::try_from(slice.size_bytes).expect("a response is below fetch.max.bytes and a batch");

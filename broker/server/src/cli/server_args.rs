@@ -13,7 +13,7 @@ use kedge_api::descriptors::raise_limit;
 use kedge_config::{ConfigError, FirstStart, Found, KafkaConfig, Properties, Warning};
 use kedge_log::META_PROPERTIES;
 use kedge_node::{
-    node::{ControllerThreads, Ending, Threads},
+    node::{Ending, ThreadHandles, Threads, free_memory},
     startup,
 };
 use kedge_tools::{ToolError, in_file, read_properties};
@@ -225,10 +225,11 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
 
 fn serve(config: KafkaConfig) -> Result<Ending, ToolError> {
     let threads = Threads::start(config.log_dirs.len())?;
-    let ended = threads.serving.block_on(async {
+    free_memory::keep_returning()?;
+    let ended = threads.main.block_on(async {
         // Installed before anything is started, so that a signal in between is not lost.
         let stop = StopSignals::install()?;
-        run_until(config, &threads.of_controller(), stop.wait()).await
+        run_until(config, &threads.handles(), stop.wait()).await
     });
     match ended {
         Ok(ending) => threads.end(ending),
@@ -240,7 +241,7 @@ fn serve(config: KafkaConfig) -> Result<Ending, ToolError> {
 /// Runs a node until `stop` is done. A node that has not started by then is abandoned: it holds no leadership to hand over.
 async fn run_until(
     config: KafkaConfig,
-    threads: &ControllerThreads,
+    threads: &ThreadHandles,
     stop: impl Future<Output = ()>,
 ) -> Result<Ending, ToolError> {
     let has_started = AtomicBool::new(false);

@@ -8,6 +8,7 @@ mod listeners;
 mod recovery;
 mod restored_controller;
 mod scrub;
+mod threads;
 
 use std::{
     collections::BTreeSet,

@@ -5,7 +5,7 @@ use std::{cell::OnceCell, rc::Rc, sync::Arc, time::Duration};
 use kedge_config::{FirstStart, KafkaConfig, Properties};
 use kedge_metadata_state::BrokerId;
 use kedge_node::{
-    node::ControllerThreads,
+    node::ThreadHandles,
     startup::{self, Node},
 };
 
@@ -85,7 +85,7 @@ impl Controller {
         let config = controller_config(node_id, site);
         let (started, reported) = (node.clone(), status.clone());
         let process = Process::start_with(site, Duration::ZERO, async move {
-            match startup::start_in(environment, config, &ControllerThreads::current()).await {
+            match startup::start_in(environment, config, &ThreadHandles::current()).await {
                 Ok(node) => _ = started.set(node),
                 Err(problem) => reported.exit(Exit::StartFailed(problem.to_string())),
             }

@@ -565,3 +565,16 @@ async fn a_private_exchange_needs_what_it_was_served_with() {
     assert_eq!(judge.take_asked()[0].2, "Alter Cluster");
     assert!(matches!(apis.handle(context, Decoder::new(Bytes::new())).await, Handled::Reply(_)));
 }
+
+#[tokio::test]
+async fn only_clients_that_may_see_the_same_topics_share_a_metadata_response() {
+    let node = TestNode::kraft().await;
+    let all = MetadataRequest { topics: None, ..Default::default() };
+    for _ in 0..2 {
+        assert_eq!(ask_as_owner_of_topics(&node, 12, &all).await, node.ask(12, &all).await.expect("served"));
+        assert!(!node.ask(12, &all).await.expect("served").topics.is_empty());
+        let stranger =
+            RequestContext { authorizer: Judge::new(|_| false), ..RequestContext::for_test(ApiKey::METADATA, 12) };
+        assert_eq!(ask(&node.apis, stranger, &all).await.expect("served").topics, []);
+    }
+}

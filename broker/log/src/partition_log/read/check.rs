@@ -8,6 +8,7 @@ use rustix::fs::{Advice, fadvise};
 
 use super::{FetchSlice, PartitionLog};
 use crate::error::{LogError, Result};
+use crate::files::RawFile;
 use crate::scan::{BatchScanner, WINDOW_BYTES};
 use crate::segment::BatchPosition;
 
@@ -41,8 +42,17 @@ impl FetchSlice {
     }
 
     fn check_with(&mut self, check: SliceCheck, has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool) -> Result<()> {
+        let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
+        let file = match file.get() {
+            Ok(Some(file)) => file,
+            // What has not been checked must not be sent.
+            missing => {
+                self.size_bytes = 0;
+                return missing.map(drop);
+            }
+        };
         let mut intact_end = self.position;
-        let checked = self.find_damage(check, has_wrong_epoch, &mut intact_end);
+        let checked = self.find_damage(&*file, check, has_wrong_epoch, &mut intact_end);
         if checked.is_err() {
             self.size_bytes = self.size_bytes.min((intact_end - self.position) as usize);
         }
@@ -51,16 +61,16 @@ impl FetchSlice {
 
     fn find_damage(
         &self,
+        file: &dyn RawFile,
         check: SliceCheck,
         has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
         intact_end: &mut u64,
     ) -> Result<()> {
-        let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
         if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
             let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
         }
-        let scanner = BatchScanner::new(&**file, &self.path, self.position, self.readable_end);
+        let scanner = BatchScanner::new(file, &self.path, self.position, self.readable_end);
         let mut scanner = match check {
             SliceCheck::Headers => scanner.starting_with_one_header(),
             SliceCheck::Everything => scanner.with_window(CRC_WINDOW_BYTES.min(self.size_bytes + HEADER_SIZE_BYTES)),

@@ -289,3 +289,17 @@ fn a_topic_with_a_codec_stores_records_in_it_and_markers_plain() {
     let refused = bench.log.append_as_leader(&packed.into(), OF_CLIENT).unwrap_err();
     assert_eq!(refused.error_code().name(), "MESSAGE_TOO_LARGE");
 }
+
+#[test]
+fn an_abort_is_found_behind_segments_that_are_known_to_have_none() {
+    let bench = Bench::new();
+    bench.tell("7 | . | . | 7a | . | . | .");
+    bench.assert_consumed(&[1, 2, 4, 5, 6], "as written");
+
+    let segment = bench.log.segments()[3].clone();
+    let aborted = segment.transaction_index.entries().unwrap();
+    segment.replace_aborted(Vec::new()).unwrap();
+    bench.log.read_committed(0, 1, 7, true).unwrap();
+    segment.replace_aborted(aborted).unwrap();
+    bench.assert_consumed(&[1, 2, 4, 5, 6], "after a repair of the index");
+}

@@ -1,0 +1,32 @@
+//! Returns freed memory to the operating system.
+//!
+//! glibc returns only what lies at the end of a heap, so a process keeps most of what a burst of requests has taken. A container's limit
+//! counts that memory, and the page cache cannot use it.
+
+use std::time::{Duration, Instant};
+
+const INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// The pause after a run is at least this many times as long as the run, during which other threads may wait for the allocator.
+const PAUSE_FACTOR: u32 = 200;
+
+/// Starts a thread that does so until the process ends.
+pub fn keep_returning() -> std::io::Result<()> {
+    let run = || {
+        let mut pause = INTERVAL_MIN;
+        loop {
+            std::thread::sleep(pause);
+            let began = Instant::now();
+            trim();
+            pause = INTERVAL_MIN.max(began.elapsed() * PAUSE_FACTOR);
+        }
+    };
+    std::thread::Builder::new().name("free-memory".to_owned()).spawn(run).map(drop)
+}
+
+fn trim() {
+    #[cfg(target_env = "gnu")]
+    #[expect(unsafe_code, reason = "it takes no pointer, and any thread may call it")]
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}

@@ -9,7 +9,7 @@ use tokio::{
     task::JoinError,
 };
 
-pub use self::hanging::{is_any_worker_at_risk, limit_threads_at_risk, may_hang, threads_that_may_hang};
+pub use self::hanging::{limit_threads_at_risk, may_hang, threads_that_may_hang};
 
 /// Up to as many records or partitions a task takes in like anything else; more may take milliseconds.
 const MANY: usize = 100;

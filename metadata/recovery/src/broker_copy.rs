@@ -12,7 +12,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use kedge_metadata_state::{
-    Image, Record, SidecarRecord,
+    Era, Image, Record, SidecarRecord,
     diff::{DiffScope, diff},
 };
 use kedge_raft::recovery::StoredMetadata;
@@ -44,7 +44,8 @@ impl WrittenCopy {
     /// The bytes to append so that the file holds `next`, and the file afterwards. None if it has to be written anew.
     pub fn change_to(self, next: &StoredMetadata) -> Option<(Vec<u8>, WrittenCopy)> {
         let before = &self.stored;
-        let is_same_era = before.end.leader_epoch == next.end.leader_epoch
+        let is_same_era = Era::of(&before.image, before.end.leader_epoch)
+            == Era::of(&next.image, next.end.leader_epoch)
             && before.lineage == next.lineage
             && before.is_dynamic == next.is_dynamic
             && before.image.features == next.image.features;

@@ -8,8 +8,6 @@
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
-use parking_lot::MutexGuard;
-
 use super::PartitionLog;
 use crate::error::Result;
 use crate::segment::Segment;
@@ -27,31 +25,34 @@ pub(super) struct SealedSummary {
 }
 
 impl PartitionLog {
-    fn summary_of(&self, segments: &Arc<Segments>) -> MutexGuard<'_, SealedSummary> {
-        let mut summary = self.sealed.lock();
+    /// The summary is filled from the disk. A search that finds it in use does without it rather than wait.
+    fn with_summary<T>(&self, segments: &Arc<Segments>, search: impl FnOnce(&mut SealedSummary) -> T) -> T {
+        let Some(mut summary) = self.sealed.try_lock() else { return search(&mut SealedSummary::default()) };
         let changes_in_place = self.cache.changes_in_place();
         if summary.of.as_ptr() != Arc::as_ptr(segments) || summary.changes_in_place != changes_in_place {
             *summary = SealedSummary { of: Arc::downgrade(segments), changes_in_place, ..SealedSummary::default() };
         }
-        summary
+        search(&mut summary)
     }
 
     /// The place of the first sealed segment that has a timestamp at or after `timestamp_ms`, or else that of the last segment.
     pub(super) fn first_segment_reaching(&self, segments: &Arc<Segments>, timestamp_ms: i64) -> Result<usize> {
-        let latest_ms = &mut self.summary_of(segments).latest_ms;
-        extend_until(latest_ms, segments, timestamp_ms)?;
-        Ok(latest_ms.partition_point(|latest_ms| *latest_ms < timestamp_ms))
+        self.with_summary(segments, |SealedSummary { latest_ms, .. }| {
+            extend_until(latest_ms, segments, timestamp_ms)?;
+            Ok(latest_ms.partition_point(|latest_ms| *latest_ms < timestamp_ms))
+        })
     }
 
     /// The first segment that has the log's largest timestamp, with that timestamp.
     pub(super) fn latest_segment<'a>(&self, segments: &'a Arc<Segments>) -> Result<(i64, &'a Arc<Segment>)> {
         let active = segments.last().expect("a log has a segment");
         let active_ms = active.max_timestamp()?.0;
-        let latest_ms = &mut self.summary_of(segments).latest_ms;
-        extend_until(latest_ms, segments, i64::MAX)?;
-        Ok(match latest_ms.last().filter(|sealed_ms| **sealed_ms >= active_ms) {
-            Some(sealed_ms) => (*sealed_ms, &segments[latest_ms.partition_point(|latest_ms| latest_ms < sealed_ms)]),
-            None => (active_ms, active),
+        self.with_summary(segments, |SealedSummary { latest_ms, .. }| {
+            extend_until(latest_ms, segments, i64::MAX)?;
+            Ok(match latest_ms.last().filter(|sealed_ms| **sealed_ms >= active_ms) {
+                Some(sealed_ms) => (*sealed_ms, &segments[latest_ms.partition_point(|ms| ms < sealed_ms)]),
+                None => (active_ms, active),
+            })
         })
     }
 
@@ -60,21 +61,22 @@ impl PartitionLog {
         if from + 1 >= segments.len() {
             return Ok(from);
         }
-        let known = &mut self.summary_of(segments).without_aborts;
-        let mut run = from..from;
-        while run.end + 1 < segments.len() {
-            if known.contains(&run.end) {
-                run = run.start.min(known.start)..known.end;
-            } else if segments[run.end].transaction_index.last()?.is_none() {
-                run.end += 1;
-            } else {
-                break;
+        self.with_summary(segments, |SealedSummary { without_aborts: known, .. }| {
+            let mut run = from..from;
+            while run.end + 1 < segments.len() {
+                if known.contains(&run.end) {
+                    run = run.start.min(known.start)..known.end;
+                } else if segments[run.end].transaction_index.last()?.is_none() {
+                    run.end += 1;
+                } else {
+                    break;
+                }
             }
-        }
-        if run.len() > known.len() {
-            *known = run.clone();
-        }
-        Ok(run.end)
+            if run.len() > known.len() {
+                *known = run.clone();
+            }
+            Ok(run.end)
+        })
     }
 }
 

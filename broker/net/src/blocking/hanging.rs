@@ -124,11 +124,6 @@ pub fn threads_that_may_hang() -> usize {
     PLACES.handed_over.load(Ordering::Relaxed)
 }
 
-/// Whether a worker is inside [`may_hang`] with its tasks.
-pub fn is_any_worker_at_risk() -> bool {
-    PLACES.taken.load(Ordering::Relaxed) > 0
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,9 @@
 //! The threads of a node: a runtime for the broker's listeners, one for the controller, and a main one for everything else.
 //!
 //! Tokio runs the tasks of a runtime in turn, so a task waits for all that are ready before it, and clients decide how many those are.
-//! Heartbeats, the ZooKeeper session, metadata updates and replica fetchers must keep their deadlines under any load. They run on the main
-//! runtime, which serves no client, and whose threads the operating system schedules independently of the others.
+//! Heartbeats, the ZooKeeper session, the reader of the metadata log and replica fetchers must keep their deadlines under any load. They run on the main
+//! runtime, which serves no client, and whose threads the operating system schedules independently of the others. The requests of other
+//! brokers, and of a ZooKeeper-mode controller, arrive on the broker's listeners, and so wait among those of clients.
 //!
 //! A controller's work grows with the cluster, and a thread that is busy with it polls no socket. So on a broker, the controller has its
 //! own runtime, and delays a producer no more than another program would. On a controller-only node the migration uses that runtime
@@ -11,10 +12,7 @@
 use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
 
 use kedge_metadata_state::BrokerId;
-use kedge_net::{
-    blocking::{is_any_worker_at_risk, may_block_in_each_step},
-    runtime,
-};
+use kedge_net::{blocking::may_block_in_each_step, runtime};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
 
@@ -27,7 +25,7 @@ const CONTROLLER_THREADS_MIN: usize = 2;
 /// With several log directories. Each connection can lose a thread to a disk that hangs, until the broker has noticed that. The runtime
 /// stops when none is left. They are started only when they are needed.
 const BLOCKING_THREADS_MAX: usize = 8_192;
-/// How often the main runtime looks whether the clients' runtime may be stuck.
+/// How often the main runtime wakes the clients' runtime, with several log directories.
 const WAKE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How a node stopped.
@@ -118,9 +116,7 @@ fn storage_runtime(thread_name: &str, has_several_dirs: bool) -> io::Result<Runt
 async fn keep_awake(clients: Handle) {
     loop {
         tokio::time::sleep(WAKE_INTERVAL).await;
-        if is_any_worker_at_risk() {
-            clients.spawn(async {});
-        }
+        clients.spawn(async {});
     }
 }
 

@@ -53,9 +53,11 @@ fn a_copy_that_is_cut_or_changed_anywhere_gives_the_last_state_before_that() {
 }
 
 #[test]
-fn a_copy_is_written_anew_in_another_epoch_and_when_it_has_doubled() {
+fn a_copy_is_written_anew_in_another_era_and_when_it_has_doubled() {
     let first = stored(&image(&[1]), 3, 10);
     assert!(new_file(&first).1.change_to(&stored(&first.image, 4, 11)).is_none());
+    let with_new_controller = with_controller(first.image.clone(), Uuid::from_bytes([9; 16]));
+    assert!(new_file(&first).1.change_to(&stored(&with_new_controller, 3, 11)).is_none());
 
     let (file, mut written) = new_file(&first);
     let mut appended_bytes = 0;

@@ -7,7 +7,7 @@
 #                  Those of scripts/parts/long/ are fetched only with KEDGE_LONG=1: no test of CI needs them
 #   cp/NAME-HASH.jsa  its class data sharing archive, written by compat-tests/real-parts/examples/class_archives.rs
 #   java-17        a link to the JDK on which ZooKeeper and the releases before Apache Kafka 4 run
-#   go/            the Go client of compat-tests/clients/go, built
+#   go/            the Go clients of compat-tests/clients/go, built
 #   image-packages/  Debian's packages for the container image
 #   guest/         Debian's kernel, for the test of the kernel's TLS
 #   prometheus/    Debian's Prometheus, for the test of the alert rules. Only with KEDGE_LONG=1
@@ -123,13 +123,13 @@ setup_python() {
 
 setup_go() {
     local source="$KEDGE_PARTS_DIR/../../compat-tests/clients/go" built="$KEDGE_CACHE/go" sum
-    sum="$(cat "$source"/* | sha256sum | cut -d' ' -f1)"
+    sum="$(cat "$source"/*.* "$source"/*/*.go | sha256sum | cut -d' ' -f1)"
     if [ -x "$built/log-in" ] && [ "$(cat "$built/source-sha256" 2>/dev/null)" = "$sum" ]; then return 0; fi
 
     command -v go >/dev/null || { setup_fail "the Go client needs Go 1.27 or newer in PATH"; return; }
     setup_say "building the Go client"
     setup_logged "$KEDGE_CACHE/go.log" env -C "$source" CGO_ENABLED=0 GOPATH="$built/work" GOMODCACHE="$built/work/modules" \
-        GOCACHE="$built/work/cache" go build -mod=readonly -modcacherw -buildvcs=false -o "$built/log-in" . \
+        GOCACHE="$built/work/cache" go build -mod=readonly -modcacherw -buildvcs=false -o "$built/" ./... \
         || { setup_fail "the Go client cannot be built; it needs Go 1.27 or newer (log: $KEDGE_CACHE/go.log)"; return; }
     rm -rf "$built/work"
     echo "$sum" >"$built/source-sha256"

@@ -25,7 +25,7 @@ use clap::{
     builder::{PathBufValueParser, TypedValueParser},
 };
 use kedge_harness::benchmark::{
-    CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg,
+    CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_ranking, to_svg,
 };
 use kedge_real_parts::{KedgeProcess, TestSite};
 
@@ -104,7 +104,8 @@ fn run(arguments: &Arguments) -> Result<(), String> {
             write(file, &(serde_json::to_string_pretty(&run.outcome).expect("its keys are strings") + "\n"))?;
         }
     }
-    println!("{}", to_markdown(&run.outcome));
+    let is_ranked = arguments.suite == Some(Suite::Wide) && !arguments.alone && arguments.baseline.is_none();
+    println!("{}", if is_ranked { to_ranking(&run.outcome) } else { to_markdown(&run.outcome) });
     if let Some(page) = &arguments.write {
         suites.iter().try_for_each(|suite| publish(page, *suite, run.outcome.clone()))?;
     }
@@ -114,13 +115,14 @@ fn run(arguments: &Arguments) -> Result<(), String> {
 /// Replaces the results of one suite.
 fn publish(page: &Path, suite: Suite, mut outcome: Outcome) -> Result<(), String> {
     outcome.lines.retain(|line| suite.cases().iter().any(|case| case.name == line.case));
-    if matches!(suite, Suite::Other) && outcome.lines.iter().any(|line| line.headline.is_some()) {
+    if suite != Suite::Main && outcome.lines.iter().any(|line| line.headline.is_some()) {
         return Err("a case with a headline has to be in the main suite".to_owned());
     }
-    write(page, &with_results(page, suite, &to_markdown(&outcome))?)?;
+    let markdown = if suite == Suite::Wide { to_ranking(&outcome) } else { to_markdown(&outcome) };
+    write(page, &with_results(page, suite, &markdown)?)?;
     match suite {
         Suite::Main => write(&page.with_file_name(CHART_FILE), &to_svg(&outcome)),
-        Suite::Other => Ok(()),
+        Suite::Wide | Suite::Other => Ok(()),
     }
 }
 

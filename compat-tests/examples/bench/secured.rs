@@ -15,10 +15,17 @@ pub(crate) struct Secured {
     pub(crate) scram: String,
     /// The properties of a client that trusts it.
     pub(crate) client: PathBuf,
+    /// The path of its certificate.
+    pub(crate) certificate: String,
 }
 
 impl Secured {
     pub(crate) fn start(subject: &Subject) -> Secured {
+        Secured::start_with(subject, |config| config)
+    }
+
+    /// Applies `configure` to the node's configuration first.
+    pub(crate) fn start_with(subject: &Subject, configure: impl FnOnce(KafkaConfig) -> KafkaConfig) -> Secured {
         let site = &subject.site;
         let [store, client] = ["node.pem", "client.properties"].map(|name| site.directory().join(name));
         let store = store.display().to_string();
@@ -39,9 +46,9 @@ impl Secured {
                 "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TLS:SSL,SCRAM:SASL_PLAINTEXT",
             )
             .with("ssl.keystore.type", "PEM")
-            .with("ssl.keystore.location", store)
+            .with("ssl.keystore.location", &store)
             .with("sasl.enabled.mechanisms", "SCRAM-SHA-256")
             .with("listener.name.scram.scram-sha-256.sasl.jaas.config", format!("{SCRAM};"));
-        Secured { node: subject.start(vec![config]).remove(0), tls, scram, client }
+        Secured { node: subject.start(vec![configure(config)]).remove(0), tls, scram, client, certificate: store }
     }
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use crate::{Parts, PartsError, TestSite, ToolOutput, tool};
 
-/// Runs the program of `compat-tests/clients/go`.
+/// Runs the programs of `compat-tests/clients/go`.
 #[derive(Debug)]
 pub struct GoClient;
 
 impl GoClient {
-    /// Runs it to its end.
+    /// Runs `log-in` to its end.
     ///
     /// # Errors
     /// [`PartsError`] if it was not built or does not end in time.
@@ -20,12 +20,20 @@ impl GoClient {
         args: impl IntoIterator<Item = S>,
         deadline: Duration,
     ) -> Result<ToolOutput, PartsError> {
-        let program = Parts::locate()?.cache().join("go/log-in");
+        tool::run_to_end(site, "franz-go", GoClient::command("log-in", args)?, "", deadline)
+    }
+
+    /// The command of one of the programs, for [`crate::ManagedProcess`].
+    ///
+    /// # Errors
+    /// [`PartsError::Missing`] if it was not built.
+    pub fn command<S: AsRef<OsStr>>(name: &str, args: impl IntoIterator<Item = S>) -> Result<Command, PartsError> {
+        let program = Parts::locate()?.cache().join("go").join(name);
         if !program.is_file() {
             return Err(PartsError::Missing { what: program.display().to_string() });
         }
         let mut command = Command::new(program);
         command.args(args);
-        tool::run_to_end(site, "franz-go", command, "", deadline)
+        Ok(command)
     }
 }

@@ -15,6 +15,8 @@ const SHIPPED_FLAGS: &[&str] = &[
     "-XX:MaxGCPauseMillis=20",
     "-XX:InitiatingHeapOccupancyPercent=35",
     "-XX:+ExplicitGCInvokesConcurrent",
+    // Not in that script. The time of a compiler thread that has ended could not be left out of a measurement.
+    "-XX:-UseDynamicNumberOfCompilerThreads",
 ];
 const TOOL_LOG4J: &str = include_str!("../log4j/tool.properties");
 const TOOL_HEAP: &str = "-Xmx256m";

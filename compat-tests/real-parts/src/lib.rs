@@ -33,6 +33,7 @@
 //! - Under load, use 18 s for sessions and 30 s for fencing. Use shorter timeouts only in tests that wait for an
 //!   expiry.
 
+mod cpu_time;
 mod disk;
 mod error;
 pub mod file_faults;

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::param::clock_ticks_per_second;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use crate::{PartsError, TestSite, eventually, spawner};
+use crate::{PartsError, TestSite, cpu_time, eventually, spawner};
 
 /// A thread stops only after its current write or fsync has finished.
 const PAUSE_DEADLINE: Duration = Duration::from_secs(60);
@@ -84,13 +83,13 @@ impl ManagedProcess {
         self.stat_field(22)
     }
 
-    /// The processor time that all its threads have used, ended ones included.
+    /// The processor time that its threads have used, ended ones included. The threads of a JVM's compilers are left out, because
+    /// their work ends at some time.
     ///
     /// # Errors
     /// [`PartsError::Io`] if it is gone.
     pub fn cpu_time(&self) -> Result<Duration, PartsError> {
-        let ticks = self.stat_field(14)? + self.stat_field(15)?;
-        Ok(Duration::from_secs(ticks) / clock_ticks_per_second() as u32)
+        cpu_time::without_compilers(self.pid()).map_err(PartsError::io(format!("the CPU time of {}", self.name)))
     }
 
     /// The CPU time that the process uses while `work` runs.

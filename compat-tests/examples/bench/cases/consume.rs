@@ -12,21 +12,19 @@ pub(crate) const CASE: Case =
     Case { name: "consume", rounds: 3, systems: System::WITH_LOOP, measure: Measure::Warm(begin) };
 
 const RECORDS: usize = 500_000;
-/// In a turn, and before the first: Kedge uses too little of the processor in one for the clock of /proc.
+/// In a turn.
 const PASSES: usize = 3;
 
 fn begin(subject: Subject) -> Turn {
     let mut broker = SingleBroker::start(&subject);
     let records = subject.part_of(RECORDS);
     produce(&subject.site, &broker.bootstrap, &broker.topic, records, 16 << 10, &[]);
-    let mut turn = move || {
+    subject.warmed(move |subject| {
         let seconds = broker.cpu_seconds(|bootstrap, topic| {
             (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, topic, records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
         let figure = Figure::more("MB consumed per broker CPU-second", megabytes / seconds);
         vec![figure.headline("Consume, MB per broker CPU-second")]
-    };
-    turn();
-    Box::new(turn)
+    })
 }

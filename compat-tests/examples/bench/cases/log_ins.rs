@@ -23,7 +23,7 @@ const LOG_INS: usize = 400;
 const WARM_UP: usize = 4;
 
 fn begin(subject: Subject) -> Turn {
-    let Secured { mut node, tls, scram, client } = Secured::start(&subject);
+    let Secured { mut node, tls, scram, client, .. } = Secured::start(&subject);
     let user = ["--alter", "--user", "ann", "--add-config", "SCRAM-SHA-256=[password=tiger]"];
     JavaTool::configs(&subject.site, &node.bootstrap()).args(user).run().unwrap().success().unwrap();
     let by_scram = format!(

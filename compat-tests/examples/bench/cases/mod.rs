@@ -31,9 +31,10 @@ mod tls;
 mod topics;
 mod topics_by_mode;
 mod transactions;
+mod wide;
 
 use clap::ValueEnum;
-use kedge_harness::benchmark::{Figure, System};
+use kedge_harness::benchmark::{Figure, System, mean_cost, warm_up};
 use kedge_real_parts::TestSite;
 
 const MAIN: &[Case] = &[
@@ -45,6 +46,8 @@ const MAIN: &[Case] = &[
     reassign::CASE,
     migration::CASE,
 ];
+
+const WIDE: &[Case] = &[wide::PLAIN, wide::SECURED];
 
 const OTHER: &[Case] = &[
     old_consumer::CASE,
@@ -82,10 +85,12 @@ const OTHER: &[Case] = &[
 ];
 
 /// Cases whose results are published together, from one run.
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
     /// The cases of the main figures
     Main,
+    /// What applications ask of a broker, through three clients and at two sizes
+    Wide,
     /// All other cases
     Other,
 }
@@ -94,6 +99,7 @@ impl Suite {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Suite::Main => "main",
+            Suite::Wide => "wide",
             Suite::Other => "other",
         }
     }
@@ -101,13 +107,14 @@ impl Suite {
     pub(crate) fn cases(self) -> &'static [Case] {
         match self {
             Suite::Main => MAIN,
+            Suite::Wide => WIDE,
             Suite::Other => OTHER,
         }
     }
 }
 
 pub(crate) fn all() -> impl Iterator<Item = &'static Case> {
-    MAIN.iter().chain(OTHER)
+    MAIN.iter().chain(WIDE).chain(OTHER)
 }
 
 /// Something that is measured.
@@ -147,5 +154,16 @@ impl Subject {
     /// The share of `amount` that is to be done.
     pub(crate) fn part_of(&self, amount: usize) -> usize {
         (amount * self.size / 100).max(1)
+    }
+
+    /// Repeats `turn` until this system is warm, and returns it. Kedge has no compiler, and gets one turn.
+    pub(crate) fn warmed(self, mut turn: impl FnMut(&Subject) -> Vec<Figure> + 'static) -> Turn {
+        if matches!(self.system, System::Apache3 | System::Apache4) {
+            let passes = warm_up(|| mean_cost(&turn(&self)));
+            eprintln!("{} is warm after {passes} passes", self.system.name());
+        } else {
+            turn(&self);
+        }
+        Box::new(move || turn(&self))
     }
 }

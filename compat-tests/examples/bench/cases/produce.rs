@@ -5,13 +5,12 @@ use kedge_harness::benchmark::{Figure, System};
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     single::SingleBroker,
-    tools::{RECORD_SIZE, produce, produce_sized},
+    tools::{RECORD_SIZE, produce_sized},
 };
 
 pub(crate) const CASE: Case =
     Case { name: "produce", rounds: 3, systems: System::WITH_LOOP, measure: Measure::Warm(begin) };
 
-const WARM_UP: usize = 1_500_000;
 /// The client's default, and what is set where throughput counts.
 const SMALL_BATCH: usize = 16 << 10;
 const LARGE_BATCH: usize = 256 << 10;
@@ -25,8 +24,7 @@ const LOADS: [(usize, usize, usize, &str); 4] = [
 
 fn begin(subject: Subject) -> Turn {
     let mut broker = SingleBroker::start(&subject);
-    produce(&subject.site, &broker.bootstrap, &broker.topic, subject.part_of(WARM_UP), SMALL_BATCH, &[]);
-    Box::new(move || {
+    subject.warmed(move |subject| {
         let figures = LOADS.map(|(records, size, batch_size, words)| {
             let records = subject.part_of(records);
             let seconds = broker.cpu_seconds(|bootstrap, topic| {

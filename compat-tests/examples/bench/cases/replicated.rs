@@ -18,7 +18,6 @@ pub(crate) const CASE: Case =
     Case { name: "replicated", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const PARTITIONS: i32 = 6;
-const WARM_UP: usize = 500_000;
 const RECORDS: usize = 300_000;
 
 fn begin(subject: Subject) -> Turn {
@@ -28,8 +27,7 @@ fn begin(subject: Subject) -> Turn {
     topics.create(&bootstrap, 3);
     topics.wait_until_usable(&bootstrap);
     all_in_sync(&bootstrap);
-    produce_replicated(&subject.site, &bootstrap, &topics.names[0], subject.part_of(WARM_UP));
-    Box::new(move || {
+    subject.warmed(move |subject| {
         let records = subject.part_of(RECORDS);
         let work = || produce_replicated(&subject.site, &bootstrap, &topics.names[0], records);
         let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();

@@ -3,6 +3,7 @@
 mod chart;
 mod foreign;
 mod page;
+mod warm_up;
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 pub use chart::to_svg;
 pub use foreign::{Usage, foreign_share};
-pub use page::{CHART_FILE, grouped, into_page, to_markdown};
+pub use page::{CHART_FILE, grouped, into_page, to_markdown, to_ranking};
+pub use warm_up::{mean_cost, warm_up};
 
 /// What is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,6 +37,8 @@ impl System {
     pub const WITH_LOOP: &[System] = &[System::Loop, System::Kedge, System::Apache3, System::Apache4];
     /// For what Apache Kafka 4 has dropped.
     pub const WITHOUT_APACHE_4: &[System] = &[System::Kedge, System::Apache3];
+    /// For the wide suite.
+    pub const WITHOUT_APACHE_3: &[System] = &[System::Kedge, System::Apache4];
     /// For what Apache Kafka cannot do at all, or not on a small machine.
     pub const ONLY_KEDGE: &[System] = &[System::Kedge];
     /// For every case of a run that has a baseline.

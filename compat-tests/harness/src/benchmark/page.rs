@@ -44,6 +44,23 @@ pub fn to_markdown(outcome: &Outcome) -> String {
     text
 }
 
+/// The conditions of the run, and Kedge's factors to the newest Apache Kafka, the worst first.
+pub fn to_ranking(outcome: &Outcome) -> String {
+    let with_factor = |line| Some((Line::ratio(line, System::Apache4)?.median, line));
+    let mut ranked: Vec<(f64, &Line)> = outcome.lines.iter().filter_map(with_factor).collect();
+    ranked.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+    let count_from = |least: f64| ranked.iter().filter(|(factor, _)| *factor >= least).count();
+    let rows: String = ranked.iter().map(|(_, line)| row(line, System::WITHOUT_APACHE_3)).collect();
+    format!(
+        "{}Of {} figures, {} have a factor of at least 1, and {} of at least 2.\n\n\
+         | Case | Figure | Rounds | Kedge | Apache Kafka 4.4.0 | Factor |\n|---|---|---|---|---|---|\n{rows}",
+        introduction(outcome),
+        ranked.len(),
+        count_from(1.0),
+        count_from(2.0),
+    )
+}
+
 fn introduction(outcome: &Outcome) -> String {
     let Conditions { machine, commit, binary_sha256, baseline_sha256, size_percent, foreign_percent, .. } =
         &outcome.conditions;
@@ -159,6 +176,17 @@ mod tests {
         let text = to_markdown(&outcome);
         let expected = "with an uncommitted build, on 2 × AMD EPYC, 24 GiB, Linux 6.18, at 10 % of each case's size.";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn a_ranking_begins_with_the_worst_factor() {
+        let figures = |[a, b, c]: [f64; 3]| vec![Figure::less("a", a), Figure::less("b", b), Figure::more("c", c)];
+        let round =
+            Round::from([(System::Kedge, figures([1.0, 4.0, 3.0])), (System::Apache4, figures([3.0, 2.0, 2.0]))]);
+        let text = to_ranking(&Outcome { lines: lines("wide", &[round]), ..outcome() });
+        assert!(text.contains("Of 3 figures, 2 have a factor of at least 1, and 1 of at least 2."), "{text}");
+        let names = text.lines().filter_map(|row| row.strip_prefix("| `wide` | ")?.get(..1));
+        assert_eq!(names.collect::<String>(), "bca");
     }
 
     #[test]

@@ -67,8 +67,7 @@ pub async fn fetch(
     if context.api_version < FIRST_RESPONSE_LIMIT_VERSION {
         down_conversion::take_turns(&mut request, context.correlation_id);
     }
-    let asked_as = reader_of(&request);
-    let reader = authorized_reader(asked_as, &request, &context);
+    let reader = authorized_reader(reader_of(&request), &request, &context);
     let is_follower = matches!(reader, Reader::Follower { .. });
     // The authorizer gets new ACLs before they are published, so it is never behind this image.
     let image = images.load().image;
@@ -102,15 +101,7 @@ pub async fn fetch(
     let max_bytes = (request.max_bytes.max(0) as usize).min(replicas.config().fetch_max_bytes).min(most);
     let params = FetchParams {
         reader,
-        source: match reader {
-            Reader::Follower { .. } => Source::Leader,
-            _ if asked_as == Reader::Debugger => Source::Any,
-            _ if context.api_version < FIRST_RACK_VERSION => Source::Leader,
-            _ if replicas.config().selects_by_rack && !request.rack_id.is_empty() => {
-                Source::Near { rack: request.rack_id.clone(), listener_name: context.listener_name.clone() }
-            }
-            _ => Source::Any,
-        },
+        source: source_of(replicas, &context, &request, reader),
         max_wait: Duration::from_millis(request.max_wait_ms.max(0) as u64),
         min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
         max_bytes,
@@ -166,6 +157,19 @@ pub async fn fetch(
         }
     }
     response.finish(session_id)
+}
+
+/// Which replicas may serve this reader.
+fn source_of(replicas: &ReplicaManager, context: &RequestContext, request: &FetchRequest, reader: Reader) -> Source {
+    match reader {
+        Reader::Follower { .. } => Source::Leader,
+        _ if reader_of(request) == Reader::Debugger => Source::Any,
+        _ if context.api_version < FIRST_RACK_VERSION => Source::Leader,
+        _ if replicas.config().selects_by_rack && !request.rack_id.is_empty() => {
+            Source::Near { rack: request.rack_id.clone(), listener_name: context.listener_name.clone() }
+        }
+        _ => Source::Any,
+    }
 }
 
 /// Only a broker gets uncommitted records, and the logs of removed replicas. Others stop at the high watermark, as in Kafka.

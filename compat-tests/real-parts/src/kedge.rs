@@ -51,9 +51,10 @@ impl KedgeProcess {
 
     fn binary_beside_tests() -> Result<PathBuf, PartsError> {
         let test = std::env::current_exe().map_err(PartsError::io("path of this test"))?;
-        // target/debug/deps/TEST-HASH, so kedge is in the grandparent.
-        let profile = test.parent().and_then(Path::parent).unwrap_or(Path::new("."));
-        found(&profile.join("kedge"), "the kedge binary (cargo build -p kedge-server)")
+        // Cargo puts tests and examples at different depths below target/debug.
+        let mut candidates = test.ancestors().skip(1).map(|directory| directory.join("kedge"));
+        let what = format!("the kedge binary (cargo build -p kedge-server) above {}", test.display());
+        candidates.find(|binary| binary.is_file()).ok_or(PartsError::Missing { what })
     }
 
     /// Starts `kedge ARGS` in the directory `cwd` as the process `name`. Ready is what its log says:

@@ -293,7 +293,7 @@ impl ApiTable {
         let reason = match self.entry(context.api_key) {
             Some(entry) if entry.versions.contains(&context.api_version) => {
                 if is_listing(context.api_key) {
-                    context.turn.wait().await;
+                    context.turn.wait_as_listing().await;
                 }
                 // The size of a Produce request is that of its records, which cost little.
                 if input.remaining() < LARGE_MESSAGE_BYTES || context.api_key == ApiKey::PRODUCE {

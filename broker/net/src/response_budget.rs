@@ -2,8 +2,11 @@
 //!
 //! A request of 20 bytes can ask for a response of many megabytes, whose size is known only after it has been built. So a response is
 //! charged afterwards, and the limit applies to the next one: a request that may have a large response first waits for a [`Turn`].
-//! Turns are given in order of arrival, only while the budget has room, and to no more requests at once than there are cores. The memory
+//! Turns are given only while the budget has room, and to no more requests at once than there are cores. The memory
 //! in use is therefore at most the budget plus one response for each core, however many clients ask.
+//!
+//! Requests wait in order of arrival, in two queues that take turns. One is for admin clients, and one for the Metadata and Fetch requests
+//! of producers and consumers, which must not wait behind a flood of listings.
 //!
 //! Waiting must end. A turn lasts only until its handler returns or waits for something else, and one that is stuck in a system call
 //! stops counting after [`TURN_MAX`]. A client that stops reading loses its connection while the budget is used up (see
@@ -47,14 +50,19 @@ pub(crate) fn is_listing(api_key: ApiKey) -> bool {
     LISTING_APIS.contains(&api_key)
 }
 
+type Queue = tokio::sync::Mutex<()>;
+
 /// See the module. All connections of a role's listeners share one.
 #[derive(Debug)]
 pub struct ResponseBudget {
     total_bytes: usize,
     turns_max: usize,
     state: Mutex<State>,
-    /// Held by the request that is next. Tokio's mutex is fair.
-    queue: tokio::sync::Mutex<()>,
+    /// Each is held by the request that is next in it. Tokio's mutex is fair.
+    listings_queue: Queue,
+    others_queue: Queue,
+    /// The first of each queue waits here.
+    merged_queue: Queue,
     /// Notified when memory or a turn is given back.
     returned: Notify,
 }
@@ -69,8 +77,8 @@ struct State {
 impl ResponseBudget {
     /// A budget of `total_bytes`, for which up to `turns_max` responses are built at once.
     pub fn new(total_bytes: usize, turns_max: usize) -> Arc<ResponseBudget> {
-        let (state, queue, returned) = Default::default();
-        Arc::new(ResponseBudget { total_bytes, turns_max, state, queue, returned })
+        let (state, listings_queue, others_queue, merged_queue, returned) = Default::default();
+        Arc::new(ResponseBudget { total_bytes, turns_max, state, listings_queue, others_queue, merged_queue, returned })
     }
 
     /// How many bytes of responses a cache may keep.
@@ -84,8 +92,9 @@ impl ResponseBudget {
         Arc::new(Charge { budget: self.clone(), size_bytes })
     }
 
-    async fn begin_turn(&self) -> Instant {
-        let _next = self.queue.lock().await;
+    async fn begin_turn(&self, queue: &Queue) -> Instant {
+        let _first = queue.lock().await;
+        let _next = self.merged_queue.lock().await;
         loop {
             if let Some(began) = self.try_begin_turn(Instant::now()) {
                 return began;
@@ -161,8 +170,17 @@ impl Turn {
 
     /// Waits for the turn. It lasts until the handler returns or waits again.
     pub async fn wait(&self) {
+        self.wait_in(&self.budget.others_queue).await;
+    }
+
+    /// The same for one of the [`LISTING_APIS`].
+    pub(crate) async fn wait_as_listing(&self) {
+        self.wait_in(&self.budget.listings_queue).await;
+    }
+
+    async fn wait_in(&self, queue: &Queue) {
         if self.began.lock().is_none() {
-            let began = self.budget.begin_turn().await;
+            let began = self.budget.begin_turn(queue).await;
             *self.began.lock() = Some(began);
         }
     }
@@ -204,6 +222,22 @@ mod tests {
         assert!(!gets_turn(&budget, TURN_MAX * 60).await);
         drop(charge);
         assert!(gets_turn(&budget, Duration::ZERO).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_of_listings_does_not_keep_other_requests_waiting() {
+        const SENDING: Duration = Duration::from_secs(4);
+        let budget = ResponseBudget::new(100, usize::MAX);
+        for _ in 0..100 {
+            let turn = Turn::new(budget.clone());
+            tokio::spawn(async move {
+                turn.wait_as_listing().await;
+                let _charge = turn.budget.charge(100);
+                sleep(SENDING).await;
+            });
+        }
+        sleep(SENDING / 3).await;
+        assert!(gets_turn(&budget, SENDING * 2).await);
     }
 
     #[tokio::test(start_paused = true)]

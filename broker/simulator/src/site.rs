@@ -232,7 +232,7 @@ impl Site {
             limits: settings::connection_limits(config),
             census: Arc::default(),
             is_protected: false,
-            budget: FrameBudget::new(budgets.request_bytes.div_ceil(1024)),
+            budget: FrameBudget::of_bytes(budgets.request_bytes),
             responses: ResponseBudget::new(budgets.response_bytes, 1),
             requests: Arc::default(),
             clock: self.clock.clone(),

@@ -622,8 +622,8 @@ impl PartitionLog {
     ) -> Result<()> {
         self.forget_segment(segment)?;
         snapshots.remove(&segment.base_offset);
-        segment.release();
         segment.retire();
+        segment.release_memory();
         self.set_aside(segment.base_offset, &SEGMENT_FILES, delay_ms)?;
         self.remove_roll_markers_of(segment)?;
         self.remove_damage_marker(segment)?;

@@ -37,6 +37,11 @@ impl FrameBudget {
         FrameBudget { free_kib: Arc::new(Semaphore::new(kib)), total_kib: kib }
     }
 
+    /// A budget in bytes, rounded up to KiB.
+    pub fn of_bytes(size_bytes: usize) -> FrameBudget {
+        FrameBudget::new(size_bytes.div_ceil(1024))
+    }
+
     /// Whether a frame may get its share before its bytes arrive, which saves a copy. Half of the budget is never given out that way.
     fn can_advance(&self, size_bytes: usize) -> bool {
         self.free_kib.available_permits() >= self.total_kib / 2 + size_bytes.div_ceil(1024)
@@ -221,5 +226,15 @@ impl Connection {
             }
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_budget_in_bytes_is_rounded_up() {
+        assert_eq!(FrameBudget::of_bytes(10_000).total_kib, 10);
     }
 }

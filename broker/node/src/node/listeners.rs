@@ -31,7 +31,7 @@ pub(crate) struct ListenerBudgets {
 impl ListenerBudgets {
     pub(crate) fn new(budgets: MemoryBudgets) -> ListenerBudgets {
         ListenerBudgets {
-            requests: FrameBudget::new(budgets.request_bytes.div_ceil(1024)),
+            requests: FrameBudget::of_bytes(budgets.request_bytes),
             responses: ResponseBudget::new(budgets.response_bytes, cores()),
         }
     }

@@ -1,6 +1,6 @@
 //! Reads and writes compressed record blocks: gzip, snappy (xerial framing or raw), LZ4 frames, zstd. What is read is always bounded.
 
-mod lz4;
+pub(super) mod lz4;
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
@@ -129,6 +129,10 @@ pub fn decompressor<'a>(compression: Compression, block: &'a [u8]) -> Result<Box
             Box::new(decoder)
         }
     })
+}
+
+fn invalid(what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
 fn decompress_error(compression: Compression, error: &io::Error) -> BatchError {
@@ -336,7 +340,6 @@ impl<'a> SnappyReader<'a> {
     }
 
     fn next_block(&mut self) -> io::Result<()> {
-        let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what);
         let compressed = if self.framed {
             let (length, rest) =
                 self.input.split_first_chunk::<4>().ok_or_else(|| invalid("the block length is truncated"))?;

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 
-use twox_hash::XxHash32;
-
 use super::{
     BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, Compression, LOG_OVERHEAD_BYTES, NO_TIMESTAMP,
     TimestampType, Unpacked, compress,
-    compression::Compressor,
+    compression::{
+        Compressor,
+        lz4::{LZ4_DESCRIPTOR_AT, set_lz4_checksum},
+    },
     decompress,
     header::{MAGIC_AT, TIMESTAMP_TYPE_BIT},
     legacy::{CRC_AT, key_at},
@@ -60,18 +61,6 @@ fn inner<'a>(
         }
         Ok(message)
     })
-}
-
-const LZ4_DESCRIPTOR_AT: usize = 4;
-
-/// Sets the checksum of an LZ4 frame's header, over what stands from there on. In format v0 that is, wrongly, all of it (KIP-57).
-fn set_lz4_checksum(frame: &mut [u8], from: usize) {
-    const HAS_CONTENT_SIZE: u8 = 0x08;
-    let has_size = frame.get(LZ4_DESCRIPTOR_AT).is_some_and(|flags| flags & HAS_CONTENT_SIZE != 0);
-    let at = LZ4_DESCRIPTOR_AT + if has_size { 10 } else { 2 };
-    if at < frame.len() {
-        frame[at] = (XxHash32::oneshot(0, &frame[from..at]) >> 8) as u8;
-    }
 }
 
 /// A stored message as a batch, with the offsets and timestamps that its readers see.

@@ -11,7 +11,10 @@ use std::{
 use lz4_flex::block::{DecompressError, decompress_into};
 use twox_hash::XxHash32;
 
+use super::invalid;
+
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
+pub(in crate::batch) const LZ4_DESCRIPTOR_AT: usize = MAGIC.len();
 /// The version, the independence of blocks, a reserved bit and the dictionary, and the only values that Kafka accepts for them.
 const FIXED_FLAGS: u8 = 0b1110_0011;
 const FIXED_FLAGS_VALUE: u8 = 0b0110_0000;
@@ -28,8 +31,17 @@ pub(super) fn is_kafka_frame(frame: &[u8]) -> bool {
     frame.strip_prefix(&MAGIC).and_then(<[u8]>::first).is_some_and(|flags| flags & FIXED_FLAGS == FIXED_FLAGS_VALUE)
 }
 
-fn invalid(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what)
+/// Sets the checksum of a frame's header, over what stands from `from` on. In format v0 that is, wrongly, all of it (KIP-57).
+pub(in crate::batch) fn set_lz4_checksum(frame: &mut [u8], from: usize) {
+    let has_size = frame.get(LZ4_DESCRIPTOR_AT).is_some_and(|flags| flags & HAS_CONTENT_SIZE != 0);
+    let at = LZ4_DESCRIPTOR_AT + if has_size { 10 } else { 2 };
+    if at < frame.len() {
+        frame[at] = header_checksum(&frame[from..at]);
+    }
+}
+
+fn header_checksum(header: &[u8]) -> u8 {
+    (XxHash32::oneshot(0, header) >> 8) as u8
 }
 
 fn take<'a>(input: &mut &'a [u8], size_bytes: usize) -> io::Result<&'a [u8]> {
@@ -66,7 +78,7 @@ impl<'a> Lz4Reader<'a> {
         };
         let declared_bytes =
             if flags & HAS_CONTENT_SIZE == 0 { None } else { Some(u64::from_le_bytes(take_array(&mut input)?)) };
-        let checksum = (XxHash32::oneshot(0, &descriptor[..descriptor.len() - input.len()]) >> 8) as u8;
+        let checksum = header_checksum(&descriptor[..descriptor.len() - input.len()]);
         if take_array(&mut input)? != [checksum] {
             return Err(invalid("the checksum of the frame header does not match"));
         }

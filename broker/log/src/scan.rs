@@ -11,8 +11,8 @@ use crate::files::{RawFile, read_full, read_or_zero};
 
 /// For smaller batches, one read of a whole window costs less than a read of each header.
 const LARGE_BATCH_BYTES: usize = 4 << 10;
-/// A few index intervals, so that one read is enough for most look-ups.
-const FIRST_WINDOW_BYTES: usize = 16 << 10;
+/// More than the default index interval, so that one read is enough for most look-ups.
+const FIRST_WINDOW_BYTES: usize = 5 << 10;
 pub(crate) const WINDOW_BYTES: usize = 32 << 10;
 
 /// How many bytes a scanner reads at once.

@@ -41,7 +41,7 @@ impl GroupRecordKey {
 
 /// A key or value with its version in front.
 pub fn encode_versioned<M: Message>(message: &M, version: i16) -> Result<Bytes, EncodeError> {
-    let mut out = Encoder::new();
+    let mut out = Encoder::for_frame();
     out.i16(version);
     message.encode(version, &mut out)?;
     Ok(out.into_bytes())

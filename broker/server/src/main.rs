@@ -1,5 +1,8 @@
 //! The entry point of the `kedge` binary. Its command line is in the library.
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> std::process::ExitCode {
     abort_on_panic();
     kedge_server::cli::main()

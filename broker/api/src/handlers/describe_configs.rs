@@ -5,7 +5,7 @@
 //!   are all of these that there are, the one that holds first; the source of a value is that of its first synonym.
 //! - A broker other than the one asked answers for its dynamic configs only: each reads its own file.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeSet, future::ready, ops::Deref, sync::Arc};
 
 use kedge_config::{Dynamic, KafkaConfig, Kind, is_dynamic_only, key_spec};
 use kedge_config_schema::{self as config_schema, ConfigKey, ConfigType, TOPIC_CONFIGS};
@@ -64,11 +64,12 @@ fn respond(
     settings: &Settings,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
+    let inherited = LazyCell::new(|| inherited_synonyms(node, image, request.include_synonyms));
     let results = request.resources.iter().map(|asked| {
         let described = match asked.resource_type {
             broker_loggers::RESOURCE_TYPE => broker_loggers::describe(node.node_id, context, &asked)
                 .map_err(|error| (error.error_code, error.message.unwrap_or_default())),
-            _ => describe(node, context, image, settings, &asked).map(|configs| {
+            _ => describe(node, context, image, (settings, &inherited), &asked).map(|configs| {
                 configs.into_iter().map(|config| shown(config, context, request.include_synonyms)).collect()
             }),
         };
@@ -148,11 +149,20 @@ fn broker_synonyms(node: &KafkaConfig, image: &Image, name: &str) -> Vec<Describ
     found.into_iter().skip_while(|synonym| synonym.name != name).collect()
 }
 
+/// What any topic inherits from the broker, for each of [`TOPIC_CONFIGS`]. Without `are_shown`, only the nearest, which gives the source.
+fn inherited_synonyms(node: &KafkaConfig, image: &Image, are_shown: bool) -> Vec<Vec<DescribeConfigsSynonym>> {
+    let of_key = |key: &ConfigKey| {
+        let all = key.synonyms.first().into_iter().flat_map(|(property, _)| broker_synonyms(node, image, property));
+        all.take(if are_shown { usize::MAX } else { 1 }).collect()
+    };
+    TOPIC_CONFIGS.iter().map(of_key).collect()
+}
+
 fn describe(
     node: &KafkaConfig,
     context: &RequestContext,
     image: &Image,
-    settings: &Settings,
+    (settings, inherited): (&Settings, &impl Deref<Target = Vec<Vec<DescribeConfigsSynonym>>>),
     asked: &DescribeConfigsResource,
 ) -> Result<Vec<Described>, (ErrorCode, String)> {
     let keys: Option<BTreeSet<&str>> =
@@ -168,12 +178,10 @@ fn describe(
             if image.topics.get(name).is_none() {
                 return Err((metadata::missing(name), format!("topic {name} does not exist")));
             }
-            let effective = TOPIC_CONFIGS.iter().filter(|key| is_asked(key.name)).filter_map(|key| {
+            let effective = TOPIC_CONFIGS.iter().zip(inherited.iter()).filter(|(key, _)| is_asked(key.name));
+            let effective = effective.filter_map(|(key, inherited)| {
                 let config = configs::effective_topic_config(image, settings, name, key.name)?;
-                let mut synonyms = match key.synonyms.first() {
-                    Some((property, _)) => broker_synonyms(node, image, property),
-                    None => Vec::new(),
-                };
+                let mut synonyms = inherited.clone();
                 if config.source == ConfigSource::DynamicTopic {
                     synonyms.insert(0, synonym(key.name, &config.value, ConfigSource::DynamicTopic));
                 }

@@ -158,7 +158,9 @@ impl Connection {
         let mut target: Option<(usize, Instant)> = None;
         while frame.len() < frame_bytes {
             if frame.len() == frame.capacity() {
-                let step = frame.len().min(frame_bytes - frame.len());
+                let missing = frame_bytes - frame.len();
+                // Each step may copy all that has arrived.
+                let step = if bounds.budget.can_advance(missing) { missing } else { frame.len().min(missing) };
                 permit = self.beside_pipeline(bounds.budget.charge(permit, step)).await??;
                 frame.reserve(step);
                 // The wait for the budget was not the peer's fault.

@@ -1,7 +1,8 @@
 //! Returns freed memory to the operating system.
 //!
-//! glibc returns only what lies at the end of a heap, so a process keeps most of what a burst of requests has taken. A container's limit
-//! counts that memory, and the page cache cannot use it.
+//! mimalloc, which Rust code uses, returns memory only during later allocations. glibc, which the C libraries use, returns only what lies at
+//! the end of a heap. So a process would keep most of what a burst of requests has taken. A container's limit counts that memory, and the
+//! page cache cannot use it.
 
 use std::time::{Duration, Instant};
 
@@ -24,6 +25,7 @@ pub fn keep_returning() -> std::io::Result<()> {
 }
 
 fn trim() {
+    mimalloc::collect(true);
     #[cfg(target_env = "gnu")]
     #[expect(unsafe_code, reason = "it takes no pointer, and any thread may call it")]
     unsafe {

@@ -1,12 +1,16 @@
 //! Reads and writes compressed record blocks: gzip, snappy (xerial framing or raw), LZ4 frames, zstd. What is read is always bounded.
 
 pub(super) mod lz4;
+mod pieces;
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 
 use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
 
-use self::lz4::{Lz4Reader, is_kafka_frame};
+use self::{
+    lz4::{Lz4Reader, is_kafka_frame},
+    pieces::{Codec, Pieces, Stream, room},
+};
 use super::{BatchError, BatchHeader, BatchView, Compression, TimestampType};
 
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
@@ -112,21 +116,19 @@ pub fn decompress(compression: Compression, block: &[u8], limit_bytes: usize) ->
 }
 
 /// A reader of the decompressed records of `block`.
-pub fn decompressor<'a>(compression: Compression, block: &'a [u8]) -> Result<Box<dyn Read + 'a>, BatchError> {
+fn decompressor(compression: Compression, block: &[u8]) -> Result<Pieces<'_>, BatchError> {
+    let failed = |error: io::Error| decompress_error(compression, &error);
     Ok(match compression {
-        Compression::None => Box::new(block),
-        Compression::Gzip => Box::new(flate2::read::MultiGzDecoder::new(block)),
-        Compression::Snappy => Box::new(SnappyReader::new(block)),
-        Compression::Lz4 if is_kafka_frame(block) => {
-            Box::new(Lz4Reader::new(block).map_err(|error| decompress_error(compression, &error))?)
-        }
+        Compression::None => Pieces::new(Stream(block)),
+        Compression::Gzip => Pieces::new(Stream(flate2::bufread::MultiGzDecoder::new(block))),
+        Compression::Snappy => Pieces::new(SnappyReader::new(block)),
+        Compression::Lz4 if is_kafka_frame(block) => Pieces::new(Lz4Reader::new(block).map_err(failed)?),
         // Produce refuses other frames, but the logs of Kedge 0.2.0 can have them.
-        Compression::Lz4 => Box::new(FrameDecoder::new(block)),
+        Compression::Lz4 => Pieces::new(Stream(FrameDecoder::new(block))),
         Compression::Zstd => {
-            let mut decoder = zstd::stream::read::Decoder::with_buffer(block)
-                .map_err(|error| decompress_error(compression, &error))?;
-            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(|error| decompress_error(compression, &error))?;
-            Box::new(decoder)
+            let mut decoder = zstd::stream::read::Decoder::with_buffer(block).map_err(failed)?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(failed)?;
+            Pieces::new(Stream(decoder))
         }
     })
 }
@@ -161,7 +163,7 @@ pub fn skim_compressed(batch: &BatchView<'_>, mut visit: impl FnMut(SkimmedRecor
         let detail = "Kafka's clients need a frame of independent blocks, without a dictionary".to_owned();
         return Err(BatchError::Decompress { compression, detail });
     }
-    let mut input = buffered_decompressor(compression, batch.body())?;
+    let mut input = decompressor(compression, batch.body())?;
     let mut room_bytes = UNPACKED_BATCH_BYTES_MAX;
     for index in 0..batch.header.records_count {
         let length = record_length(&mut input).map_err(|fault| fault.at(compression, index))?;
@@ -182,7 +184,7 @@ pub(super) fn visit_record_bytes(
     mut visit: impl FnMut(i32, &[u8]) -> Result<bool, BatchError>,
 ) -> Result<(), BatchError> {
     let compression = header.compression();
-    let (mut input, mut record) = (buffered_decompressor(compression, block)?, Vec::new());
+    let (mut input, mut record) = (decompressor(compression, block)?, Vec::new());
     for index in 0..header.records_count {
         let length = record_length(&mut input).map_err(|fault| fault.at(compression, index))?;
         record.clear();
@@ -195,10 +197,6 @@ pub(super) fn visit_record_bytes(
         }
     }
     check_end(&mut input, header)
-}
-
-fn buffered_decompressor(compression: Compression, block: &[u8]) -> Result<impl BufRead, BatchError> {
-    Ok(BufReader::with_capacity(16 << 10, decompressor(compression, block)?))
 }
 
 fn check_end(input: &mut impl BufRead, header: &BatchHeader) -> Result<(), BatchError> {
@@ -329,17 +327,20 @@ impl<R: BufRead> Skim<'_, R> {
 struct SnappyReader<'a> {
     input: &'a [u8],
     framed: bool,
-    block: Vec<u8>,
-    position: usize,
 }
 
 impl<'a> SnappyReader<'a> {
     fn new(input: &'a [u8]) -> SnappyReader<'a> {
         let framed = input.len() >= 16 && input.starts_with(&XERIAL_MAGIC);
-        SnappyReader { input: if framed { &input[16..] } else { input }, framed, block: Vec::new(), position: 0 }
+        SnappyReader { input: if framed { &input[16..] } else { input }, framed }
     }
+}
 
-    fn next_block(&mut self) -> io::Result<()> {
+impl Codec for SnappyReader<'_> {
+    fn next_piece(&mut self, buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
+        if self.input.is_empty() {
+            return Ok(None);
+        }
         let compressed = if self.framed {
             let (length, rest) =
                 self.input.split_first_chunk::<4>().ok_or_else(|| invalid("the block length is truncated"))?;
@@ -355,23 +356,6 @@ impl<'a> SnappyReader<'a> {
         if size > SNAPPY_BLOCK_BYTES_MAX || size / 32 > compressed.len() {
             return Err(invalid("the block declares an invalid size"));
         }
-        self.block = snap::raw::Decoder::new().decompress_vec(compressed).map_err(io::Error::other)?;
-        self.position = 0;
-        Ok(())
-    }
-}
-
-impl Read for SnappyReader<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.position == self.block.len() {
-            if self.input.is_empty() {
-                return Ok(0);
-            }
-            self.next_block()?;
-        }
-        let step = out.len().min(self.block.len() - self.position);
-        out[..step].copy_from_slice(&self.block[self.position..self.position + step]);
-        self.position += step;
-        Ok(step)
+        snap::raw::Decoder::new().decompress(compressed, room(buffer, size)).map(Some).map_err(io::Error::other)
     }
 }

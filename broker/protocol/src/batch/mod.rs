@@ -26,8 +26,7 @@ mod unpacked;
 pub use builder::BatchBuilder;
 #[cfg(feature = "compression")]
 pub use compression::{
-    SkimmedRecord, UNPACKED_BATCH_BYTES_MAX, UNPACKED_RECORD_BYTES_MAX, compress, decompress, decompressor,
-    skim_compressed,
+    SkimmedRecord, UNPACKED_BATCH_BYTES_MAX, UNPACKED_RECORD_BYTES_MAX, compress, decompress, skim_compressed,
 };
 pub use control::{ControlKey, ControlType};
 #[cfg(feature = "compression")]

@@ -66,7 +66,9 @@ impl FetchSlice {
         has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool,
         intact_end: &mut u64,
     ) -> Result<()> {
-        if let Some(descriptor) = file.descriptor().filter(|_| self.size_bytes > WINDOW_BYTES) {
+        // The kernel reads ahead by itself where every byte is read, and then in larger pages.
+        let skips_over_disk = check == SliceCheck::Headers && !self.is_recent && self.size_bytes > WINDOW_BYTES;
+        if let Some(descriptor) = file.descriptor().filter(|_| skips_over_disk) {
             // Each header that is not in the page cache would otherwise wait for the disk. The reads report any error.
             let _ = fadvise(descriptor, self.position, NonZeroU64::new(self.size_bytes as u64), Advice::WillNeed);
         }

@@ -3,15 +3,15 @@
 //! `lz4_flex` has a frame reader, but it allocates and zeroes the block size that the frame declares. franz-go declares 4 MiB for a batch
 //! of any size. Here the buffer follows the size of the data.
 
-use std::{
-    hash::Hasher,
-    io::{self, Read},
-};
+use std::{hash::Hasher, io};
 
 use lz4_flex::block::{DecompressError, decompress_into};
 use twox_hash::XxHash32;
 
-use super::invalid;
+use super::{
+    invalid,
+    pieces::{Codec, room},
+};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 pub(in crate::batch) const LZ4_DESCRIPTOR_AT: usize = MAGIC.len();
@@ -59,11 +59,6 @@ pub(super) struct Lz4Reader<'a> {
     declared_bytes: Option<u64>,
     content_bytes: u64,
     content_hash: XxHash32,
-    buffer: Vec<u8>,
-    /// The part of the buffer that has not been read yet.
-    position: usize,
-    end: usize,
-    has_ended: bool,
 }
 
 impl<'a> Lz4Reader<'a> {
@@ -89,10 +84,6 @@ impl<'a> Lz4Reader<'a> {
             declared_bytes,
             content_bytes: 0,
             content_hash: XxHash32::with_seed(0),
-            buffer: Vec::new(),
-            position: 0,
-            end: 0,
-            has_ended: false,
         })
     }
 
@@ -100,39 +91,11 @@ impl<'a> Lz4Reader<'a> {
         take_array(&mut self.input).map(u32::from_le_bytes)
     }
 
-    fn next_block(&mut self) -> io::Result<()> {
-        let length = self.take_u32()?;
-        let size_bytes = (length & !IS_PLAIN) as usize;
-        if length == 0 {
-            return self.end_frame();
-        }
-        if size_bytes > self.block_bytes_max {
-            return Err(invalid("a block is larger than the frame declares"));
-        }
-        let block = take(&mut self.input, size_bytes)?;
-        if self.flags & HAS_BLOCK_CHECKSUMS != 0 && self.take_u32()? != XxHash32::oneshot(0, block) {
-            return Err(invalid("the checksum of a block does not match"));
-        }
-        self.end = if length & IS_PLAIN == 0 {
-            self.decompress(block)?
-        } else {
-            block.clone_into(&mut self.buffer);
-            block.len()
-        };
-        self.position = 0;
-        self.content_bytes += self.end as u64;
-        if self.flags & HAS_CONTENT_CHECKSUM != 0 {
-            self.content_hash.write(&self.buffer[..self.end]);
-        }
-        Ok(())
-    }
-
     /// Returns the size of the block in the buffer.
-    fn decompress(&mut self, block: &[u8]) -> io::Result<usize> {
-        let mut size_bytes = self.buffer.len().max(block.len() * GROWTH);
+    fn decompress(&self, block: &[u8], buffer: &mut Vec<u8>) -> io::Result<usize> {
+        let mut size_bytes = buffer.len().max(block.len() * GROWTH);
         loop {
-            self.buffer.resize(size_bytes.min(self.block_bytes_max), 0);
-            match decompress_into(block, &mut self.buffer) {
+            match decompress_into(block, room(buffer, size_bytes.min(self.block_bytes_max))) {
                 Err(DecompressError::OutputTooSmall { .. }) if size_bytes < self.block_bytes_max => {
                     size_bytes *= GROWTH
                 }
@@ -142,7 +105,6 @@ impl<'a> Lz4Reader<'a> {
     }
 
     fn end_frame(&mut self) -> io::Result<()> {
-        self.has_ended = true;
         if self.declared_bytes.is_some_and(|declared| declared != self.content_bytes) {
             return Err(invalid("the content does not have the size that the frame declares"));
         }
@@ -153,24 +115,41 @@ impl<'a> Lz4Reader<'a> {
     }
 }
 
-impl Read for Lz4Reader<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.position == self.end && !self.has_ended {
-            self.next_block()?;
+impl Codec for Lz4Reader<'_> {
+    fn next_piece(&mut self, buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
+        let length = self.take_u32()?;
+        let size_bytes = (length & !IS_PLAIN) as usize;
+        if length == 0 {
+            return self.end_frame().map(|()| None);
         }
-        let count = self.buffer.get(self.position..self.end).unwrap_or_default().read(out)?;
-        self.position += count;
-        Ok(count)
+        if size_bytes > self.block_bytes_max {
+            return Err(invalid("a block is larger than the frame declares"));
+        }
+        let block = take(&mut self.input, size_bytes)?;
+        if self.flags & HAS_BLOCK_CHECKSUMS != 0 && self.take_u32()? != XxHash32::oneshot(0, block) {
+            return Err(invalid("the checksum of a block does not match"));
+        }
+        let end = if length & IS_PLAIN == 0 {
+            self.decompress(block, buffer)?
+        } else {
+            room(buffer, size_bytes).copy_from_slice(block);
+            size_bytes
+        };
+        self.content_bytes += end as u64;
+        if self.flags & HAS_CONTENT_CHECKSUM != 0 {
+            self.content_hash.write(&buffer[..end]);
+        }
+        Ok(Some(end))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
+    use std::io::{Read, Write};
 
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
-    use super::*;
+    use super::{super::pieces::Pieces, *};
     use crate::sample::seeded;
 
     fn frame(info: FrameInfo, plain: &[u8]) -> Vec<u8> {
@@ -181,7 +160,7 @@ mod tests {
 
     fn read(frame: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        Lz4Reader::new(frame)?.read_to_end(&mut out).map(|_| out)
+        Pieces::new(Lz4Reader::new(frame)?).read_to_end(&mut out).map(|_| out)
     }
 
     #[test]
@@ -207,9 +186,9 @@ mod tests {
     #[test]
     fn the_buffer_follows_the_data_and_not_the_declared_block_size() {
         let frame = frame(FrameInfo::new().block_size(BlockSize::Max4MB), &b"user-1 click ".repeat(80));
-        let mut reader = Lz4Reader::new(&frame).unwrap();
-        assert_eq!(io::copy(&mut reader, &mut io::sink()).unwrap(), 1_040);
-        assert!(reader.buffer.capacity() < 16 << 10);
+        let mut buffer = Vec::new();
+        assert_eq!(Lz4Reader::new(&frame).unwrap().next_piece(&mut buffer).unwrap(), Some(1_040));
+        assert!(buffer.capacity() < 16 << 10);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! As in Kafka, a request is normally read only after the one before has been answered. The exception is a Produce
 //! request behind others that wait for replication: see [`pipeline`].
 
+mod cluster_lane;
 mod frames;
 mod log_in;
 mod pipeline;
@@ -10,6 +11,7 @@ mod send;
 mod waits;
 
 use std::{
+    convert::Infallible,
     future::ready,
     io,
     net::SocketAddr,
@@ -29,8 +31,8 @@ use tokio::{
 
 #[cfg(test)]
 pub(crate) use self::send::{Patience, send_bytes};
+pub use self::{cluster_lane::ClusterLane, frames::FrameBudget, log_in::SaslListener};
 use self::{frames::FrameBounds, log_in::Session, waits::IdleLimit};
-pub use self::{frames::FrameBudget, log_in::SaslListener};
 pub(crate) use self::{pipeline::Pipeline, send::write_reply};
 use super::{
     listener::ListenerShared,
@@ -137,6 +139,8 @@ pub(super) struct Connection {
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
     read_ahead: BytesMut,
     pipeline: Pipeline,
+    /// It has sent a request of the cluster's own: see [`cluster_lane`].
+    is_of_cluster: bool,
     counted: Connected,
     task: Arc<ConnectionTask>,
 }
@@ -168,6 +172,7 @@ impl Connection {
             wrong_node: WrongNodeDetector::default(),
             read_ahead: BytesMut::new(),
             pipeline: Pipeline::default(),
+            is_of_cluster: false,
         }
     }
 
@@ -198,7 +203,27 @@ impl Connection {
 
     /// Serves requests until one side ends it.
     pub(super) async fn serve(mut self) -> Ended {
-        let ended = self.task.clone().run(pin!(self.serve_requests())).await;
+        let admitted = self.task.clone().run(pin!(self.admit())).await;
+        if let Err(ended) = admitted {
+            return self.close(ended).await;
+        }
+        let shared = self.shared.clone();
+        let moves_to = |connection: &Connection| shared.cluster_lane.clone().filter(|_| connection.is_of_cluster);
+        let served = self.task.clone().run(pin!(self.serve_requests(&shared.budget, moves_to))).await;
+        let lane = match served {
+            Ok(lane) => lane,
+            Err(ended) => return self.close(ended).await,
+        };
+        let budget = lane.budget.clone();
+        let rest = async move {
+            let Err(ended) = self.task.clone().run(pin!(self.serve_requests(&budget, |_| None::<Infallible>))).await;
+            self.close(ended).await
+        };
+        // Boxed, so that the task of every other connection does not have to be as large.
+        Box::pin(lane.run(rest)).await.unwrap_or(Ended::Shutdown)
+    }
+
+    async fn close(&mut self, ended: Ended) -> Ended {
         // These requests have taken effect. A client that is not told so would send them again.
         let _ = self.drain_pipeline().await;
         if matches!(self.stream, Stream::Tls(_) | Stream::KernelTls(_)) {
@@ -208,54 +233,60 @@ impl Connection {
         ended
     }
 
-    async fn serve_requests(&mut self) -> Ended {
+    /// Lets the peer log in, where the listener requires that.
+    async fn admit(&mut self) -> Result<(), Ended> {
         let shared = self.shared.clone();
         if let Some(sasl) = &shared.sasl
             && let Err(ended) = self.log_in(sasl, None).await
         {
-            let Ended::Refused(reason) = ended else { return ended };
+            let Ended::Refused(reason) = ended else { return Err(ended) };
             self.counted.listener.handshakes_failed.fetch_add(1, Ordering::Relaxed);
             self.counted.listener.rejected.record(1.0);
-            return Ended::FailedAuthentication(reason);
+            return Err(Ended::FailedAuthentication(reason));
         }
         self.counted.listener.authenticated.record(1.0);
+        Ok(())
+    }
+
+    /// Serves requests until the connection ends, or `until` has a result after one of them.
+    async fn serve_requests<T>(
+        &mut self,
+        budget: &FrameBudget,
+        until: impl Fn(&Connection) -> Option<T>,
+    ) -> Result<T, Ended> {
+        let shared = self.shared.clone();
         let bounds = FrameBounds {
             least: REQUEST_HEADER_MIN_BYTES,
             most: (shared.limits.frame_max_bytes, "socket.request.max.bytes"),
             trusted: TRUSTED_FRAME_BYTES,
-            budget: shared.budget.clone(),
+            budget: budget.clone(),
         };
         loop {
-            let (frame, _share) = match self.read_frame(&bounds).await {
-                Ok(frame) => frame,
-                Err(ended) => return ended,
-            };
+            let (frame, _share) = self.read_frame(&bounds).await?;
             let api_key = ApiKey(i16::from_be_bytes([frame[0], frame[1]]));
             // At a Fetch: whoever sent it connects anew and asks again, and nothing is in doubt.
             if api_key == ApiKey::FETCH && matches!(&self.stream, Stream::KernelTls(tls) if tls.is_spent()) {
-                return Ended::KeySpent;
+                return Err(Ended::KeySpent);
             }
             if let (Some(sasl), Some(session)) = (&shared.sasl, &self.session) {
                 if api_key == ApiKey::SASL_HANDSHAKE && session.may_be_renewed() {
-                    match self.log_in(sasl, Some(frame)).await {
-                        Ok(()) => continue,
-                        Err(ended) => return ended,
-                    }
+                    self.log_in(sasl, Some(frame)).await?;
+                    continue;
                 }
                 if session.is_over() {
-                    return Ended::SessionOver;
+                    return Err(Ended::SessionOver);
                 }
             }
-            let is_elsewhere = match self.serve_request(frame).await {
-                Ok(is_elsewhere) => is_elsewhere,
-                Err(ended) => return ended,
-            };
+            let is_elsewhere = self.serve_request(frame).await?;
             if self.wrong_node.hears(api_key, is_elsewhere) {
-                return Ended::Refused(
+                return Err(Ended::Refused(
                     "the client keeps requesting only partitions or groups that other brokers lead; it may have \
                      reached this node through a stale address"
                         .to_owned(),
-                );
+                ));
+            }
+            if let Some(result) = until(self) {
+                return Ok(result);
             }
         }
     }
@@ -378,6 +409,7 @@ impl Connection {
         let shared = self.shared.clone();
         let RequestContext { api_key, api_version, .. } = context;
         let is_listed = api_key == ApiKey::API_VERSIONS || shared.apis.serves(api_key, api_version);
+        self.is_of_cluster |= is_listed && cluster_lane::is_control_request(&context);
         if is_listed && is_deprecated(&context) {
             shared.requests.count_deprecated(api_key, api_version, context.client_software.as_deref());
         }

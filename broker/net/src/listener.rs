@@ -22,7 +22,7 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-use super::connection::{Connection, Ended, FrameBudget, SaslListener};
+use super::connection::{ClusterLane, Connection, Ended, FrameBudget, SaslListener};
 use crate::{
     clock::SharedClock,
     connector::{Stream, memory::MemoryListener},
@@ -140,6 +140,8 @@ pub struct ListenerShared {
     pub is_protected: bool,
     /// Memory for requests, shared by the listeners of a role.
     pub budget: FrameBudget,
+    /// Where the connections between a controller and a broker go, on a listener that clients use too.
+    pub cluster_lane: Option<ClusterLane>,
     /// Memory for responses, shared by the same listeners.
     pub responses: Arc<ResponseBudget>,
     /// Counts of requests, by API.
@@ -183,6 +185,7 @@ impl ListenerShared {
             census: Arc::default(),
             is_protected: false,
             budget: FrameBudget::new(1 << 20),
+            cluster_lane: None,
             responses: ResponseBudget::new(1 << 30, 2),
             requests: Arc::default(),
             clock: Arc::new(crate::clock::SystemClock),
@@ -449,6 +452,8 @@ async fn accept_loop(
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_cluster_lane;
 #[cfg(test)]
 mod tests_of_pipelining;
 #[cfg(test)]

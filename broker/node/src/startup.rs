@@ -188,6 +188,7 @@ pub async fn start_in(
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.controller.clone(),
         client_threads: threads.clients.clone(),
+        main_threads: tokio::runtime::Handle::current(),
         environment,
     };
     let metadata_fault = common.metadata_fault.subscribe();

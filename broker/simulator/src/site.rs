@@ -233,6 +233,7 @@ impl Site {
             census: Arc::default(),
             is_protected: false,
             budget: FrameBudget::of_bytes(budgets.request_bytes),
+            cluster_lane: None,
             responses: ResponseBudget::new(budgets.response_bytes, 1),
             requests: Arc::default(),
             clock: self.clock.clone(),

@@ -41,7 +41,7 @@ fn request(api_key: i16, api_version: i16) -> Vec<u8> {
     request_with(api_key, api_version, &[])
 }
 
-fn request_with(api_key: i16, api_version: i16, body: &[u8]) -> Vec<u8> {
+pub(super) fn request_with(api_key: i16, api_version: i16, body: &[u8]) -> Vec<u8> {
     let mut frame = (10 + body.len() as i32).to_be_bytes().to_vec();
     frame.extend(api_key.to_be_bytes());
     frame.extend(api_version.to_be_bytes());

@@ -8,7 +8,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use kedge_api::{descriptors::Descriptors, memory::MemoryBudgets, settings};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_net::{
-    connection::FrameBudget,
+    connection::{ClusterLane, FrameBudget},
     connector::memory::MemoryNetwork,
     dispatch::ApiTable,
     listener::{self, BoundSocket, Incoming, ListenerShared, RunningListener},
@@ -131,6 +131,10 @@ pub(crate) fn serve(
         apis,
         limits,
         budget: budgets.requests.clone(),
+        cluster_lane: (!is_controller).then(|| ClusterLane {
+            threads: common.main_threads.clone(),
+            budget: common.controller_budgets.requests.clone(),
+        }),
         responses: budgets.responses.clone(),
         requests: common.requests.clone(),
         clock: common.clock.clone(),

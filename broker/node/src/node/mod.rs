@@ -64,6 +64,8 @@ pub(crate) struct Common {
     pub(crate) controller_threads: ControllerThreads,
     /// The runtime of the broker's listeners.
     pub(crate) client_threads: Handle,
+    /// The runtime that serves no client.
+    pub(crate) main_threads: Handle,
 }
 
 impl Common {

@@ -2,8 +2,8 @@
 //!
 //! Tokio runs the tasks of a runtime in turn, so a task waits for all that are ready before it, and clients decide how many those are.
 //! Heartbeats, the ZooKeeper session, the reader of the metadata log and replica fetchers must keep their deadlines under any load. They run on the main
-//! runtime, which serves no client, and whose threads the operating system schedules independently of the others. The requests of other
-//! brokers, and of a ZooKeeper-mode controller, arrive on the broker's listeners, and so wait among those of clients.
+//! runtime, which serves no client, and whose threads the operating system schedules independently of the others. The connections
+//! between a ZooKeeper-mode controller and the brokers move there too. The fetches of followers wait among the requests of clients.
 //!
 //! A controller's work grows with the cluster, and a thread that is busy with it polls no socket. So on a broker, the controller has its
 //! own runtime, and delays a producer no more than another program would. On a controller-only node the migration uses that runtime

@@ -69,8 +69,8 @@ struct Arguments {
     /// Continues the run that --json has saved, with the cases that it lacks; refuses if a binary, the machine, --scrub, --size or --foreign has changed
     #[arg(long, requires = "json")]
     resume: bool,
-    /// Replaces the results in this page, and writes their chart beside it; this needs whole suites, and a committed source tree
-    #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "alone", "baseline", "scrub"])]
+    /// Runs the main and the wide suite, replaces the results in this page, and writes their chart beside it; this needs a committed source tree
+    #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "suite", "alone", "baseline", "scrub"])]
     write: Option<PathBuf>,
 }
 
@@ -86,7 +86,8 @@ fn main() -> ExitCode {
 
 fn run(arguments: &Arguments) -> Result<(), String> {
     let mut run = Run { arguments, began: Instant::now(), outcome: initial_outcome(arguments)? };
-    let suites = arguments.suite.as_ref().map_or(Suite::value_variants(), std::slice::from_ref);
+    let by_default = if arguments.write.is_some() { Suite::PUBLISHED } else { Suite::value_variants() };
+    let suites = arguments.suite.as_ref().map_or(by_default, std::slice::from_ref);
     if let Some(page) = &arguments.write {
         // Before hours of work.
         run.outcome.conditions.commit.as_ref().ok_or("--write needs a source tree without uncommitted changes")?;

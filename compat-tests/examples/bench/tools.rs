@@ -37,9 +37,10 @@ pub(crate) fn fill(site: &TestSite, bootstrap: &str, topic: &str, records: usize
     run(tool, &["--producer-props", &format!("bootstrap.servers={bootstrap}"), "acks=1", "linger.ms=5"]);
 }
 
-/// As [`produce`], with acks=all and the client's default batches of 16 KiB.
-pub(crate) fn produce_replicated(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
-    run(JavaTool::producer_performance(site, bootstrap, topic, records, RECORD_SIZE), &["acks=all", "linger.ms=5"]);
+/// As [`produce`], with acks=all.
+pub(crate) fn produce_replicated(site: &TestSite, bootstrap: &str, topic: &str, records: usize, batch_size: usize) {
+    let tool = JavaTool::producer_performance(site, bootstrap, topic, records, RECORD_SIZE);
+    run(tool, &[&format!("batch.size={batch_size}"), "acks=all", "linger.ms=5"]);
 }
 
 /// `kafka-consumer-perf-test`: that many records from the beginning.

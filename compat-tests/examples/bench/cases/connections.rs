@@ -20,7 +20,7 @@ use super::{Case, Measure, Subject};
 use crate::connection::{Connection, frame};
 
 pub(crate) const CASE: Case =
-    Case { name: "connections", rounds: 3, systems: System::ALL, measure: Measure::Anew(measure) };
+    Case { name: "connections", rounds: 3, systems: System::WITHOUT_APACHE_3, measure: Measure::Anew(measure) };
 
 const CLIENTS: usize = 8_000;
 /// Connections that ask in turn, and how often in all.
@@ -41,8 +41,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         let ask = |_: &str| (0..requests).for_each(|number| drop(busy[number % BUSY].exchange(&request)));
         node.cpu_seconds(ask) * 1e6 / requests as f64
     };
-    // The first time warms up.
-    microseconds(&mut node);
+    subject.warm_up(|| microseconds(&mut node));
     let among_few = microseconds(&mut node);
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

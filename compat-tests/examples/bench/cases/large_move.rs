@@ -26,7 +26,7 @@ use crate::{
 };
 
 pub(crate) const CASE: Case =
-    Case { name: "large-move", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
+    Case { name: "large-move", rounds: 3, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 /// More than these have one replica each.

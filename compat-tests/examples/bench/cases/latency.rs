@@ -14,14 +14,14 @@ use kedge_real_parts::Properties;
 use super::{Case, Measure, Subject, Turn};
 use crate::{connection::Connection, nodes::cpu_seconds_of_each};
 
-pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "latency", rounds: 3, systems: System::WITHOUT_APACHE_3, measure: Measure::Warm(begin) };
 
 const PARTITIONS: u32 = 3;
 const RECORDS_PER_SECOND: u32 = 300;
 const RECORDS: usize = 6_000;
-/// Before the first turn, at a rate that keeps the brokers busy. After only 10,000 records, the JIT compilers of three Apache
-/// Kafka nodes still take most of a two-core machine.
-const WARM_UP: (u32, usize) = (3_000, 100_000);
+/// The rate and the records of one pass of the warm-up. That rate keeps the brokers busy.
+const WARM_UP: (u32, usize) = (3_000, 25_000);
 
 fn begin(subject: Subject) -> Turn {
     let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
@@ -32,7 +32,8 @@ fn begin(subject: Subject) -> Turn {
     wait_for_full_isr(&bootstrap, &topics.names[0], SOON);
     topics.wait_until_usable(&bootstrap);
     let (rate, records) = WARM_UP;
-    produce(&bootstrap, &topics, rate, subject.part_of(records));
+    let pass = || drop(produce(&bootstrap, &topics, rate, subject.part_of(records)));
+    subject.warm_up(|| cpu_seconds_of_each(&mut nodes, pass).iter().sum());
     Box::new(move || {
         let mut waits = Vec::new();
         let work = || waits = produce(&bootstrap, &topics, RECORDS_PER_SECOND, subject.part_of(RECORDS));

@@ -45,6 +45,7 @@ const MAIN: &[Case] = &[
     connections::CASE,
     reassign::CASE,
     migration::CASE,
+    large_move::CASE,
 ];
 
 const WIDE: &[Case] = &[wide::PLAIN, wide::SECURED];
@@ -68,7 +69,6 @@ const OTHER: &[Case] = &[
     recovery::KRAFT,
     recovery::ZOOKEEPER,
     controller::CASE,
-    large_move::CASE,
     quiet::CASE,
     apache_brokers::CASE,
     handover::CASE,
@@ -84,7 +84,7 @@ const OTHER: &[Case] = &[
     disk_faults::HUNG_DISK,
 ];
 
-/// Cases whose results are published together, from one run.
+/// Cases that are run together.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
     /// The cases of the main figures
@@ -96,6 +96,9 @@ pub(crate) enum Suite {
 }
 
 impl Suite {
+    /// Those whose results the manual shows, from one run.
+    pub(crate) const PUBLISHED: &[Suite] = &[Suite::Main, Suite::Wide];
+
     pub(crate) fn name(self) -> &'static str {
         match self {
             Suite::Main => "main",
@@ -156,14 +159,18 @@ impl Subject {
         (amount * self.size / 100).max(1)
     }
 
-    /// Repeats `turn` until this system is warm, and returns it. Kedge has no compiler, and gets one turn.
-    pub(crate) fn warmed(self, mut turn: impl FnMut(&Subject) -> Vec<Figure> + 'static) -> Turn {
+    /// Repeats `pass`, which returns its cost, until this system is warm. Kedge has no compiler, and gets one pass.
+    pub(crate) fn warm_up(&self, mut pass: impl FnMut() -> f64) {
         if matches!(self.system, System::Apache3 | System::Apache4) {
-            let passes = warm_up(|| mean_cost(&turn(&self)));
-            eprintln!("{} is warm after {passes} passes", self.system.name());
+            eprintln!("{} is warm after {} passes", self.system.name(), warm_up(pass));
         } else {
-            turn(&self);
+            pass();
         }
+    }
+
+    /// Warms this system up with `turn`, and returns that.
+    pub(crate) fn warmed(self, mut turn: impl FnMut(&Subject) -> Vec<Figure> + 'static) -> Turn {
+        self.warm_up(|| mean_cost(&turn(&self)));
         Box::new(move || turn(&self))
     }
 }

@@ -22,7 +22,8 @@ use crate::{
     tools::{RECORD_SIZE, fill, latencies_ms},
 };
 
-pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "reassign", rounds: 3, systems: System::WITHOUT_APACHE_3, measure: Measure::Warm(begin) };
 
 const PARTITIONS: i32 = 4;
 const RECORDS: usize = 2_000_000;
@@ -72,7 +73,8 @@ fn begin(subject: Subject) -> Turn {
             Figure::less("the same, ms", meanwhile),
         ]
     };
-    turn();
+    // The first figure is the duration. The latencies vary too much to show a trend.
+    subject.warm_up(|| turn()[0].value);
     Box::new(turn)
 }
 

@@ -15,10 +15,12 @@ use crate::{
 };
 
 pub(crate) const CASE: Case =
-    Case { name: "replicated", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+    Case { name: "replicated", rounds: 3, systems: System::WITHOUT_APACHE_3, measure: Measure::Warm(begin) };
 
 const PARTITIONS: i32 = 6;
 const RECORDS: usize = 300_000;
+/// The first is the client's default.
+const BATCHES_KIB: [usize; 2] = [16, 64];
 
 fn begin(subject: Subject) -> Turn {
     let mut nodes = subject.start(combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2)));
@@ -29,15 +31,13 @@ fn begin(subject: Subject) -> Turn {
     all_in_sync(&bootstrap);
     subject.warmed(move |subject| {
         let records = subject.part_of(RECORDS);
-        let work = || produce_replicated(&subject.site, &bootstrap, &topics.names[0], records);
-        let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
         let megabytes = (records * RECORD_SIZE) as f64 / 1e6;
-        vec![
-            Figure::more(
-                "MB produced per CPU-second of three brokers, with three replicas and acks=all",
-                megabytes / seconds,
-            )
-            .headline("Produce with three replicas and acks=all, MB per CPU-second"),
-        ]
+        let [default, larger] = BATCHES_KIB.map(|kib| {
+            let work = || produce_replicated(&subject.site, &bootstrap, &topics.names[0], records, kib << 10);
+            let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
+            let name = format!("MB produced per CPU-second of three brokers, with acks=all and batches of {kib} KiB");
+            Figure::more(name, megabytes / seconds)
+        });
+        vec![default.headline("Produce with three replicas and acks=all, MB per CPU-second"), larger]
     })
 }

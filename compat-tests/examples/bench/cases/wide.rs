@@ -5,7 +5,7 @@ mod client;
 use std::{
     fs::{self, File},
     path::Path,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use kedge_harness::{
@@ -17,7 +17,7 @@ use kedge_real_parts::KafkaConfig;
 use rustix::fs::{Advice, fadvise};
 
 use self::client::Client;
-use super::{Case, Measure, Subject, Turn};
+use super::{Case, Measure, Subject, Turn, consume::OLD_AFTER};
 use crate::secured::Secured;
 
 pub(crate) const PLAIN: Case =
@@ -29,8 +29,6 @@ const WIDTHS: [usize; 2] = [10, 100];
 /// A record has this many bytes for each partition of its topic.
 const BYTES_PER_PARTITION: usize = 20;
 const RECORDS: usize = 20_000;
-/// Kedge checks the CRCs of records that are older than 30 s.
-const OLD_AFTER: Duration = Duration::from_secs(31);
 /// The prefix of the topics of admin requests.
 const MANY: &str = "many";
 

@@ -39,22 +39,19 @@ pub fn to_svg(outcome: &Outcome) -> String {
 }
 
 fn panel(headline: &str, line: &Line) -> Markup {
-    let median = |system: System| line.spread(system).map(|values| values.median);
-    let largest = System::ALL.iter().copied().filter_map(median).fold(f64::MIN_POSITIVE, f64::max);
+    let measured = |system: &System| Some((*system, line.spread(*system)?.median));
+    let bars: Vec<(System, f64)> = System::ALL.iter().filter_map(measured).collect();
+    let largest = bars.iter().map(|(_, value)| *value).fold(f64::MIN_POSITIVE, f64::max);
     html! {
         text y="12" font-weight="bold" { (headline) }
         text y="28" fill=(GREY) { @if line.better == Better::More { "Higher is better" } @else { "Lower is better" } }
-        @for (row, system) in System::ALL.iter().copied().enumerate() {
+        @for (row, (system, value)) in bars.into_iter().enumerate() {
             @let top = BARS_TOP + row * BAR_STEP;
             @let baseline = top + BAR_HEIGHT - 3;
+            @let length = ((value / largest * BAR_LENGTH_MAX).round() as usize).max(1);
             text y=(baseline) { (system.name()) }
-            @if let Some(value) = median(system) {
-                @let length = ((value / largest * BAR_LENGTH_MAX).round() as usize).max(1);
-                rect x=(BARS_LEFT) y=(top) width=(length) height=(BAR_HEIGHT) fill=(colour(system)) {}
-                text x=(BARS_LEFT + length + 6) y=(baseline) { (short(value)) }
-            } @else {
-                text x=(BARS_LEFT) y=(baseline) fill=(GREY) { "not applicable" }
-            }
+            rect x=(BARS_LEFT) y=(top) width=(length) height=(BAR_HEIGHT) fill=(colour(system)) {}
+            text x=(BARS_LEFT + length + 6) y=(baseline) { (short(value)) }
         }
     }
 }

@@ -34,10 +34,10 @@ impl System {
     /// Kedge and every Apache Kafka, in the order of a round.
     pub const ALL: &[System] = &[System::Kedge, System::Apache3, System::Apache4];
     /// For what the reference loop can do too.
-    pub const WITH_LOOP: &[System] = &[System::Loop, System::Kedge, System::Apache3, System::Apache4];
+    pub const WITH_LOOP: &[System] = &[System::Loop, System::Kedge, System::Apache4];
     /// For what Apache Kafka 4 has dropped.
     pub const WITHOUT_APACHE_4: &[System] = &[System::Kedge, System::Apache3];
-    /// For the wide suite.
+    /// For the published comparisons with a warm Apache Kafka.
     pub const WITHOUT_APACHE_3: &[System] = &[System::Kedge, System::Apache4];
     /// For what Apache Kafka cannot do at all, or not on a small machine.
     pub const ONLY_KEDGE: &[System] = &[System::Kedge];

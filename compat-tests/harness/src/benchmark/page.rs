@@ -89,7 +89,7 @@ pub fn into_page(page: &str, suite: &str, markdown: &str) -> Option<String> {
 }
 
 fn begin_of(suite: &str) -> String {
-    format!("<!-- measured: cargo xtask bench --suite {suite} --write -->")
+    format!("<!-- measured: the {suite} suite, by cargo xtask bench --write -->")
 }
 
 /// With a comma between thousands.
@@ -163,7 +163,9 @@ mod tests {
     #[test]
     fn rounds_on_both_sides_of_1_give_no_factor_and_the_loop_has_its_own_table() {
         let figures = |value| vec![Figure::more("MB", value).headline("Produce")];
-        let round = |kedge| System::WITH_LOOP.iter().copied().zip([8.0, kedge, 1.0, 3.0].map(figures)).collect();
+        let round = |kedge| {
+            [System::Loop].iter().chain(System::ALL).copied().zip([8.0, kedge, 1.0, 3.0].map(figures)).collect()
+        };
         let text = to_markdown(&Outcome { lines: lines("produce", &[2.0, 4.0, 6.0].map(round)), ..outcome() });
         assert!(text.contains("| Produce | 4.00 | 1.00 | 3.00 | 4.00 × | no clear difference |\n"), "{text}");
         assert!(text.contains("| `produce` | MB | 3 | 4.00 | 8.00 | 0.50 × (0.25–0.75) |\n"), "{text}");

@@ -159,11 +159,12 @@ pub struct SkimmedRecord {
 /// [`UNPACKED_RECORD_BYTES_MAX`].
 pub fn skim_compressed(batch: &BatchView<'_>, mut visit: impl FnMut(SkimmedRecord) -> bool) -> Result<(), BatchError> {
     let compression = batch.header.compression();
-    if compression == Compression::Lz4 && !is_kafka_frame(batch.body()) {
-        let detail = "Kafka's clients need a frame of independent blocks, without a dictionary".to_owned();
-        return Err(BatchError::Decompress { compression, detail });
-    }
-    let mut input = decompressor(compression, batch.body())?;
+    let mut input = match compression {
+        Compression::Lz4 => {
+            Pieces::new(Lz4Reader::for_produce(batch.body()).map_err(|error| decompress_error(compression, &error))?)
+        }
+        _ => decompressor(compression, batch.body())?,
+    };
     let mut room_bytes = UNPACKED_BATCH_BYTES_MAX;
     for index in 0..batch.header.records_count {
         let length = record_length(&mut input).map_err(|fault| fault.at(compression, index))?;

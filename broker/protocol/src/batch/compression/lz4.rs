@@ -59,6 +59,7 @@ pub(super) struct Lz4Reader<'a> {
     declared_bytes: Option<u64>,
     content_bytes: u64,
     content_hash: XxHash32,
+    allows_empty_blocks: bool,
 }
 
 impl<'a> Lz4Reader<'a> {
@@ -84,7 +85,16 @@ impl<'a> Lz4Reader<'a> {
             declared_bytes,
             content_bytes: 0,
             content_hash: XxHash32::with_seed(0),
+            allows_empty_blocks: true,
         })
+    }
+
+    /// Reads the header of any frame. This reader refuses all that Kafka's Java client cannot read.
+    pub(super) fn for_produce(input: &'a [u8]) -> io::Result<Lz4Reader<'a>> {
+        if !is_kafka_frame(input) {
+            return Err(invalid("Kafka's clients need a frame of independent blocks, without a dictionary"));
+        }
+        Ok(Lz4Reader { allows_empty_blocks: false, ..Lz4Reader::new(input)? })
     }
 
     fn take_u32(&mut self) -> io::Result<u32> {
@@ -135,6 +145,11 @@ impl Codec for Lz4Reader<'_> {
             room(buffer, size_bytes).copy_from_slice(block);
             size_bytes
         };
+        // The Java client takes an empty plain block for the end mark, and fails on an empty compressed one.
+        let is_before_end_mark = length == IS_PLAIN && self.input.starts_with(&[0; 4]);
+        if end == 0 && !self.allows_empty_blocks && !is_before_end_mark {
+            return Err(invalid("Kafka's clients cannot read past an empty block"));
+        }
         self.content_bytes += end as u64;
         if self.flags & HAS_CONTENT_CHECKSUM != 0 {
             self.content_hash.write(&buffer[..end]);
@@ -200,6 +215,27 @@ mod tests {
             let mut changed = frame.clone();
             changed[at] ^= 1;
             assert!(!is_kafka_frame(&changed) || read(&changed).is_err(), "changed at {at}");
+        }
+    }
+
+    #[test]
+    fn produce_refuses_an_empty_block_at_which_the_java_client_would_stop() {
+        let whole = frame(FrameInfo::new().block_size(BlockSize::Max64KB), b"records");
+        let (start, end_mark) = whole.split_at(whole.len() - 4);
+        let empty_plain: &[u8] = &IS_PLAIN.to_le_bytes();
+        let empty_compressed: &[u8] = &[1, 0, 0, 0, 0];
+        let more: &[u8] = &[1, 0, 0, 0x80, b'!'];
+        for (blocks, is_accepted) in [
+            (vec![more], true),
+            (vec![empty_plain], true),
+            (vec![empty_plain, more], false),
+            (vec![empty_compressed], false),
+            (vec![empty_compressed, more], false),
+        ] {
+            let frame = [start, &blocks.concat(), end_mark].concat();
+            let produced = Pieces::new(Lz4Reader::for_produce(&frame).unwrap()).read_to_end(&mut Vec::new());
+            assert_eq!(produced.is_ok(), is_accepted, "{blocks:?}");
+            assert!(read(&frame).is_ok(), "a log may have {blocks:?}");
         }
     }
 

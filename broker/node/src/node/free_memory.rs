@@ -32,3 +32,14 @@ fn trim() {
         libc::malloc_trim(0);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    /// One small allocation would keep a whole huge page, also where the system gives them to every process.
+    #[test]
+    fn the_process_gets_no_transparent_huge_pages() {
+        super::trim();
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        assert!(!status.contains("THP_enabled:\t1"), "{status}");
+    }
+}

@@ -165,7 +165,10 @@ mod tests {
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
     use super::{super::pieces::Pieces, *};
-    use crate::sample::seeded;
+    use crate::{
+        batch::{Compression, compress},
+        sample::seeded,
+    };
 
     fn frame(info: FrameInfo, plain: &[u8]) -> Vec<u8> {
         let mut encoder = FrameEncoder::with_frame_info(info, Vec::new());
@@ -220,7 +223,7 @@ mod tests {
 
     #[test]
     fn produce_refuses_an_empty_block_at_which_the_java_client_would_stop() {
-        let whole = frame(FrameInfo::new().block_size(BlockSize::Max64KB), b"records");
+        let whole = compress(Compression::Lz4, b"records");
         let (start, end_mark) = whole.split_at(whole.len() - 4);
         let empty_plain: &[u8] = &IS_PLAIN.to_le_bytes();
         let empty_compressed: &[u8] = &[1, 0, 0, 0, 0];

@@ -8,10 +8,7 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::{Errno, ReadWriteFlags},
-};
+use rustix::io::{Errno, ReadWriteFlags};
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt, Interest},
     net::TcpStream,
@@ -142,27 +139,12 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, patience: &Patience
         };
         match socket.try_io(Interest::WRITABLE, || range.file.with_descriptor(&mut send_step)) {
             Ok(0) => return Err(cut_short()),
-            Ok(count) => {
-                position += count as u64;
-                if position < in_memory_end {
-                    note_if_full(socket);
-                }
-            }
+            Ok(count) => position += count as u64,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             Err(error) => return Err(error),
         }
     }
     Ok(position - range.position)
-}
-
-/// After a short `sendfile`, the socket is usually full. Another call would collect pages of the file before it found that out.
-fn note_if_full(socket: &TcpStream) {
-    let look = || match poll(&mut [PollFd::new(socket, PollFlags::OUT)], Some(&Timespec::default())) {
-        Ok(0) => Err(io::ErrorKind::WouldBlock.into()),
-        _ => Ok(()),
-    };
-    // Tokio takes note of `WouldBlock`, and the next `sendfile` reports any error of the socket.
-    let _ = socket.try_io(Interest::WRITABLE, look);
 }
 
 /// Whether a byte of a file can be read without the disk. Asking makes the kernel begin to read, so it is also yes if the disk is done

@@ -4,19 +4,13 @@
 /// Bytes that one key takes.
 pub(crate) const SLOT_BYTES: usize = 24;
 
-/// Whatever is larger has a mapping of its own in glibc (`DEFAULT_MMAP_THRESHOLD_MAX`): what is never touched of it costs nothing, and
-/// all of it goes back to the system when the map is dropped. Smaller maps would stay in the process.
-const MAPPED_BYTES_MIN: usize = (32 << 20) + 1;
-
 /// The hash of a key. The caller draws a new hash function for each map, so that nobody can make two keys that share one.
 pub(crate) type KeyHash = [u64; 2];
 
 /// A hash table with open addressing that never grows and forgets nothing.
 pub(crate) struct OffsetMap {
-    /// The hash and the offset + 1; all zero is a free slot, so that untouched memory costs nothing.
+    /// The hash and the offset + 1; all zero is a free slot.
     slots: Vec<[u64; 3]>,
-    /// How many of them are used.
-    slots_count: usize,
     keys_count: usize,
     keys_max: usize,
 }
@@ -27,8 +21,7 @@ impl OffsetMap {
         let slots_count = (size_bytes / SLOT_BYTES).max(2);
         // One slot stays free: it ends every search.
         let keys_max = ((slots_count as f64 * load_factor) as usize).clamp(1, slots_count - 1);
-        let slots = vec![[0; 3]; slots_count.max(MAPPED_BYTES_MIN.div_ceil(SLOT_BYTES))];
-        OffsetMap { slots, slots_count, keys_count: 0, keys_max }
+        OffsetMap { slots: vec![[0; 3]; slots_count], keys_count: 0, keys_max }
     }
 
     /// Notes a record; offsets come in rising order. False, and nothing noted, if the map is full.
@@ -52,9 +45,9 @@ impl OffsetMap {
 
     /// Where the key is, or would go.
     fn slot_of(&self, key: KeyHash) -> usize {
-        let mut slot = (key[0] % self.slots_count as u64) as usize;
+        let mut slot = (key[0] % self.slots.len() as u64) as usize;
         while self.slots[slot][2] != 0 && self.slots[slot][..2] != key {
-            slot = (slot + 1) % self.slots_count;
+            slot = (slot + 1) % self.slots.len();
         }
         slot
     }
@@ -77,6 +70,11 @@ mod tests {
         let newest: Vec<_> = (0..9).map(|number| map.newest(key(number))).collect();
         let expected = [0, 1, 2, 9, 4, 5, 6, 7].map(Some);
         assert_eq!(newest, [&expected[..], &[None]].concat());
+    }
+
+    #[test]
+    fn a_small_map_takes_no_more_memory_than_its_size() {
+        assert_eq!(OffsetMap::new(10 * SLOT_BYTES, 0.9).slots.capacity(), 10);
     }
 
     #[test]

@@ -39,6 +39,14 @@ def linked_crates() -> list[Crate]:
     return sorted((it for it in metadata["packages"] if it["source"] and name_of(it) in names), key=name_of)
 
 
+def copyright_of(crate: Crate) -> str:
+    """Names its authors. If its manifest has none, these are the notices in its source files."""
+    if crate["authors"]:
+        return f"Copyright (c) {', '.join(crate['authors'])}"
+    sources = Path(crate["manifest_path"]).parent.glob("src/**/*.rs")
+    return "\n".join(sorted({line for file in sources for line in read(file).splitlines() if line.startswith("Copyright")}))
+
+
 def license_texts(crate: Crate) -> list[str]:
     """Includes those of the C libraries that the crate bundles. A crate without such a file gets the standard text."""
     paths = Path(crate["manifest_path"]).parent.rglob("*")
@@ -48,8 +56,8 @@ def license_texts(crate: Crate) -> list[str]:
     choices = re.split(r" OR |/", crate["license"])
     if "Apache-2.0" in choices:
         return [read(ROOT / "LICENSE")]
-    if "MIT" in choices and crate["authors"]:
-        return [f"Copyright (c) {', '.join(crate['authors'])}\n\n{read(ROOT / 'scripts/lib/MIT.txt')}"]
+    if "MIT" in choices and (notice := copyright_of(crate)):
+        return [f"{notice}\n\n{read(ROOT / 'scripts/lib/MIT.txt')}"]
     sys.exit(f"{name_of(crate)} has no file with the text of its licence, {crate['license']}")
 
 

@@ -18,7 +18,7 @@ use kedge_security::{
         plain::PlainUsers,
         server::{ServerExchange, Verifier},
     },
-    tls::{ClientTls, ServerTls, TlsError},
+    tls::{ClientTls, HandshakeError, ServerTls, TlsError},
 };
 
 use crate::{
@@ -97,7 +97,8 @@ impl ListenerCheck<'_> {
         // Without a truststore, Java uses that of the JVM.
         let has_trust_store = self.get("ssl.truststore.location").or(self.get("ssl.truststore.certificates")).is_some();
         // Java supports more kinds of keys, signatures and extensions than Kedge does.
-        let is_limit_of_kedge = reason.contains("supported");
+        let is_limit_of_kedge =
+            error.get_ref().and_then(|inner| inner.downcast_ref()).is_some_and(|it: &HandshakeError| it.is_unsupported);
         Err(if has_trust_store && !is_limit_of_kedge { Failure::Broken(reason) } else { Failure::NeedsJava(reason) })
     }
 
@@ -182,7 +183,7 @@ impl ListenerCheck<'_> {
 /// Java reads more formats and key types than Kedge does, but it needs the same passwords.
 fn tls_failure(error: TlsError) -> Failure {
     let reason = error.to_string();
-    if reason.contains("password") { Failure::Broken(reason) } else { Failure::NeedsJava(reason) }
+    if error.is_about_password { Failure::Broken(reason) } else { Failure::NeedsJava(reason) }
 }
 
 fn try_plain(login: ClientLogin, users: PlainUsers) -> Result<(), Failure> {

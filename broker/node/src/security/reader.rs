@@ -62,7 +62,7 @@ impl Refusal {
     /// Names the key as it is written in the file, if one key is at fault.
     pub(crate) fn with_key(self, config: &KafkaConfig) -> ConfigError {
         let listener = self.listener;
-        let Problem::Tls(TlsError { key, problem }) = self.problem else {
+        let Problem::Tls(TlsError { key, problem, .. }) = self.problem else {
             return ConfigError::new(format!("listener {listener}"), self.problem);
         };
         let prefixed = format!("listener.name.{}.{key}", listener.to_lowercase());

@@ -16,9 +16,20 @@ pub(super) enum End {
     Client,
 }
 
+/// Why a handshake failed. It is the inner error of the `io::Error` that the handshake returns.
+#[derive(Debug, thiserror::Error)]
+#[error("{sentence}")]
+pub struct HandshakeError {
+    sentence: String,
+    /// The cause is a key, signature, extension, cipher suite or version that Kedge does not support. Java may support it.
+    pub is_unsupported: bool,
+}
+
 /// The same error, with a sentence that says what to look at.
 pub(super) fn explained(error: io::Error, end: End) -> io::Error {
-    let sentence = match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+    let reason = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
+    let is_unsupported = reason.is_some_and(is_unsupported);
+    let sentence = match reason {
         Some(reason) => of_tls(reason, end),
         None => match (error.kind(), end) {
             (io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset, End::Client) => {
@@ -30,7 +41,39 @@ pub(super) fn explained(error: io::Error, end: End) -> io::Error {
             _ => return error,
         },
     };
-    io::Error::new(error.kind(), sentence)
+    io::Error::new(error.kind(), HandshakeError { sentence, is_unsupported })
+}
+
+fn is_unsupported(error: &Error) -> bool {
+    match error {
+        Error::InvalidCertificate(CertificateError::Other(other)) => matches!(
+            other.0.downcast_ref(),
+            Some(
+                Refusal::CriticalExtension(_)
+                    | Refusal::SignatureAlgorithm(_)
+                    | Refusal::RsaKeySize(_)
+                    | Refusal::KeyType
+            )
+        ),
+        Error::InvalidCertificate(
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+        )
+        | Error::AlertReceived(AlertDescription::UnsupportedCertificate)
+        | Error::PeerIncompatible(PeerIncompatible::NoCipherSuitesInCommon) => true,
+        Error::PeerIncompatible(reason) => is_about_version(reason),
+        _ => false,
+    }
+}
+
+fn is_about_version(reason: &PeerIncompatible) -> bool {
+    matches!(
+        reason,
+        PeerIncompatible::Tls12NotOffered
+            | PeerIncompatible::Tls12NotOfferedOrEnabled
+            | PeerIncompatible::ServerDoesNotSupportTls12Or13
+            | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig
+    )
 }
 
 pub(super) fn of_tls(error: &Error, end: End) -> String {
@@ -61,10 +104,7 @@ pub(super) fn of_tls(error: &Error, end: End) -> String {
                  supported"
                     .to_owned()
             }
-            PeerIncompatible::Tls12NotOffered
-            | PeerIncompatible::Tls12NotOfferedOrEnabled
-            | PeerIncompatible::ServerDoesNotSupportTls12Or13
-            | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig => {
+            reason if is_about_version(reason) => {
                 "client and server have no TLS version in common; 1.2 and 1.3 are supported".to_owned()
             }
             reason => format!("the TLS settings of client and server are incompatible: {reason:?}"),

@@ -38,7 +38,10 @@ pub use tokio_rustls::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-pub use self::jvm_truststore::{JvmTruststoreError, with_jvm_truststore};
+pub use self::{
+    explain::HandshakeError,
+    jvm_truststore::{JvmTruststoreError, with_jvm_truststore},
+};
 use self::{
     explain::{End, explained},
     own::OwnCertificate,
@@ -55,11 +58,17 @@ pub struct TlsError {
     pub key: &'static str,
     /// What is wrong with it, without any password.
     pub problem: String,
+    /// A password is missing or wrong, so Apache Kafka cannot open the store either.
+    pub is_about_password: bool,
 }
 
 impl TlsError {
     fn new(key: &'static str, problem: impl Into<String>) -> TlsError {
-        TlsError { key, problem: problem.into() }
+        TlsError { key, problem: problem.into(), is_about_password: false }
+    }
+
+    fn of_password(key: &'static str, problem: impl Into<String>) -> TlsError {
+        TlsError { is_about_password: true, ..TlsError::new(key, problem) }
     }
 }
 

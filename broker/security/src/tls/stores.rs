@@ -43,6 +43,8 @@ pub(super) enum StoreProblem {
     WrongKeyPassword,
     #[error("the file is password-protected, but no password is set")]
     PasswordNeeded,
+    #[error("the private key is encrypted, but ssl.key.password is not set")]
+    KeyPasswordNeeded,
     #[error("the content is truncated or corrupt")]
     Damaged,
     #[error(
@@ -57,6 +59,19 @@ pub(super) enum StoreProblem {
     Jceks,
     #[error("the file is not in JKS, PKCS12 or PEM format; a PEM file must be saved as UTF-8")]
     Unknown,
+}
+
+impl StoreProblem {
+    /// `place` is the prefix that names the file, if the store is one.
+    fn at(self, key: &'static str, place: &str) -> TlsError {
+        let problem = format!("{place}{self}");
+        match self {
+            Self::WrongPassword | Self::WrongKeyPassword | Self::PasswordNeeded | Self::KeyPasswordNeeded => {
+                TlsError::of_password(key, problem)
+            }
+            Self::Damaged | Self::UnknownCipher | Self::Jceks | Self::Unknown => TlsError::new(key, problem),
+        }
+    }
 }
 
 fn parse(bytes: &[u8], password: Option<&Secret>, key_password: Option<&Secret>) -> Result<Contents, StoreProblem> {
@@ -105,7 +120,7 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
             let path = keys.get(LOCATION).expect("it is not empty");
             let bytes = read_file(path).map_err(|problem| TlsError::new(LOCATION, format!("{path}: {problem}")))?;
             if bytes.starts_with(&jks::MAGIC) && password.is_none() {
-                return Err(TlsError::new(
+                return Err(TlsError::of_password(
                     "ssl.keystore.password",
                     format!("it must be set, because {path} is a JKS keystore"),
                 ));
@@ -122,13 +137,13 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
         (None, (None, Some(_))) => return Err(TlsError::new(CHAIN, format!("{KEY} is missing"))),
     };
     let refused = |problem: String| TlsError::new(key, format!("{place}{problem}"));
-    let contents = contents.map_err(|problem| refused(problem.to_string()))?;
+    let contents = contents.map_err(|problem| problem.at(key, &place))?;
     if contents.keys.is_empty() {
-        return Err(refused(match contents.has_locked_key {
-            true => "the private key is encrypted, but ssl.key.password is not set".to_owned(),
-            false if contents.has_dsa_key => key_type::refusal(key_type::DSA),
-            false => "no private key was found".to_owned(),
-        }));
+        return Err(match contents.has_locked_key {
+            true => StoreProblem::KeyPasswordNeeded.at(key, &place),
+            false if contents.has_dsa_key => refused(key_type::refusal(key_type::DSA)),
+            false => refused("no private key was found".to_owned()),
+        });
     }
     let alias = keys.get(KEY_ALIAS);
     let has_alias =
@@ -188,9 +203,9 @@ pub(super) fn trust_store(keys: &ListenerKeys) -> Result<Option<Vec<CertificateD
         }
         Ok(contents) => Ok(Some(contents.trusted)),
         Err(problem @ (StoreProblem::PasswordNeeded | StoreProblem::WrongPassword)) => {
-            Err(TlsError::new(PASSWORD, format!("{place}{problem}")))
+            Err(problem.at(PASSWORD, &place))
         }
-        Err(problem) => Err(TlsError::new(key, format!("{place}{problem}"))),
+        Err(problem) => Err(problem.at(key, &place)),
     }
 }
 

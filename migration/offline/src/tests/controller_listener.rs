@@ -50,6 +50,28 @@ fn tls_settings_with_which_no_leader_is_elected_block() {
     assert!(problems("SSL", &with_plugin).starts_with("KM917"));
 }
 
+/// What Java may be able to read only warns (KM917), and what no program can use blocks (KM916).
+#[test]
+fn whether_a_tls_failure_blocks_does_not_depend_on_names_of_files_or_hosts() {
+    let dir = tempfile::tempdir().unwrap();
+    let authority = Authority::new(dir.path(), "ca");
+    let with_keystore = |path: &std::path::Path| {
+        let (path, trusted) = (path.display(), authority.pem());
+        problems("SSL", &format!("ssl.keystore.location={path}\nssl.truststore.location={}", trusted.display()))
+    };
+    let jceks = dir.path().join("without-password.jceks");
+    std::fs::write(&jceks, [0xce; 8]).unwrap();
+    let of_jceks = with_keystore(&jceks);
+    assert!(of_jceks.starts_with("KM917") && of_jceks.contains("JCEKS"), "{of_jceks}");
+
+    let jks = dir.path().join("kafka1.jks");
+    std::fs::write(&jks, [0xfe, 0xed, 0xfe, 0xed]).unwrap();
+    assert_blocked(&with_keystore(&jks), "ssl.keystore.password");
+
+    let other_host = authority.sign("other", "/CN=kafka1", "DNS:supported.example");
+    assert_blocked(&with_keystore(&other_host), "it is valid for supported.example");
+}
+
 #[test]
 fn plain_settings_with_which_no_leader_is_elected_block() {
     let jaas = |options: &str| format!("listener.name.quorum.plain.sasl.jaas.config={PLAIN_MODULE} {options};");

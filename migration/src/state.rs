@@ -303,11 +303,16 @@ impl fmt::Display for MigrationState {
     }
 }
 
-/// What [`MigrationState`]'s Display wrote.
-impl FromStr for MigrationState {
-    type Err = String;
+/// A text that names no [`MigrationState`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not a migration state")]
+pub struct UnknownState(String);
 
-    fn from_str(text: &str) -> Result<MigrationState, String> {
+/// Reads what [`MigrationState`]'s Display wrote.
+impl FromStr for MigrationState {
+    type Err = UnknownState;
+
+    fn from_str(text: &str) -> Result<MigrationState, UnknownState> {
         let bare = [
             MigrationState::Zk,
             MigrationState::Prepared,
@@ -323,7 +328,7 @@ impl FromStr for MigrationState {
             .find(|word| word.name() == text)
             .or_else(|| why("holding").map(MigrationState::Holding))
             .or_else(|| why("blocked").map(MigrationState::Blocked))
-            .ok_or_else(|| format!("{text:?} is not a migration state"))
+            .ok_or_else(|| UnknownState(text.to_owned()))
     }
 }
 

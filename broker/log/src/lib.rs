@@ -85,8 +85,8 @@ pub use partition_log::{
     PartitionLog, RecoveryPointLowered, RepairScope, SliceCheck, SliceFile, TimestampedOffset, VerifiedBatches,
 };
 pub use producer_state::{
-    Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
-    ProducerStateError,
+    Admission, AppendOrigin, DamagedSnapshot, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry,
+    ProducerState, ProducerStateError,
 };
 pub use reserve::{BelowReserve, Reserve, check_reserve};
 pub use scrub::LostMarkers;

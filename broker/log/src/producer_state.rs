@@ -403,19 +403,18 @@ impl ProducerState {
         bytes
     }
 
-    /// Reads a `.snapshot` file that describes the log as of `end_offset`. The error says what is wrong with it.
-    pub fn from_snapshot(bytes: &[u8], end_offset: i64) -> Result<ProducerState, &'static str> {
-        let (head, body) =
-            bytes.split_first_chunk::<SNAPSHOT_HEADER_BYTES>().ok_or("the file is shorter than its header")?;
+    /// Reads a `.snapshot` file that describes the log as of `end_offset`.
+    pub fn from_snapshot(bytes: &[u8], end_offset: i64) -> Result<ProducerState, DamagedSnapshot> {
+        let (head, body) = bytes.split_first_chunk::<SNAPSHOT_HEADER_BYTES>().ok_or(DamagedSnapshot::Truncated)?;
         if i16::from_be_bytes([head[0], head[1]]) != SNAPSHOT_VERSION {
-            return Err("unknown version");
+            return Err(DamagedSnapshot::UnknownVersion);
         }
         if u32::from_be_bytes([head[2], head[3], head[4], head[5]]) != crc32c::crc32c(&bytes[6..]) {
-            return Err("wrong CRC");
+            return Err(DamagedSnapshot::WrongCrc);
         }
         let count = i32::from_be_bytes([head[6], head[7], head[8], head[9]]);
         if usize::try_from(count).ok().and_then(|count| count.checked_mul(SNAPSHOT_ENTRY_BYTES)) != Some(body.len()) {
-            return Err("entry count does not match the size");
+            return Err(DamagedSnapshot::WrongEntryCount);
         }
         let mut state = ProducerState::new(end_offset);
         for entry in body.as_chunks().0 {
@@ -487,6 +486,23 @@ pub(crate) fn transaction_marker(header: &BatchHeader, batch: &[u8]) -> Option<E
         coordinator_epoch: i32::from_be_bytes(coordinator_epoch),
         timestamp_ms: record.timestamp_ms,
     })
+}
+
+/// Why a producer snapshot cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DamagedSnapshot {
+    /// The file ends within the header.
+    #[error("the file is shorter than its header")]
+    Truncated,
+    /// The header has a version that Kafka does not write.
+    #[error("unknown version")]
+    UnknownVersion,
+    /// The content does not match the header's CRC.
+    #[error("wrong CRC")]
+    WrongCrc,
+    /// The file has more or fewer entries than its header says.
+    #[error("entry count does not match the size")]
+    WrongEntryCount,
 }
 
 #[cfg(test)]

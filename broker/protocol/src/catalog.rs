@@ -1,7 +1,7 @@
 //! Every message behind function pointers, so that a test can range over all of them without naming one.
 
 use crate::sample::{Random, Sample};
-use crate::wire::{DecodeError, Decoder, Encoder, Message};
+use crate::wire::{DecodeError, Decoder, EncodeError, Encoder, Message};
 use bytes::Bytes;
 
 pub use crate::generated::catalog::{ARRAYS, MESSAGES};
@@ -25,10 +25,32 @@ pub struct MessageEntry {
     pub first_flexible: i16,
     /// Decodes, drops the value, and returns how many bytes were left.
     pub decode: fn(i16, Bytes) -> Result<usize, DecodeError>,
-    /// Decodes and encodes again; the text says which failed, or that bytes were left.
-    pub roundtrip: fn(i16, Bytes) -> Result<Bytes, String>,
+    /// Decodes and encodes again. Bytes that are left over are an error.
+    pub roundtrip: fn(i16, Bytes) -> Result<Bytes, RoundtripError>,
     /// Draws a value, encodes it, decodes that, and compares the values. Returns the bytes.
-    pub sample: fn(i16, Random<'_>) -> Result<Bytes, String>,
+    pub sample: fn(i16, Random<'_>) -> Result<Bytes, RoundtripError>,
+}
+
+/// Why a message did not survive encoding and decoding.
+#[derive(Debug, thiserror::Error)]
+pub enum RoundtripError {
+    /// The value cannot be written.
+    #[error("encode: {0}")]
+    Encode(#[from] EncodeError),
+    /// The bytes cannot be read, or some are left over.
+    #[error("decode: {0}")]
+    Decode(#[from] DecodeError),
+    /// The encoder wrote more or fewer bytes than it announced.
+    #[error("{message}: len() said {announced}")]
+    WrongLength {
+        /// Kafka's name of the message.
+        message: &'static str,
+        /// The length that the encoder announced.
+        announced: usize,
+    },
+    /// The value that was written, and the different one that was read.
+    #[error("{0} came back as {1}")]
+    Changed(String, String),
 }
 
 /// An array in a message, and what its elements take.
@@ -85,28 +107,28 @@ fn decode<M: Message>(version: i16, bytes: Bytes) -> Result<usize, DecodeError> 
     Ok(input.remaining())
 }
 
-fn encode_checked<M: Message>(message: &M, version: i16) -> Result<Bytes, String> {
+fn encode_checked<M: Message>(message: &M, version: i16) -> Result<Bytes, RoundtripError> {
     let mut out = Encoder::new();
-    message.encode(version, &mut out).map_err(|error| format!("{} v{version} encode: {error}", M::NAME))?;
+    message.encode(version, &mut out)?;
     let announced = out.len();
     let bytes = out.into_bytes();
-    if announced == bytes.len() { Ok(bytes) } else { Err(format!("{}: len() said {announced}", M::NAME)) }
+    if announced == bytes.len() { Ok(bytes) } else { Err(RoundtripError::WrongLength { message: M::NAME, announced }) }
 }
 
-fn decode_whole<M: Message>(version: i16, bytes: Bytes) -> Result<M, String> {
+fn decode_whole<M: Message>(version: i16, bytes: Bytes) -> Result<M, RoundtripError> {
     let mut input = Decoder::new(bytes);
-    let message = M::decode(version, &mut input).map_err(|error| format!("{} v{version} decode: {error}", M::NAME))?;
-    input.expect_end(M::NAME).map_err(|error| format!("v{version} {error}"))?;
+    let message = M::decode(version, &mut input)?;
+    input.expect_end(M::NAME)?;
     Ok(message)
 }
 
-fn roundtrip<M: Message>(version: i16, bytes: Bytes) -> Result<Bytes, String> {
+fn roundtrip<M: Message>(version: i16, bytes: Bytes) -> Result<Bytes, RoundtripError> {
     encode_checked(&decode_whole::<M>(version, bytes)?, version)
 }
 
-fn sample<M: Message + Sample>(version: i16, random: Random<'_>) -> Result<Bytes, String> {
+fn sample<M: Message + Sample>(version: i16, random: Random<'_>) -> Result<Bytes, RoundtripError> {
     let value = M::sample(version, random);
     let bytes = encode_checked(&value, version)?;
     let again = decode_whole::<M>(version, bytes.clone())?;
-    if value == again { Ok(bytes) } else { Err(format!("{} v{version}: {value:?} came back as {again:?}", M::NAME)) }
+    if value == again { Ok(bytes) } else { Err(RoundtripError::Changed(format!("{value:?}"), format!("{again:?}"))) }
 }

@@ -9,6 +9,12 @@
 
 pub mod kafka_definitions;
 pub mod log_config;
+mod validation;
+
+pub use validation::{
+    InvalidConfig, is_valid_broker_retention, validate_broker_config, validate_thread_count, validate_topic_config,
+    validate_topic_configs_together,
+};
 
 /// A config value's type (Kafka's `ConfigDef.Type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -329,147 +335,14 @@ fn of_listener(name: &str) -> Option<&str> {
     name.strip_prefix("listener.name.")?.split_once('.').map(|(_, key)| key)
 }
 
-/// Checks one topic config.
-pub fn validate_topic_config(name: &str, value: &str) -> Result<(), String> {
-    let key = topic_config(name).ok_or_else(|| format!("Unknown topic config name: {name}"));
-    key.and_then(|key| validate(name, key, value))
-}
-
-/// Whether a broker can run with this `log.retention.ms`. A topic may have a retention of 0, but no broker starts with it.
-pub fn is_valid_broker_retention(retention_ms: i64) -> bool {
-    retention_ms != 0
-}
-
-/// Checks one dynamic broker config, of one broker or of all.
-pub fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -> Result<(), String> {
-    if STORE_CONFIGS.contains(&name) {
-        return Err(format!("{name} needs a listener prefix to be set at run time: listener.name.NAME.{name}"));
-    }
-    if is_password(name) && !is_of_store(name) {
-        return Err(format!(
-            "{name} cannot be set at run time: among secrets, only those of a listener's keystore and \
-             truststore are dynamic, as listener.name.NAME.ssl.…"
-        ));
-    }
-    // A key of our own is no plugin's.
-    let is_ours = name.starts_with("kedge.") && broker_config(name).is_none();
-    if READ_AT_START.contains(&of_listener(name).unwrap_or(name)) || is_ours {
-        return Err(format!(
-            "{name} cannot be set at run time yet: change it in the properties file and restart the broker"
-        ));
-    }
-    let key = broker_config(name);
-    let is_of_listener = of_listener(name).is_some_and(|name| !CLUSTER_LEVEL_LISTENER_CONFIGS.contains(&name));
-    let is_of_one = is_of_listener || name == kedge_metadata_state::oldest_peer_version::APACHE_RELEASE;
-    if is_of_all && (is_of_one || key.is_some_and(|key| PER_BROKER_CONFIGS.contains(key))) {
-        let problem = "Cannot update these configs at default cluster level, broker id must be specified";
-        return Err(format!("{problem}: {name}"));
-    }
-    if name == "log.retention.ms" && value.trim().parse().is_ok_and(|ms| !is_valid_broker_retention(ms)) {
-        return Err("log.retention.ms must be unlimited (-1) or, greater than or equal to 1".to_owned());
-    }
-    match key {
-        Some(key) => validate(name, key, value),
-        None if kafka_definitions::is_defined(name) => {
-            Err(format!("{name} is not a broker config that can be set at run time"))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Checks a step of one of [`THREAD_COUNTS`], where both ends are known. The words are Apache's.
-pub fn validate_thread_count(name: &str, before: Option<String>, after: Option<String>) -> Result<(), String> {
-    let number = |value: Option<String>| value?.trim().parse::<i64>().ok();
-    let (Some(before), Some(after)) = (number(before), number(after)) else { return Ok(()) };
-    let bound = if after < before / 2 {
-        "be at least half"
-    } else if after > before * 2 {
-        "not be greater than double"
-    } else {
-        return Ok(());
-    };
-    let problem = format!("Dynamic thread count update validation failed for {name}={after}");
-    Err(format!("{problem}, value should {bound} the current value {before}"))
-}
-
-/// Checks what depends on two topic configs; `value` gives the override of a key, if there is one.
-pub fn validate_topic_configs_together<'a>(value: &dyn Fn(&str) -> Option<&'a str>) -> Result<(), String> {
-    let number = |name: &str| {
-        let default = topic_config(name).map_or("0", |key| key.default);
-        value(name).unwrap_or(default).trim().parse::<i64>().unwrap_or(0)
-    };
-    let (min, max) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"));
-    if min > max {
-        return Err(format!("min.compaction.lag.ms ({min}) is above max.compaction.lag.ms ({max})"));
-    }
-    Ok(())
-}
-
 /// A list's parts, trimmed; an empty text is an empty list.
 pub fn list_parts(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim).filter(|part| !part.is_empty())
 }
 
-fn validate(name: &str, key: &ConfigKey, value: &str) -> Result<(), String> {
-    let trimmed = value.trim();
-    let wrong = |expected: &str| Err(format!("{name} is {value:?}, but must be {expected}"));
-    let number = match key.config_type {
-        Boolean => match trimmed.to_ascii_lowercase().as_str() {
-            "true" | "false" => return Ok(()),
-            _ => return wrong("true or false"),
-        },
-        Double => match trimmed.parse::<f64>() {
-            Ok(number) if key.allowed == Fraction && !(0.0..=1.0).contains(&number) => return wrong("from 0 to 1"),
-            Ok(number) if number.is_finite() => return Ok(()),
-            _ => return wrong("a number"),
-        },
-        Short => match trimmed.parse::<i16>() {
-            Ok(number) => i64::from(number),
-            Err(_) => return wrong("a 16-bit integer"),
-        },
-        Int => match trimmed.parse::<i32>() {
-            Ok(number) => i64::from(number),
-            Err(_) => return wrong("a 32-bit integer"),
-        },
-        Long => match trimmed.parse::<i64>() {
-            Ok(number) => number,
-            Err(_) => return wrong("a 64-bit integer"),
-        },
-        Text | List | Class => return validate_text(name, key, value),
-    };
-    match key.allowed {
-        AtLeast(min) if number < min => wrong(&format!("at least {min}")),
-        Between(min, max) if !(min..=max).contains(&number) => wrong(&format!("from {min} to {max}")),
-        GzipLevel if number != -1 && !(1..=9).contains(&number) => wrong("from 1 to 9, or -1"),
-        _ => Ok(()),
-    }
-}
-
-fn validate_text(name: &str, key: &ConfigKey, value: &str) -> Result<(), String> {
-    let wrong = |expected: &str| Err(format!("{name} is {value:?}, but must be {expected}"));
-    match key.allowed {
-        OneOf(values) if !values.contains(&value) => wrong(&format!("one of {}", values.join(", "))),
-        EachOf(values) if !list_parts(value).all(|part| values.contains(&part)) => {
-            wrong(&format!("a list of {}", values.join(", ")))
-        }
-        ThrottledReplicas if value.trim() != "*" && !list_parts(value).all(is_throttled_replica) => {
-            wrong("'*' or a list of partition:broker")
-        }
-        KafkaVersion if kafka_definitions::allowed_instead("log.message.format.version", value).is_some() => {
-            wrong("a Kafka version such as 3.0 or 3.0-IV1")
-        }
-        _ => Ok(()),
-    }
-}
-
-fn is_throttled_replica(part: &str) -> bool {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    part.split_once(':').is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{validation::validate, *};
 
     #[test]
     fn the_table_is_sorted_and_every_default_is_valid() {

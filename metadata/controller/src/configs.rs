@@ -187,8 +187,8 @@ fn alter_resource(
         None => present(name),
     };
     if resource.resource_type == ConfigResourceType::Topic {
-        config_schema::validate_topic_configs_together(&value)
-            .and_then(|()| tiered_storage::validate(image, configs.map(AsRef::as_ref), &value))
+        config_schema::validate_topic_configs_together(&value).map_err(invalid_topic_config)?;
+        tiered_storage::validate(image, configs.map(AsRef::as_ref), &value)
             .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
     } else if resource.resource_type == ConfigResourceType::Group {
         if values.values().any(Option::is_some) {
@@ -238,9 +238,13 @@ pub fn check_thread_count(
         .map_err(invalid_broker_config)
 }
 
+pub(crate) fn invalid_topic_config(error: config_schema::InvalidConfig) -> ApiError {
+    ApiError::new(ErrorCode::INVALID_CONFIG, error.to_string())
+}
+
 /// Kafka uses INVALID_CONFIG for topics, but INVALID_REQUEST for brokers (KAFKA-13609).
-fn invalid_broker_config(message: String) -> ApiError {
-    ApiError::new(ErrorCode::INVALID_REQUEST, message)
+fn invalid_broker_config(error: config_schema::InvalidConfig) -> ApiError {
+    ApiError::new(ErrorCode::INVALID_REQUEST, error.to_string())
 }
 
 /// The resource is one that may have configs, and is there.
@@ -317,7 +321,7 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         return Err(invalid(why));
     }
     if is_topic {
-        config_schema::validate_topic_config(&change.name, &value).map_err(invalid)?;
+        config_schema::validate_topic_config(&change.name, &value).map_err(invalid_topic_config)?;
     } else if resource.resource_type == ConfigResourceType::Group {
         if !GROUP_CONFIGS.contains(&change.name.as_str()) {
             return Err(invalid(format!("Unknown group config name: {}", change.name)));

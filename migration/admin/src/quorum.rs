@@ -49,7 +49,7 @@ impl Quorum {
             let found = match identify(&connector, address).await {
                 Ok(Answer::Kedge(facts)) => Ok((facts.cluster_id, facts.voters)),
                 Ok(Answer::ApacheKafka { .. }) => registered_controllers(&connector, address).await,
-                Err(reason) => Err(ToolError(reason)),
+                Err(reason) => Err(ToolError::new(reason)),
             };
             match found {
                 Ok((cluster_id, addresses)) => return Ok(Quorum { connector, cluster_id, addresses }),
@@ -88,7 +88,7 @@ impl Quorum {
                     seen_by_apache_leader.extend(offsets.unwrap_or_default());
                     Voter::ApacheKafka { is_version_4, is_leader }
                 }
-                Err(reason) => Voter::Silent(reason),
+                Err(reason) => Voter::Silent(reason.to_string()),
             };
             voters.insert(id, voter);
         }

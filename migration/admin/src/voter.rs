@@ -1,8 +1,10 @@
 //! Asks one voter whether it runs Kedge or Apache Kafka, and what its part in the quorum is.
 
+pub mod error;
+
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_client::{admin::ANY_VERSION, peer::Peer, tool::ToolError};
+use kedge_client::{admin::ANY_VERSION, peer::Peer};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::voters::VoterFacts,
@@ -10,6 +12,8 @@ use kedge_migration::{
 };
 use kedge_net::{connector::SharedConnector, node_api};
 use kedge_protocol::{ErrorCode, messages::VoteRequest};
+
+use self::error::IdentifyError;
 
 /// How long a voter may take to answer.
 pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,31 +30,31 @@ pub enum Answer {
     },
 }
 
-/// Asks one controller. The error says why it could not be asked.
-pub async fn identify(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
+fn no_answer(reason: impl ToString) -> IdentifyError {
+    IdentifyError::NoAnswer(reason.to_string())
+}
+
+/// Asks one controller.
+pub async fn identify(connector: &SharedConnector, address: &str) -> Result<Answer, IdentifyError> {
     match node_api::call(connector, address, &NodeRequest::HandoverVoter, VOTER_TIMEOUT).await {
         Ok(NodeReply::HandoverVoter(facts)) => Ok(Answer::Kedge(facts)),
-        Ok(NodeReply::Refused { problems }) => {
-            let reasons = problems.iter().map(|problem| format!("{} {}", problem.code, problem.places.join(", ")));
-            Err(reasons.collect::<Vec<_>>().join("; "))
-        }
-        Ok(_) => Err(format!("{address} is not a controller")),
+        Ok(NodeReply::Refused { problems }) => Err(IdentifyError::Refused(problems)),
+        Ok(_) => Err(IdentifyError::NotAController(address.to_owned())),
         Err(error) if error.is_foreign() => tokio::time::timeout(VOTER_TIMEOUT, ask_apache_kafka(connector, address))
             .await
-            .map_err(|_| format!("{address}: no answer within {VOTER_TIMEOUT:?}"))?
-            .map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
+            .map_err(|_| no_answer(format!("{address}: no answer within {VOTER_TIMEOUT:?}")))?,
+        Err(error) => Err(no_answer(error)),
     }
 }
 
-async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, ToolError> {
-    let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
+async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, IdentifyError> {
+    let mut peer = Peer::connect(connector, address, "kedge-handover").await.map_err(no_answer)?;
     let Some(vote_version) = peer.version::<VoteRequest>(ANY_VERSION) else {
-        return Err(ToolError(format!("{address} is not a controller")));
+        return Err(IdentifyError::NotAController(address.to_owned()));
     };
-    let described = peer.describe_quorum().await?;
+    let described = peer.describe_quorum().await.map_err(no_answer)?;
     if described.error_code != ErrorCode::NONE.0 {
-        return Err(ToolError(format!("{address}: {}", ErrorCode(described.error_code).name())));
+        return Err(no_answer(format!("{address}: {}", ErrorCode(described.error_code).name())));
     }
     // Only the leader describes the quorum without an error.
     let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);

@@ -33,6 +33,7 @@ use std::{
     sync::mpsc,
 };
 
+use kedge_client::tool::ToolError;
 use rustix::{fs::Mode, process::umask};
 use serde::Serialize;
 use serde_json::Value;
@@ -44,7 +45,7 @@ use crate::{
 };
 
 /// Performs a task in a process that has the user and the environment of the service.
-pub type Perform = fn(&Job) -> Response<TaskOutput>;
+pub type Perform = fn(&Job) -> Result<TaskOutput, ToolError>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
@@ -103,7 +104,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
         (Request::Detach(detached), _) => service_user::detach(&detached).map(json),
         (Request::Capture(capture), _) => docker::capture::in_container(&capture).map(json),
-        (Request::Perform(job), _) => perform(&job).map(json).map_err(HostError::Refused),
+        (Request::Perform(job), _) => perform(&job).map(json).map_err(|error| HostError::Refused(error.0)),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),
         (_, None) => refuse("no node was named"),

@@ -312,10 +312,11 @@ impl PodFacts {
     }
 }
 
-pub type Response<T> = Result<T, String>;
+/// A line that a host prints. The error is the text for the operator.
+pub(crate) type Response<T> = Result<T, String>;
 
 /// None if the line is not a response.
-pub fn parse_response<T: serde::de::DeserializeOwned>(line: &str) -> Option<Response<T>> {
+pub(crate) fn parse_response<T: serde::de::DeserializeOwned>(line: &str) -> Option<Response<T>> {
     let (_, json) = line.split_once(RESPONSE_PREFIX)?;
     // The parser's message could quote a secret.
     Some(serde_json::from_str(json).unwrap_or_else(|_| Err("its response cannot be read".to_owned())))

@@ -26,12 +26,12 @@ use kedge_report::view;
 use crate::{
     child,
     host::files::{self, Access},
-    protocol::{BUNDLE_FILE, Job, KRAFT_FILE, MIGRATION_FILE, Response, Task, TaskOutput},
+    protocol::{BUNDLE_FILE, Job, KRAFT_FILE, MIGRATION_FILE, Task, TaskOutput},
 };
 
-pub fn perform(job: &Job) -> Response<TaskOutput> {
+pub fn perform(job: &Job) -> Result<TaskOutput, ToolError> {
     let mut output = TaskOutput::default();
-    perform_task(job, &mut output).map(|()| output).map_err(|error| error.0)
+    perform_task(job, &mut output).map(|()| output)
 }
 
 fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {

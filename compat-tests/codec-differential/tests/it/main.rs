@@ -227,9 +227,9 @@ fn one_value(
     version: i16,
     random: &mut dyn FnMut() -> u64,
 ) -> Result<(), String> {
-    let written_by_us = (ours.sample)(version, random)?;
+    let written_by_us = (ours.sample)(version, random).map_err(|error| error.to_string())?;
     let written_by_them = (theirs.recode)(version, written_by_us.clone())?;
-    let read_back = (ours.roundtrip)(version, written_by_them)?;
+    let read_back = (ours.roundtrip)(version, written_by_them).map_err(|error| error.to_string())?;
     if read_back == written_by_us { Ok(()) } else { Err(format!("{written_by_us:02x?} became {read_back:02x?}")) }
 }
 

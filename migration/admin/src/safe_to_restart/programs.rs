@@ -11,7 +11,7 @@ use kedge_metadata_store::handover::VoterMode;
 use kedge_net::{client::NodeConnection, connector::SharedConnector};
 
 use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
-use crate::voter::{Answer, identify};
+use crate::voter::{Answer, error::IdentifyError, identify};
 
 /// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program. None if it
 /// does not answer, or does not know them yet.
@@ -34,16 +34,18 @@ fn excludes_handover(feature: &str, level: i16) -> bool {
     }
 }
 
-/// Asks these voters at once. An error says why that voter could not be asked.
+/// Asks these voters at once.
 pub(super) async fn ask(
     connector: &SharedConnector,
     voters: &BTreeSet<BrokerId>,
     addresses: &BTreeMap<BrokerId, String>,
-) -> BTreeMap<BrokerId, Result<Program, String>> {
-    let program = async |id: BrokerId| -> Result<Program, String> {
-        let address = addresses.get(&id).ok_or("its address is unknown")?;
+) -> BTreeMap<BrokerId, Result<Program, IdentifyError>> {
+    let program = async |id: BrokerId| -> Result<Program, IdentifyError> {
+        let address = addresses.get(&id).ok_or(IdentifyError::NoAddress)?;
         match identify(connector, address).await? {
-            Answer::Kedge(facts) if facts.node_id != id => Err(format!("{address} is node {}", facts.node_id)),
+            Answer::Kedge(facts) if facts.node_id != id => {
+                Err(IdentifyError::OtherNode { address: address.clone(), node_id: facts.node_id })
+            }
             Answer::Kedge(facts) => Ok(match facts.status.mode {
                 VoterMode::Openraft { .. } => Program::Kedge,
                 VoterMode::Passive { .. } => Program::PassiveKedge,

@@ -6,6 +6,8 @@ use kedge_metadata_state::BrokerId;
 use kedge_report::view::{self, thousands};
 use serde::Serialize;
 
+use crate::voter::error::IdentifyError;
+
 /// What the cluster reported about the node.
 #[derive(Clone, Debug)]
 pub struct Facts {
@@ -63,7 +65,7 @@ pub enum Program {
 pub struct Programs {
     pub leader: Program,
     /// An error says why the voter could not be asked.
-    pub voters: BTreeMap<BrokerId, Result<Program, String>>,
+    pub voters: BTreeMap<BrokerId, Result<Program, IdentifyError>>,
 }
 
 impl Programs {
@@ -284,7 +286,7 @@ mod tests {
                 'k' => Ok(Program::Kedge),
                 'p' => Ok(Program::PassiveKedge),
                 'a' => Ok(Program::ApacheKafka),
-                _ => Err("connection refused".to_owned()),
+                _ => Err(IdentifyError::NoAnswer("connection refused".to_owned())),
             };
             let voters: BTreeMap<BrokerId, _> = (0..).zip(letters.chars().map(program)).collect();
             let all: BTreeSet<BrokerId> = voters.keys().copied().collect();

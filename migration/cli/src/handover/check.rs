@@ -127,7 +127,7 @@ async fn silent_voters(connector: &SharedConnector, cluster: &ClusterFacts) -> B
     let asked = cluster
         .voters
         .iter()
-        .map(async |(id, address)| identify(connector, address).await.err().map(|reason| (*id, reason)));
+        .map(async |(id, address)| identify(connector, address).await.err().map(|reason| (*id, reason.to_string())));
     join_all(asked).await.into_iter().flatten().collect()
 }
 

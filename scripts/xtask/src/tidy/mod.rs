@@ -12,6 +12,7 @@ mod purity;
 mod sockets;
 mod source;
 mod test_layout;
+mod typed_errors;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -101,6 +102,7 @@ pub(crate) fn run(root: &Path) -> Result<(), String> {
     findings.extend(private_names::check(&tree));
     findings.extend(sockets::check(&tree));
     findings.extend(test_layout::check(&tree, &workspace));
+    findings.extend(typed_errors::check(&tree));
     findings.sort();
     findings.dedup();
     for finding in &findings {

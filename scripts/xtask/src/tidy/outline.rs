@@ -1,9 +1,9 @@
-//! The parts of a Rust file's syntax tree that tidy checks: imports, functions, ignored tests and test-only code.
+//! The parts of a Rust file's syntax tree that tidy checks: imports, functions, public results, ignored tests and test-only code.
 
 use std::ops::{Range, RangeInclusive};
 
 use proc_macro2::TokenTree;
-use syn::{Attribute, Ident, Meta, UseTree, spanned::Spanned, visit::Visit};
+use syn::{Attribute, Ident, Meta, UseTree, Visibility, spanned::Spanned, visit::Visit};
 
 /// A path that a file names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,11 +29,22 @@ pub(crate) struct Function {
     pub(crate) lines: RangeInclusive<usize>,
 }
 
+/// The result type of something that other crates can call: a `pub` function or alias, or a method of a `pub` trait.
+pub(crate) struct PublicResult {
+    pub(crate) line: usize,
+    /// The second argument of `Result` is `String` or `&str`.
+    pub(crate) is_error_text: bool,
+    /// Where it is in the file, in bytes.
+    offset: usize,
+}
+
 #[derive(Default)]
 pub(crate) struct Outline {
     /// The imports outside test-only code.
     pub(crate) imports: Vec<Import>,
     pub(crate) functions: Vec<Function>,
+    /// Those outside test-only code.
+    pub(crate) public_results: Vec<PublicResult>,
     /// The lines of `#[ignore]` attributes, conditional ones included.
     pub(crate) ignored_tests: Vec<usize>,
     /// Byte ranges of `use` and `extern crate` items.
@@ -49,7 +60,9 @@ impl Outline {
         outline.visit_file(file);
         let mut imports = std::mem::take(&mut outline.imports);
         imports.retain(|import| !outline.is_test_only(import.offset));
-        Outline { imports, ..outline }
+        let mut public_results = std::mem::take(&mut outline.public_results);
+        public_results.retain(|result| !outline.is_test_only(result.offset));
+        Outline { imports, public_results, ..outline }
     }
 
     pub(crate) fn is_test_only(&self, offset: usize) -> bool {
@@ -72,6 +85,24 @@ impl Outline {
     fn add_function(&mut self, signature: &syn::Signature, body: &syn::Block) {
         let lines = signature.fn_token.span.start().line..=body.brace_token.span.close().end().line;
         self.functions.push(Function { name: signature.ident.to_string(), lines });
+    }
+
+    fn add_output(&mut self, visibility: &Visibility, signature: &syn::Signature) {
+        if let syn::ReturnType::Type(_, output) = &signature.output {
+            self.add_result(visibility, output);
+        }
+    }
+
+    fn add_result(&mut self, visibility: &Visibility, result: &syn::Type) {
+        if let (Visibility::Public(_), syn::Type::Path(path)) = (visibility, result)
+            && let Some(last) = path.path.segments.last().filter(|last| last.ident == "Result")
+            && let syn::PathArguments::AngleBracketed(arguments) = &last.arguments
+            && let Some(syn::GenericArgument::Type(error)) = arguments.args.get(1)
+        {
+            let span = last.ident.span();
+            let (line, offset) = (span.start().line, span.byte_range().start);
+            self.public_results.push(PublicResult { line, is_error_text: is_text(error), offset });
+        }
     }
 
     fn add_use_tree(&mut self, tree: &UseTree, prefix: &[String]) {
@@ -99,6 +130,14 @@ impl Outline {
     }
 }
 
+fn is_text(error: &syn::Type) -> bool {
+    match error {
+        syn::Type::Path(path) => path.path.is_ident("String") || path.path.is_ident("str"),
+        syn::Type::Reference(reference) => is_text(&reference.elem),
+        _ => false,
+    }
+}
+
 /// Visitor methods for the nodes that can have `#[cfg(test)]`, each with what else is recorded about it.
 macro_rules! visit_nodes {
     ($($method:ident($node:ty) $(=> $record:expr)?;)*) => {$(
@@ -120,8 +159,14 @@ impl<'ast> Visit<'ast> for Outline {
             outline.import_ranges.push(item.span().byte_range());
             outline.add_import(&[], &item.ident, item.rename.as_ref().map(|(_, alias)| alias));
         };
-        visit_item_fn(syn::ItemFn) => |outline, item| outline.add_function(&item.sig, &item.block);
-        visit_impl_item_fn(syn::ImplItemFn) => |outline, item| outline.add_function(&item.sig, &item.block);
+        visit_item_fn(syn::ItemFn) => |outline, item| {
+            outline.add_function(&item.sig, &item.block);
+            outline.add_output(&item.vis, &item.sig);
+        };
+        visit_impl_item_fn(syn::ImplItemFn) => |outline, item| {
+            outline.add_function(&item.sig, &item.block);
+            outline.add_output(&item.vis, &item.sig);
+        };
         visit_trait_item_fn(syn::TraitItemFn) => |outline, item| {
             item.default.iter().for_each(|body| outline.add_function(&item.sig, body));
         };
@@ -129,8 +174,14 @@ impl<'ast> Visit<'ast> for Outline {
         visit_item_impl(syn::ItemImpl);
         visit_item_struct(syn::ItemStruct);
         visit_item_enum(syn::ItemEnum);
-        visit_item_trait(syn::ItemTrait);
-        visit_item_type(syn::ItemType);
+        visit_item_trait(syn::ItemTrait) => |outline, item| {
+            for member in &item.items {
+                if let syn::TraitItem::Fn(method) = member {
+                    outline.add_output(&item.vis, &method.sig);
+                }
+            }
+        };
+        visit_item_type(syn::ItemType) => |outline, item| outline.add_result(&item.vis, &item.ty);
         visit_item_const(syn::ItemConst);
         visit_item_static(syn::ItemStatic);
         visit_item_macro(syn::ItemMacro);

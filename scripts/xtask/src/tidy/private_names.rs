@@ -1,20 +1,12 @@
 //! Product code takes the names of Kedge's private files from `kedge_files::names`, so that the list there is the only one.
 
-use std::path::Path;
-
-use super::{Finding, Tree, purity::test_files};
+use super::{Finding, Tree, purity::product_files};
 
 const HOME: &str = "broker/files";
-const PRODUCT: [&str; 3] = ["broker", "metadata", "migration"];
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
-    let test_files = test_files(tree);
-    let is_checked = |path: &Path| {
-        let is_product = PRODUCT.iter().any(|top| path.starts_with(top)) && path.iter().any(|part| part == "src");
-        is_product && !path.starts_with(HOME) && !test_files.contains(path)
-    };
     let mut findings = Vec::new();
-    for (path, file) in tree.rust.iter().filter(|(path, _)| is_checked(path)) {
+    for (path, file) in product_files(tree).filter(|(path, _)| !path.starts_with(HOME)) {
         for (position, literal) in file.non_test_literals() {
             for private in kedge_files::names::all().filter(|private| spells(literal, private.name)) {
                 let line = 1 + file.text[..position].matches('\n').count();

@@ -130,6 +130,15 @@ pub(super) fn test_files(tree: &Tree) -> BTreeSet<&Path> {
     tree.rust.keys().map(PathBuf::as_path).filter(|path| below(path)).collect()
 }
 
+/// The source files of the crates in `broker`, `metadata` and `migration`, without the files of their tests.
+pub(super) fn product_files(tree: &Tree) -> impl Iterator<Item = (&PathBuf, &Source)> {
+    let test_files = test_files(tree);
+    tree.rust.iter().filter(move |(path, _)| {
+        let is_product = ["broker", "metadata", "migration"].iter().any(|top| path.starts_with(top));
+        is_product && path.iter().any(|part| part == "src") && !test_files.contains(path.as_path())
+    })
+}
+
 /// The folder in which a file's child modules lie.
 pub(super) fn module_folder(path: &Path) -> PathBuf {
     match path.file_name().and_then(|name| name.to_str()) {

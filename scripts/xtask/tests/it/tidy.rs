@@ -165,6 +165,22 @@ fn a_private_file_is_named_in_one_crate_and_in_tests() {
     check_passes("metadata/raft/src/paths.rs", allowed);
 }
 
+#[test]
+fn an_error_that_crosses_a_crate_has_a_type() {
+    for item in [
+        "pub fn f() -> Result<(), String> { Ok(()) }",
+        "impl A { pub async fn f() -> Result<u8, &'static str> { Ok(1) } }",
+        "pub trait A { fn f() -> std::result::Result<(), String>; }",
+        "pub type A<T> = Result<T, String>;",
+    ] {
+        check("metadata/raft/src/a.rs", &format!("//! A.\n{item}\n"), "metadata/raft/src/a.rs:2: text-error:");
+    }
+    let allowed = "//! A.\npub(crate) fn f() -> Result<(), String> { Ok(()) }\n\
+        pub fn g() -> Result<String, Error> { f() }\n\
+        #[cfg(test)]\npub fn h() -> Result<(), String> { f() }\n";
+    check_passes("metadata/raft/src/a.rs", allowed);
+}
+
 // ---- arrows -------------------------------------------------------------------------------------------------------
 
 #[test]

@@ -14,15 +14,24 @@ fail() { echo "$*" >&2; exit 1; }
 if ! warnings=$(MDBOOK_LOG=warn "$mdbook" build docs --dest-dir "$site" 2>&1) || [ -n "$warnings" ]; then fail "$warnings"; fi
 rm "$site/book.toml"
 
-# Messages cite pages by their paths, so a page cannot move once a release has cited it.
+cited_in() { grep -rhoIE '\bdocs/[A-Za-z0-9/-]+\.md' "$@" | sort -u; }
+
+# Messages and comments cite pages by their paths. A page that a release has cited stays, or has a redirect in docs/book.toml.
+cited_by_code=$(cited_in broker metadata migration scripts/dist)
 pages=$(
     find docs -name '*.md' ! -name SUMMARY.md
-    grep -rhoIE '\bdocs/[A-Za-z0-9/-]+\.md' broker metadata migration scripts/dist compat-tests/released/cited-pages.txt
+    echo "$cited_by_code"
+    cited_in compat-tests/released/cited-pages.txt
 )
 while read -r page; do
     name=${page#docs/}
     [ -e "$site/${name%.md}.html" ] || fail "$page is not in the manual. It has to exist, and to be listed in docs/SUMMARY.md."
 done <<<"$pages"
 
-"$lychee" --offline --include-fragments --no-progress README.md "$site" >&2
+"$lychee" --offline --include-fragments --no-progress README.md scripts/README.md "$site" >&2
+
+# A redirect is not enough for today's code: the source tree and the Markdown copy of the manual have none.
+while read -r page; do
+    [ -e "$page" ] || fail "The code cites $page, which does not exist."
+done <<<"$cited_by_code"
 echo "$site"

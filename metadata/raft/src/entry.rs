@@ -251,8 +251,8 @@ impl MetadataEntry {
         let fits = u64::try_from(self.leader_epoch).ok() == Some(term) && self.base_offset == end_offset;
         match (self.batch.is_empty(), fits) {
             (false, true) => Effect::Append,
+            (true, _) if self.base_offset == BARRIER_OFFSET => Effect::Nothing,
             (true, true) => Effect::Seal,
-            (true, false) if self.base_offset == BARRIER_OFFSET => Effect::Nothing,
             (_, false) => Effect::Refuse,
         }
     }

@@ -61,6 +61,22 @@ async fn records_that_only_the_raft_log_has_are_found() {
     assert_eq!(read(&cluster, survivor).end, end);
 }
 
+/// A release commits a barrier, which has an empty batch as a seal has. Unlike after a seal, the log goes on.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_after_the_release_of_another_voter_are_found_in_the_raft_log() {
+    let cluster = Cluster::start(&[1, 2, 3]).await;
+    let (leader, store, term) = cluster.crown().await;
+    let id = unit(vec![MetadataRecord::Config(MetadataLogId::from("1-first").to_record()).into()]);
+    commit(&store, &term, vec![id]).await;
+    cluster.converge().await;
+    cluster.node(leader % 3 + 1).release().await.unwrap();
+    commit(&store, &term, vec![topic_unit(0)]).await;
+    cluster.kill(leader).await;
+    let end = read(&cluster, leader).end;
+    fs::write(cluster.node_dir(leader).join("__cluster_metadata-0/00000000000000000000.log"), "").unwrap();
+    assert_eq!(read(&cluster, leader).end, end);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_lineage_outlasts_snapshots_and_restarts_and_a_last_no_op_is_left_out() {
     let cluster = Cluster::start(&[1]).await;

@@ -1,4 +1,4 @@
-//! The words of access control, with Kafka's codes and names: who asks for a right, who keeps rules and who prints them use the same.
+//! The types that describe an ACL, with Kafka's codes and names. The request handlers, the authorizer and the tools all use these.
 
 use kedge_protocol::json::constant_name;
 
@@ -39,7 +39,7 @@ macro_rules! words {
 words! {
     /// AclOperation.
     Operation {
-        /// Every operation that the resource knows; only rules name it.
+        /// Every operation of the resource. Only an ACL can name it, and no request needs it.
         All = 2,
         /// Fetch, group membership.
         Read = 3,
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_have_the_names_that_kafka_prints() {
+    fn values_have_the_names_that_kafka_prints() {
         assert_eq!(Operation::DescribeConfigs.constant_name(), "DESCRIBE_CONFIGS");
         assert_eq!(ResourceType::TransactionalId.constant_name(), "TRANSACTIONAL_ID");
         assert_eq!(PatternType::from_code(4), Some(PatternType::Prefixed));

@@ -1,11 +1,12 @@
-//! Where the two authorities behave differently, as data in the image: the controller reads it and never asks for a mode.
+//! The differences between Kafka's ZooKeeper and KRaft controllers, as data in the image. The controller reads it, and never asks for the
+//! mode.
 
 use crate::MetadataVersion;
 
 /// Who hands out broker epochs and decides who the controller is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Authority {
-    /// The znode tree. Broker epochs are czxids of `/brokers/ids/<id>`.
+    /// ZooKeeper. Broker epochs are czxids of `/brokers/ids/<id>`.
     ZooKeeper,
     /// The KRaft quorum. Broker epochs are offsets of `__cluster_metadata`.
     KRaft,

@@ -266,13 +266,13 @@ impl Plan<'_> {
         let remove = |acl: &AccessControlEntryRecord| {
             MetadataRecord::RemoveAccessControlEntry(RemoveAccessControlEntryRecord { id: acl.id })
         };
-        // An id that says something else now can only be followed by ids.
+        // If an ID stands for another ACL in the target, the ACLs have to be compared by ID and not by content.
         let is_changed = || from.diff(to).any(|item| matches!(item, DiffItem::Update { .. }));
         if self.scope == DiffScope::All || is_changed() {
             return self.map(from, to, MetadataRecord::AccessControlEntry, remove);
         }
         let [gone, new] = changed_acls(from, to);
-        // First what is new: a DENY comes before the one that it replaces goes.
+        // New ACLs come first, so that a DENY is in force before the one that it replaces is removed.
         new.into_iter().for_each(|acl| _ = self.push(MetadataRecord::AccessControlEntry(acl.clone())));
         gone.into_iter().for_each(|acl| _ = self.push(remove(acl)));
     }

@@ -51,7 +51,7 @@ pub use sidecar::SidecarRecord;
 
 pub use kedge_protocol::{ErrorCode, MonotonicTime, Uuid, split_mix};
 
-/// Kafka's metadata records, for crates that have no arrow to the codec.
+/// Kafka's metadata records, for crates that do not depend on the codec.
 pub mod records {
     pub use kedge_protocol::metadata_records::*;
 }

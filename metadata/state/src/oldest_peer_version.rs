@@ -21,20 +21,20 @@ pub use crate::image::APACHE_RELEASE;
 pub struct Release(pub u8, pub u8);
 
 impl Release {
-    /// The oldest that Kedge works beside.
+    /// The oldest that Kedge can share a cluster with.
     pub const OLDEST: Release = Release(0, 11);
     /// Knows zstd, and reads committed offsets with a leader epoch.
     pub const ZSTD: Release = Release(2, 1);
     /// Knows static members.
     pub const STATIC_MEMBERS: Release = Release(2, 3);
-    /// `message.max.bytes` is 1,048,588 by default. Before, it is less, and followers hold their leader to it.
+    /// `message.max.bytes` is 1,048,588 by default. In earlier releases it is less, and their followers reject larger batches.
     pub const LARGER_BATCHES: Release = Release(2, 5);
     /// Leaves the id in a topic's znode.
     pub const TOPIC_IDS: Release = Release(2, 8);
     /// Reads all that Kedge writes, as does every later one.
     pub const CURRENT: Release = Release(3, 7);
 
-    /// By what a broker lists in ApiVersions: whether it serves a version. 3.6 passes for 3.5.
+    /// Infers the release from ApiVersions, given a test of whether the broker serves a version of an API. 3.6 cannot be told from 3.5.
     pub fn of_broker(serves: impl Fn(ApiKey, i16) -> bool) -> Release {
         const FIRST_SERVED: [(Release, ApiKey, i16); 19] = [
             (Release(3, 7), ApiKey::FETCH, 16),
@@ -107,11 +107,11 @@ pub fn oldest_peer_version(image: &Image) -> Release {
     noted(image).filter(counts).map(|(_, release)| release).fold(Release::CURRENT, Release::min)
 }
 
-/// `zkid`, as ids are written.
+/// The bytes that are printed as `zkid`.
 const PROVISIONAL: [u8; 3] = [0xce, 0x48, 0x9d];
 
-/// An id for a topic whose znode may lose it, or never have it: an Apache controller may yet give it another. No disk is told of it while
-/// ZooKeeper rules.
+/// An ID for a topic whose znode may lose it, or may never get one, so that an Apache Kafka controller may still give it another. No broker
+/// writes it to disk while ZooKeeper is authoritative.
 pub fn provisional(unique: TopicId) -> TopicId {
     let mut bytes = *unique.as_bytes();
     bytes[..PROVISIONAL.len()].copy_from_slice(&PROVISIONAL);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_peer_version_rises_when_the_oldest_has_gone_and_when_the_move_is_final() {
+    fn the_oldest_peer_version_rises_when_the_oldest_has_gone_and_when_the_migration_is_final() {
         let releases = ["2.0", "2.8.2"];
         assert_eq!(oldest_peer_version(&image(&releases, &[1, 2, 3], &[3])), Release(2, 0));
         assert_eq!(oldest_peer_version(&image(&releases, &[2, 3], &[1, 3])), Release(2, 0), "it may come back");

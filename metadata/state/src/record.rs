@@ -15,7 +15,7 @@ use crate::{MetadataVersion, SidecarRecord};
 pub enum Record {
     /// A record of Kafka's metadata log (`common/metadata/*.json`).
     Metadata(MetadataRecord),
-    /// A fact of Kedge's own.
+    /// A change to Kedge's own metadata.
     Sidecar(SidecarRecord),
 }
 
@@ -31,7 +31,7 @@ impl From<SidecarRecord> for Record {
     }
 }
 
-/// A batch of records in the form in which the log and the sidecar keep them.
+/// A batch of records in the form in which the metadata log and the sidecar keep them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EncodedRecords {
     /// One frame per metadata record, in order: the values of the records of a batch in `__cluster_metadata`.

@@ -1,4 +1,4 @@
-//! Kedge's own facts, which Kafka has no record for.
+//! The sidecar: Kedge's own metadata, for which Kafka has no record.
 //!
 //! They travel beside the Kafka records of a Raft entry and of a snapshot, are applied and snapshotted like records, and
 //! produce no byte of `__cluster_metadata`: an unknown record type would stop an Apache observer.
@@ -34,11 +34,11 @@ pub enum SidecarRecord {
         /// Empty: the znode is gone.
         partitions: Vec<ReassignmentRequest>,
     },
-    /// Everything the move knows beyond Kafka's ZkMigrationState; replaces what was known before.
+    /// The state of the migration beyond Kafka's ZkMigrationState. It replaces the previous one.
     Migration(MigrationFacts),
 }
 
-/// An old tool's order to move a partition; its fields are those of `/admin/reassign_partitions`.
+/// An old tool's request to reassign a partition. Its fields are those of `/admin/reassign_partitions`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReassignmentRequest {
     /// The topic's name.
@@ -49,21 +49,21 @@ pub struct ReassignmentRequest {
     pub replicas: Vec<BrokerId>,
 }
 
-/// What the operator sees a migration be in (`docs/GLOSSARY.md`, Migration states).
+/// The state of a migration as an operator sees it (`docs/GLOSSARY.md`, Migration states).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MigrationPhase {
-    /// The quorum exists; nothing has been ordered.
+    /// The quorum exists, and the migration has not been started.
     Prepared,
-    /// Brokers register with the quorum while ZooKeeper rules.
+    /// Brokers register with the quorum, while ZooKeeper is still authoritative.
     Joining,
-    /// The controllership is claimed and the tree is being copied.
+    /// The quorum has claimed the controller role, and is copying the metadata from ZooKeeper.
     Copying,
-    /// The quorum rules and the tree is a mirror.
+    /// The quorum is authoritative, and dual-write keeps ZooKeeper up to date.
     Dual,
-    /// The way back has been ordered.
+    /// A rollback has been requested.
     RollingBack,
-    /// The mirror is closed.
+    /// The migration is finalized, and dual-write has ended.
     Final,
 }
 
@@ -81,28 +81,28 @@ impl MigrationPhase {
     }
 }
 
-/// The move's own state, as the quorum agreed on it.
+/// The state of the migration, as the quorum has committed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MigrationFacts {
     /// Which migration attempt this is, from 1; a rollback ends a generation.
     pub generation: u32,
     /// Where the attempt stands.
     pub phase: MigrationPhase,
-    /// `/migration` as last written by us: its dataVersion. Content not bound here is foreign.
+    /// The dataVersion of `/migration` as this quorum last wrote it. Any other content is not this quorum's.
     pub migration_zk_version: Option<i32>,
-    /// The broker that takes the controllership over at rollback.
+    /// The broker that becomes the ZooKeeper controller in a rollback.
     pub successor: Option<BrokerId>,
-    /// Why the move waits, if an operator holds it.
+    /// Why the migration waits, if it is on hold.
     pub holding: Option<String>,
     /// The `KM` code that stops it, if one does.
     pub blocked: Option<String>,
     /// Dead brokers the operator accepted by name (`--without-broker`).
     #[serde(default)]
     pub without_brokers: Vec<BrokerId>,
-    /// Writes to ZooKeeper's tree that were not the mirror's.
+    /// The external writes to ZooKeeper.
     #[serde(default, skip_serializing_if = "ForeignWrites::is_empty")]
     pub foreign_writes: ForeignWrites,
-    /// A copy of the tree was completed once, in this attempt or an earlier one.
+    /// The metadata has been copied from ZooKeeper once, in this attempt or an earlier one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_copied: bool,
     /// No broker has seen a higher ZooKeeper controller epoch than this while the quorum is in control. A rollback must use a
@@ -194,7 +194,7 @@ pub enum TreeChange {
     Deleted,
 }
 
-/// A write to ZooKeeper's tree under a quorum that was not the mirror's: an old tool's, or a hand's.
+/// An external write: a change in ZooKeeper that the quorum did not make while it held the controller role, but an old tool or an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignWrite {
     /// The znode, below the chroot.
@@ -220,7 +220,7 @@ impl fmt::Display for ForeignWrite {
     }
 }
 
-/// Foreign writes that were found: the first of those that no operator acknowledged yet, and how many there were.
+/// The external writes that were found: the first of those that no operator has acknowledged, and how many there were.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignWrites {
     /// Not acknowledged yet, the first [`ForeignWrites::LISTED_MAX`], a znode once.
@@ -264,9 +264,9 @@ impl ForeignWrites {
 pub struct SidecarImage {
     /// Topics whose deletion is queued.
     pub topic_deletions: imbl::OrdSet<TopicId>,
-    /// What old tools asked to move, and wait for.
+    /// The reassignments that old tools have requested, and wait for.
     pub reassignment_requests: Arc<Vec<ReassignmentRequest>>,
-    /// The move, once one has been ordered or prepared.
+    /// The migration, once one has been prepared or started.
     pub migration: Option<MigrationFacts>,
 }
 

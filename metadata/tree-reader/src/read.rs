@@ -1,4 +1,4 @@
-//! One pass over the tree.
+//! Reads the znodes in one pass.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -93,17 +93,16 @@ impl ReadError {
     }
 }
 
-/// Reads the tree. Znodes that go or come meanwhile may be in it or not: it is not a point in time.
+/// Reads the znodes. The result is not from one point in time: a znode that is created or deleted meanwhile may or may not be in it.
 pub async fn read_tree(options: &ReadOptions) -> Result<RawTree, ReadError> {
     let mut tree = RawTree::default();
     read(options, &mut tree, None).await?;
     Ok(tree)
 }
 
-/// Reads these znodes alone, each without what is below it, into a tree of an earlier pass.
+/// Reads these znodes again, without their children, into the result of an earlier pass.
 ///
-/// # Errors
-/// The tree holds some of them anew then, and some as they were.
+/// Some of them may have been updated by then, and others not.
 pub async fn read_changed(
     options: &ReadOptions,
     tree: &mut RawTree,
@@ -143,7 +142,7 @@ async fn read(options: &ReadOptions, tree: &mut RawTree, changed: Option<&BTreeS
 /// Everything that was committed before this call is seen by the reads after it.
 async fn barrier(client: &ZooKeeper, limit: Duration) -> Result<(), ReadError> {
     match tokio::time::timeout(limit, client.delete(BARRIER_PATH, Some(0))).await {
-        // A server may check the right to delete first. That refusal passes through the leader in the same way.
+        // A server may check the permission to delete first. That refusal passes through the leader in the same way.
         Ok(Err(ZkError::NoNode | ZkError::NoAuth)) => Ok(()),
         Ok(Ok(())) => Err(ReadError::Failed {
             what: "the sync request before the read".to_owned(),
@@ -201,7 +200,8 @@ async fn read_node(
     // It is closed only when the pass has failed.
     let Ok(_permit) = permits.acquire().await else { return Ok(None) };
     if with_children && is_partition(&path) {
-        // Kafka keeps nothing in a partition's znode and only `state` below it: one request, not four, for nearly all of a large tree.
+        // Kafka keeps nothing in a partition's znode, and only `state` below it. This takes one request instead of four, for nearly all
+        // znodes of a large cluster.
         let state = vec!["state".to_owned()];
         return Ok(Some((path, RawNode { data: None, zk_version: 0, czxid: 0, ephemeral_owner: 0 }, state)));
     }

@@ -1,10 +1,10 @@
-//! What a raw tree says, in neutral types: numbers, names and lists, no type of the product's.
+//! The decoded znodes, as plain numbers, names and lists. They use no type of the code that writes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-/// The tree's content, as far as Kafka's metadata goes.
+/// Kafka's metadata in ZooKeeper.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Summary {
     /// Znodes that were read.
@@ -37,7 +37,7 @@ pub struct Summary {
     pub delegation_tokens: BTreeMap<String, TokenSummary>,
     /// Offsets that consumers keep in ZooKeeper (`/consumers/<group>/offsets/<topic>/<partition>`), by group.
     pub consumer_offsets: BTreeMap<String, usize>,
-    /// Consumers that are in their group by way of ZooKeeper right now (`/consumers/<group>/ids/<id>`), by group.
+    /// The consumers that are currently registered in ZooKeeper (`/consumers/<group>/ids/<id>`), by group.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub consumer_members: BTreeMap<String, usize>,
     /// Every znode that could not be understood.
@@ -105,7 +105,7 @@ fn is_encoded(value: &str) -> bool {
 /// `/controller`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ControllerSummary {
-    /// The node that rules.
+    /// The active controller.
     pub node_id: i32,
     /// −1 when a broker wrote it.
     pub kraft_epoch: i32,

@@ -1,4 +1,4 @@
-//! The walk over a raw tree: what each znode says, by its path.
+//! Decodes each znode according to its path.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ impl From<&str> for DecodeError {
     }
 }
 
-/// Walks the tree once and says what it holds.
+/// Decodes all znodes that were read.
 pub fn summarize(tree: &RawTree) -> Summary {
     let mut summary = Summary { znodes: tree.nodes.len(), ..Summary::default() };
     for (path, node) in &tree.nodes {

@@ -4,7 +4,7 @@ use kedge_protocol::Uuid;
 
 use crate::{BrokerId, MetadataVersion, PartitionId, TopicId};
 
-/// A record that does not fit the image. On a controller or a broker this is fatal: the log and the code disagree.
+/// A record that does not fit the image. On a controller or a broker this is fatal, because the metadata log and the code disagree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
     /// A TopicRecord for a name that another topic has, or for an id that exists.

@@ -46,7 +46,7 @@ pub struct Touched {
     pub producer_ids: bool,
     /// An ACL, SCRAM credential, client quota or delegation token.
     pub security: bool,
-    /// A fact of Kedge's own.
+    /// The sidecar.
     pub sidecar: bool,
     /// The image was replaced as a whole ([`Delta::replace`]): what is absent in it was deleted.
     pub image_replaced: bool,
@@ -93,8 +93,8 @@ impl Delta {
         (self.image, self.touched)
     }
 
-    /// Takes a whole image (a snapshot, or a tree read afresh) as the next one. Touched is what differs from the base:
-    /// what `target` does not have was deleted.
+    /// Takes a whole image as the next one, from a snapshot or from a new read of ZooKeeper. What differs from the base counts as touched,
+    /// and what `target` does not have was deleted.
     pub fn replace(&mut self, target: &Image) {
         self.touched = compare::touched_between(&self.base, target);
         self.image = target.clone();

@@ -70,7 +70,8 @@ impl Endpoint {
         Endpoint::SECURITY_PROTOCOLS.get(usize::try_from(security_protocol).ok()?).copied()
     }
 
-    /// Where a node calls a broker: the listener that its keys are for. Without one, a plain listener needs no keys.
+    /// The listener on which a node connects to a broker: the named one, for which it has credentials. If the broker has none of that name,
+    /// a plaintext listener is preferred, because it needs no credentials.
     pub fn for_nodes<'a>(listeners: &'a [Endpoint], listener_name: &str) -> Option<&'a Endpoint> {
         const PLAINTEXT: i16 = 0;
         listeners.iter().min_by_key(|it| (it.listener_name != listener_name, it.security_protocol != PLAINTEXT))

@@ -4,21 +4,21 @@ use imbl::OrdMap;
 
 use crate::{MetadataLogId, MetadataVersion, metadata_version::GROUP_VERSION_FEATURE};
 
-/// What is true of the cluster's move, as Kafka persists it (ZkMigrationStateRecord). The numbers of MIGRATION and
-/// PRE_MIGRATION look swapped; they are Kafka's.
+/// The state of the cluster's migration, as Kafka stores it (ZkMigrationStateRecord). The numbers of MIGRATION and PRE_MIGRATION look
+/// swapped, but they are Kafka's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(i8)]
 pub enum ZkMigrationState {
-    /// Born in KRaft, never in ZooKeeper.
+    /// The cluster was created in KRaft mode.
     #[default]
     None = 0,
-    /// The tree has been copied and is kept up to date (dual write).
+    /// The metadata has been copied from ZooKeeper, and dual-write keeps ZooKeeper up to date.
     Migration = 1,
-    /// A migration is allowed, the tree still rules.
+    /// A migration is allowed, and ZooKeeper is still authoritative.
     PreMigration = 2,
-    /// The migration is finalized; the tree is no longer written.
+    /// The migration is finalized, and ZooKeeper is no longer written.
     PostMigration = 3,
-    /// ZooKeeper rules and no quorum exists; never written to the log.
+    /// ZooKeeper is authoritative, and no quorum exists. This state is never written to the metadata log.
     Zk = 4,
 }
 
@@ -39,13 +39,13 @@ impl ZkMigrationState {
 /// Feature levels the cluster has agreed on.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FeaturesImage {
-    /// `metadata.version`; none while the log (or a ZooKeeper tree) does not say.
+    /// `metadata.version`. None while neither the metadata log nor ZooKeeper has one.
     pub metadata_version: Option<MetadataVersion>,
     /// Other finalized features with a level above 0.
     pub finalized_levels: OrdMap<String, i16>,
     /// Where the cluster stands between ZooKeeper and KRaft.
     pub zk_migration_state: ZkMigrationState,
-    /// None in ZooKeeper, and until a Kedge controller has given the log an ID.
+    /// None in ZooKeeper, and until a Kedge controller has given the metadata log an ID.
     pub metadata_log_id: Option<MetadataLogId>,
 }
 

@@ -1,4 +1,4 @@
-//! What the cluster is. An image is never mutated by its readers; [`crate::Delta`] makes the next one.
+//! The cluster's metadata at one point. An image is never changed by its readers, and [`crate::Delta`] makes the next one.
 //!
 //! One file per noun, the same nouns as in Kafka's `org.apache.kafka.image`.
 
@@ -34,9 +34,9 @@ pub struct Image {
     pub configs: ConfigsImage,
     /// First producer id that no block has been handed out for yet.
     pub next_producer_id: i64,
-    /// ACLs, SCRAM credentials, client quotas and delegation tokens: carried, not yet acted on.
+    /// ACLs, SCRAM credentials, client quotas and delegation tokens.
     pub security: SecurityImage,
-    /// Kedge's own facts.
+    /// Kedge's own metadata, for which Kafka has no record.
     pub sidecar: SidecarImage,
     /// How the authority behind this image behaves.
     pub dialect: Dialect,

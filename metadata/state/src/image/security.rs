@@ -12,7 +12,7 @@ use imbl::OrdMap;
 /// A quota's key: the entity (type to name, the default entity has none) and the quota's name.
 pub type ClientQuotaKey = (Vec<(String, Option<String>)>, String);
 
-/// What the move must not drop.
+/// The security metadata of a cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SecurityImage {
     /// ACLs by their id.

@@ -35,7 +35,7 @@ pub struct TopicsImage {
     pub by_id: OrdMap<TopicId, Arc<TopicImage>>,
     /// Ids by name.
     pub by_name: OrdMap<String, TopicId>,
-    /// Partitions that move: few of very many.
+    /// The partitions that are being reassigned, which are usually few of very many.
     moving: OrdSet<TopicIdPartition>,
 }
 
@@ -73,7 +73,7 @@ impl TopicsImage {
         })
     }
 
-    /// The partitions that move, in the same order, without a look at the others.
+    /// The partitions that are being reassigned, in the same order. The others are not visited.
     pub fn moving(&self) -> impl Iterator<Item = Placed<'_>> {
         self.moving.iter().map(|at| {
             let topic = &self.by_id[&at.topic_id];
@@ -81,7 +81,7 @@ impl TopicsImage {
         })
     }
 
-    /// Puts a topic in; the one that had its id.
+    /// Inserts a topic, and returns the one that had its ID.
     pub fn insert(&mut self, topic: Arc<TopicImage>) -> Option<Arc<TopicImage>> {
         let before = self.remove(&topic.topic_id);
         self.by_name.insert(topic.name.clone(), topic.topic_id);
@@ -91,7 +91,7 @@ impl TopicsImage {
         before
     }
 
-    /// Takes a topic out.
+    /// Removes a topic.
     pub fn remove(&mut self, topic_id: &TopicId) -> Option<Arc<TopicImage>> {
         let topic = self.by_id.remove(topic_id)?;
         self.by_name.remove(&topic.name);
@@ -101,7 +101,7 @@ impl TopicsImage {
         Some(topic)
     }
 
-    /// Gives a topic that is there a partition, or one that it has another state.
+    /// Adds a partition to an existing topic, or replaces one.
     ///
     /// # Panics
     /// If there is no such topic.
@@ -290,12 +290,12 @@ impl PartitionImage {
         self.can_change().then_some(record)
     }
 
-    /// It has been told to move to other replicas, and has not arrived.
+    /// Whether a reassignment is in progress.
     pub fn is_moving(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
-    /// The replicas from before it began to move; all, if it does not.
+    /// The replicas from before the reassignment. All of them if there is none.
     pub fn origin(&self) -> Vec<BrokerId> {
         without(&self.replicas, &self.adding_replicas)
     }
@@ -337,7 +337,7 @@ fn recovery_state(record: &'static str, value: i8) -> Result<LeaderRecoveryState
     LeaderRecoveryState::from_value(value).ok_or(ReplayError::InvalidValue { record, field, value: value.into() })
 }
 
-/// The next epoch. There is none after the last: nothing wraps to an epoch that was in use.
+/// The next epoch. There is none after the largest, because a wrapped one may have been used before.
 fn bumped(field: &'static str, current: i32) -> Result<i32, ReplayError> {
     let record = "PartitionChangeRecord";
     current.checked_add(1).ok_or(ReplayError::InvalidValue { record, field, value: i64::from(current) + 1 })

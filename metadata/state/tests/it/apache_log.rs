@@ -30,7 +30,7 @@ struct FixtureBatch {
 
 fn read(file_name: &str) -> Vec<FixtureBatch> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/apache-3.9.2").join(file_name);
-    let bytes = std::fs::read(path).expect("the fixture is in the tree");
+    let bytes = std::fs::read(path).expect("the fixture is in the repository");
     let batches = BatchIter::new(&bytes).map(|batch| {
         let batch = batch.expect("a whole batch");
         batch.validate_crc().expect("Kafka's checksum");

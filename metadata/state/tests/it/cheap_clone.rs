@@ -39,7 +39,7 @@ fn a_change_copies_the_topic_it_is_in_and_shares_the_rest() {
     assert!(next.topics.by_name.ptr_eq(&image.topics.by_name));
 }
 
-/// The mirror writes what this finds, and nothing else until its next look at the whole tree.
+/// Dual-write sends ZooKeeper only what this finds, until its next full comparison.
 #[test]
 fn a_difference_is_found_wherever_it_lies_between_shared_parts() {
     let image = image_of(1_000, 1);

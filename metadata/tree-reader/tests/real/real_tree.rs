@@ -7,7 +7,7 @@ use kedge_tree_reader::{ReadError, ReadOptions, read_changed, read_tree, summari
 use zookeeper_async::{Acl, CreateMode, ZooKeeper};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_real_tree_is_read_whole() {
+async fn all_znodes_of_a_real_ensemble_are_read() {
     let site = TestSite::new("tree-reader").expect("a site");
     let mut ensemble = ZooKeeperEnsemble::start(&site, 3, ZooKeeperVersion::V3_9_5).expect("an ensemble");
     let plain =
@@ -49,7 +49,7 @@ async fn a_real_tree_is_read_whole() {
     let requests = requests(&ensemble) - requests_before;
     assert!((600..700).contains(&requests), "{requests} requests, not one for each topic and partition");
 
-    // What is known to have changed is read without the rest.
+    // The znodes that are known to have changed are read without the rest.
     create("/kafka/brokers/topics/new", r#"{"partitions":{"0":[1]},"topic_id":"y","version":3}"#).await;
     for gone in ["/kafka/brokers/topics/topic-0", "/kafka/brokers/topics/topic-1"] {
         plain.delete(gone, None).await.expect("deleted");

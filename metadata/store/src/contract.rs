@@ -3,6 +3,45 @@
 //! A node loads a metadata image, observes changes to it, and campaigns to become the active controller. A successful campaign returns a
 //! [`ControllerTerm`], which stands for one term as active controller and is what "term" means in this module. The controller commits
 //! atomic units of records under that term. The store rejects them once the term has ended, which fences a former controller.
+//!
+//! # Fencing
+//!
+//! A controller decides on its own image, without reading the store again. That is right only while nobody else has been the active
+//! controller since. A controller cannot know that: it may have been paused for a minute between its last check and its write, or the write
+//! may have been delayed. The store therefore checks the [`StoreFence`] where the write is applied, atomically with it. ZooKeeper checks
+//! the dataVersion of `/controller_epoch` in the same multi, and the quorum checks the epoch and the offset when it applies the entry. Once
+//! a successor has begun its term, nothing of an earlier term can be applied after what the successor has loaded. With a check before the
+//! write, a former controller could overwrite an election of its successor, and a partition would have two leaders.
+//!
+//! [`Observed::Deposed`] only tells a controller to stop trying. It can come late, so nothing may rely on it. For the same reason, a
+//! controller loads its image after it has won the campaign. An image from before could lack its predecessor's last writes.
+//!
+//! A controller term does not fence a [`Member`](crate::Member), or a tool that writes to ZooKeeper. Their changes arrive through the
+//! stream, and [`MetadataStore::commit_after`] reports a conflict for a unit that was decided without them.
+//!
+//! # Unknown outcomes
+//!
+//! A store never guesses the result of a commit. With `Ok`, each unit has its [`Outcome`], and the committed ones are durable. With
+//! [`CommitError::Unavailable`], nothing was applied. With [`CommitError::Fenced`], the term is over, and whatever was applied before its
+//! end is part of what the successor loads. With [`CommitError::Unknown`], the units may have been applied, or may still be.
+//!
+//! After an unknown outcome, the caller must neither retry nor carry on. Records are not idempotent: a PartitionChangeRecord that is
+//! applied twice raises the epochs twice, and a second TopicRecord does not replay at all. Carrying on would build on an image that may
+//! lack the units. The caller has to load again, and decide again on what is there. The store has to make that load conclusive: it has each
+//! unit as a whole or not at all, and a unit that it lacks is not applied later.
+//!
+//! A unit is atomic, but a commit is not. After a failure, the first units can be applied without the rest, so each unit must leave valid
+//! metadata.
+//!
+//! # Loading and observing
+//!
+//! The stream that [`MetadataStore::load`] returns begins no later than the read of the image. If it began afterwards, a change between the
+//! two would be in neither, and the node would be wrong about it until its next load. A load on a node that is not the active controller
+//! may be behind.
+//!
+//! [`crate::suite`] checks these promises on every store, for example in `a_deposed_term_writes_nothing`,
+//! `a_commit_with_a_lost_reply_is_settled_by_load` and `a_foreign_edit_during_load_is_seen`. The quorum's reasons are at the top of
+//! `metadata/raft/src/openraft_store.rs`.
 
 use std::sync::Arc;
 
@@ -18,7 +57,7 @@ use tokio::sync::mpsc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(pub i64);
 
-/// The controllership, from a won [`MetadataStore::campaign`] until [`MetadataStore::resign`] or deposition.
+/// One term as the active controller, from a won [`MetadataStore::campaign`] until it resigns or is deposed.
 ///
 /// Not `Clone`: whoever holds it is the one writer.
 #[derive(Debug, PartialEq, Eq)]
@@ -75,7 +114,8 @@ pub enum Observed {
     Batch {
         /// Where the store stands after them.
         at: Position,
-        /// Own commits as committed; foreign ZooKeeper edits as absolute upserts, coalesced. Equal content gives nothing.
+        /// The records of a commit, or absolute upserts for external writes to ZooKeeper. Several such writes may be combined, and one that
+        /// changes nothing gives no record.
         records: Vec<Record>,
         /// Committed by this process.
         own: bool,
@@ -185,7 +225,7 @@ pub enum CommitError {
     /// The reply was lost. Load again to learn what was applied; never retry blindly.
     #[error("the outcome of the commit is unknown, starting with change {from_unit}: {cause}")]
     Unknown {
-        /// Units before this one have known outcomes and were committed.
+        /// The units before this one were carried out: each was committed, or refused by itself. Their outcomes are not returned.
         from_unit: usize,
         /// What happened.
         cause: String,
@@ -236,7 +276,7 @@ pub enum CampaignError {
     /// The store could not be reached; nothing was claimed.
     #[error("the metadata store is unavailable: {0}")]
     Unavailable(String),
-    /// This node may not rule: not a voter, session over, or the store is closed.
+    /// This node cannot be the active controller: it is not a voter, its session has ended, or the store is closed.
     #[error("this node cannot become the controller: {0}")]
     Ineligible(String),
     /// A KRaft controller holds the ZooKeeper cluster; a broker must not claim it back.
@@ -278,20 +318,21 @@ impl Registration {
 
 /// The authority over a cluster's metadata.
 ///
-/// What implementers owe, beyond each method's text:
+/// Beyond the text of each method, an implementation has to provide what [the module](self) describes:
 /// - the stream starts no later than the first read of `load`, so nothing falls between the two;
-/// - a unit is all or nothing to anyone who loads; neighbours of a refused unit are unaffected;
-/// - after a term has been lost or resigned, no write under it can apply, however late it arrives;
+/// - a unit is all or nothing to anyone who loads, and a refused unit does not affect the others;
+/// - once a later term has begun, no write under an earlier one can apply, however late it arrives;
 /// - an error that is not a definite answer is [`CommitError::Unknown`], never a guess.
 #[async_trait]
 pub trait MetadataStore: Send + Sync {
-    /// How faithfully this store keeps a record. Drives commit, diff and rollback warnings.
+    /// How faithfully this store keeps a record. Commits, comparisons and the warnings before a rollback depend on it.
     fn can_hold(&self, record: &Record) -> Held;
 
     /// The image, where it stands, and the stream from there on. All unreadable content is reported at once.
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError>;
 
-    /// Waits while another controller rules, then claims. A claim of our own whose reply was lost counts as won.
+    /// Waits while another node is the active controller, and then claims that role. A claim of this node whose reply was lost counts as
+    /// won.
     async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError>;
 
     /// Commits units in order, returning when they are durable: one outcome per unit. One call in flight per term.
@@ -320,6 +361,7 @@ pub trait MetadataStore: Send + Sync {
         usize::MAX
     }
 
-    /// Ends a term. After it returns, no write under the term can apply.
+    /// Ends a term. After it returns, no commit under the term is accepted. An earlier commit with an unknown outcome may still be applied,
+    /// but only before the next active controller loads its image.
     async fn resign(&self, term: ControllerTerm);
 }

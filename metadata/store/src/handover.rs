@@ -1,4 +1,4 @@
-//! The rules by which a voter changes between openraft and Kafka's Raft protocol. Pure.
+//! The rules by which a voter changes between openraft and Kafka's Raft protocol, and why a handover is safe. Pure.
 //!
 //! ```text
 //!       release · the seal · a leader that it yields to · a take that it gives up
@@ -8,14 +8,53 @@
 //! ```
 //!
 //! A *passive* voter votes and fetches in Kafka's protocol, and leads only to pass its log on. Its directory is that of an Apache Kafka
-//! voter. A Raft term and a leader epoch are the same number, and a voter keeps that number and its vote across every change.
+//! voter, so the operator can swap the two programs. To hand the quorum over, one follower is *released* into passive mode and replaced.
+//! The leader then commits a *seal*, after which its log takes no more records, and the other voters become passive. For the opposite
+//! direction, a majority of passive voters converts its logs in a *take*, and the remaining voters *rejoin*. `kedge_raft` carries the rules
+//! out, and `docs/decisions/0021-the-handover-of-the-quorum.md` has the reasons for this design.
 //!
-//! Each `take` numbers the Raft log anew, so the log IDs from before and after it cannot be compared. The *generation* tells them
-//! apart: it is 0 in a quorum that Kedge created, and otherwise an epoch above every batch that the `take` converted. openraft voters
-//! exchange entries and votes only within one generation.
+//! # What it guarantees
 //!
-//! `docs/decisions/0021-the-handover-of-the-quorum.md` has the reasons. `kedge_raft` carries the rules out, and its model check
-//! explores them.
+//! Across both protocols, an epoch has at most one leader, and that leader has every change that is committed in an earlier epoch. This
+//! holds for any order of the operator's commands, with any crashes and delays. No timeout matters for it.
+//!
+//! # Why that holds
+//!
+//! Both protocols are Raft on the same static voters, and a Raft term is the same number as a leader epoch. A voter takes part in only one
+//! of them at a time. Every election and every commit needs a majority of all voters, so any two of them have a voter in common, whichever
+//! protocols they use. Raft's argument therefore carries over if that voter keeps three promises across each change of its mode.
+//!
+//! *It does not vote twice in an epoch.* When it leaves openraft, it either knows the leader of its epoch, and grants no more votes in it,
+//! or it moves to the next epoch ([`Election::after_openraft`]). When it enters openraft, its vote in the current epoch counts as used.
+//!
+//! *Its epoch never decreases*, so it never helps the leader of an earlier epoch to commit ([`epoch_after_take`]).
+//!
+//! *It keeps what it has acknowledged, and votes only for a log that has as much.* When it leaves openraft, it appends the entries that it
+//! has not applied to its metadata log. In a take it converts its whole log, and gives each entry an ID that orders logs as
+//! [`OffsetAndEpoch::election_order`] does. Only a rejoin gives a log up. The voter then counts as one that has lost its disk, and does not
+//! vote until it has caught up. It rejoins only a leader that has committed an entry of its term, and so is known to have a majority
+//! without it ([`VoterStatus::react_to`]).
+//!
+//! Kafka's protocol compares only batches, whereas openraft can commit the entries of an earlier term through a blank entry of its own. An
+//! election in Kafka's protocol would not see that entry. A release and a seal therefore need a leader whose LeaderChange batch is
+//! committed. A majority then has a batch of that leader's epoch, after everything that was committed earlier.
+//!
+//! # Generations
+//!
+//! A take numbers the Raft log anew, so the same term and index can stand for different entries before and after it. A leader from one side
+//! would take the log of a voter from the other for a prefix of its own. The *generation* tells the numberings apart: it is 0 in a quorum
+//! that Kedge created, and otherwise an epoch above every batch that the take converted. openraft voters exchange entries and votes only
+//! within one generation.
+//!
+//! # What it does not guarantee
+//!
+//! The quorum tolerates fewer failures than usual from the release until the seal, and from a take until the last voter has rejoined. The
+//! argument assumes that Apache Kafka follows KIP-595, and starts only on the directory of a passive voter. `kedge_raft` enforces the
+//! latter through the `quorum-state` file. A dynamic quorum is never handed over.
+//!
+//! The model check in `metadata/raft/tests/it/handover` explores these functions on three voters. It finds two leaders in one epoch with
+//! either of the planted bugs `VoteIsForgottenInHandover` and `TakeTrustsItsPlan`, and equal log IDs for different entries if generations
+//! may mix.
 
 use kedge_metadata_state::{BrokerId, ErrorCode};
 use serde::{Deserialize, Serialize};
@@ -87,8 +126,7 @@ pub struct VoterResponse {
 impl Candidacy {
     /// Whether the candidate's log is behind a log with this end, whose voter must therefore refuse it.
     pub fn is_behind(&self, log_end: OffsetAndEpoch) -> bool {
-        let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
-        rank(self.log_end) < rank(log_end)
+        self.log_end.election_order() < log_end.election_order()
     }
 }
 
@@ -193,8 +231,8 @@ pub enum Reaction {
     Refuse,
     /// It becomes passive, so that its epoch stops rising, and keeps its log.
     BecomePassive,
-    /// It makes the leader step down and stand again above this epoch, which an obsolete leader cannot. If it rejoined with a higher
-    /// epoch, it would depose the leader that it has to catch up with.
+    /// It makes the leader step down and be elected again above this epoch, which an obsolete leader cannot. If the voter rejoined with a
+    /// higher epoch, it would depose the leader that it has to catch up with.
     ReportEpoch(i32),
     /// It sets its log aside, and joins that leader's generation as a newcomer.
     Rejoin,
@@ -275,7 +313,11 @@ pub fn plan_take(ready: &[VoterStatus], voters_count: usize) -> Result<i32, NoMa
     Ok(generation_for_take(ready))
 }
 
-/// A `take` that has begun is continued if possible.
+/// The generation into which these voters convert their logs.
+///
+/// If some of them have converted already, the others join the highest such generation, so that voters which decide at different times end
+/// up in the same one. That is not possible if any of the logs has a batch of that epoch or a later one (see
+/// [`VoterStatus::accepts_take`]). A new generation is above the epoch of each of these voters, and so above every batch that they have.
 fn generation_for_take(voters: &[VoterStatus]) -> i32 {
     let generations = voters.iter().filter_map(|voter| match voter.mode {
         VoterMode::Openraft { generation } => Some(generation),

@@ -15,6 +15,9 @@
 //! - [`planted`]: deliberate bugs that the simulation must find.
 //!
 //! A broker does not use a [`MetadataStore`] directly. It receives a stream of deltas, and it sends requests to the controller.
+//!
+//! Three modules begin with a safety argument: [`contract`] for fencing and unknown outcomes, [`membership`] for the restart of a broker,
+//! and [`handover`] for a quorum that changes between Kedge and Apache Kafka. [`take_back`] adds to the last.
 
 mod broker_contact;
 pub mod contract;

@@ -1,5 +1,5 @@
-//! The narrow ports of ZooKeeper: [`Member`] for a broker that does not rule, [`Mirror`] for the move,
-//! [`Takeover`] for the successor at rollback. Implemented by `metadata/zookeeper`, on a real ensemble or on its model of one.
+//! The traits that only ZooKeeper implements: [`Member`] for a broker that is not the controller, [`Mirror`] for the migration, and
+//! [`Takeover`] for the successor in a rollback. `metadata/zookeeper` implements them, on a real ensemble or on its model of one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 
 use crate::contract::{CommitError, ControllerTerm, LoadError, Outcome, Registration, Unit};
 
-/// What happens in the tree that a broker which does not rule must hear of.
+/// A change in ZooKeeper that every broker has to know of, even if it is not the controller.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Notice {
     /// `/controller` changed.
@@ -52,7 +52,7 @@ pub struct StoredTopicId {
     pub czxid: i64,
     /// When the znode was created, by ZooKeeper's clock.
     pub created_ms: i64,
-    /// When `/brokers/topics` was created. It changes if the tree is copied or restored znode by znode, and so does every czxid.
+    /// When `/brokers/topics` was created. It changes if the znodes are copied or restored one by one, and so does every czxid.
     pub tree_created_ms: i64,
     /// The znode was created with this ID, and has not been written since.
     pub is_original: bool,
@@ -117,8 +117,8 @@ pub enum MemberError {
         owner_session: i64,
         /// The session that asked.
         own_session: i64,
-        /// It declares the very addresses that are declared now, or its session is one that this broker remembers: a process of this
-        /// broker that was killed, whose session goes on for its timeout. Otherwise it is another broker with the same id.
+        /// The znode belongs to a killed process of this broker, whose session has not expired yet: it has the same addresses, or a session
+        /// that this broker remembers. Otherwise it is another broker with the same ID.
         is_former_self: bool,
     },
     /// Content that cannot be understood.
@@ -126,7 +126,7 @@ pub enum MemberError {
     Bad(String),
 }
 
-/// A partition as a consumer group of ZooKeeper's time sees it.
+/// A partition of a consumer group that keeps its offsets in ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerPartition {
     /// The group.
@@ -165,14 +165,14 @@ pub struct IsrMemberships {
     pub partitions: Vec<LeaderAndIsr>,
 }
 
-/// A ZooKeeper-mode broker that does not rule.
+/// A ZooKeeper-mode broker's own access to ZooKeeper, without the controller role.
 #[async_trait]
 pub trait Member: Send + Sync {
-    /// Creates `/brokers/ids/<id>`; the czxid is the broker epoch. Waits out an old session of our own.
+    /// Creates `/brokers/ids/<id>`, whose czxid is the broker epoch. Waits for an earlier session of this broker to expire.
     async fn register(&self, registration: Registration) -> Result<i64, MemberError>;
 
-    /// `/cluster/id`: read, or created with `proposed` when absent. Without a proposal nothing is written, and none means that this tree
-    /// has no cluster.
+    /// Reads `/cluster/id`, or creates it with `proposed` if it is absent. Without a proposal nothing is written, and none means that this
+    /// ZooKeeper has no cluster.
     async fn cluster_id(&self, proposed: Option<&str>) -> Result<Option<String>, MemberError>;
 
     /// Controller, config, security and session changes from now on; the present controller comes first, then all security, then all
@@ -207,7 +207,7 @@ pub trait Member: Send + Sync {
     /// Keeps the epoch of a registration beyond its session, so that the broker's next process can recognize an older copy of its disk.
     async fn set_last_broker_epoch(&self, broker_id: BrokerId, broker_epoch: i64) -> Result<(), MemberError>;
 
-    /// Tells the controller that a log directory of this broker has failed (`/log_dir_event_notification`). Told twice does no harm.
+    /// Tells the controller that a log directory of this broker has failed (`/log_dir_event_notification`). It is safe to repeat.
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError>;
 
     /// Deletes `/controller` if it is the ephemeral of this broker, whose process has ended, so that the election need not wait for its
@@ -223,11 +223,11 @@ pub trait Member: Send + Sync {
     /// The IDs of those of these topics that exist, read fresh. Every Kedge node finds the same, even if a topic's znode has no ID.
     async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError>;
 
-    /// Changes ISRs as leaders do under a controller of before Kafka 2.7: each only if the rest is as proposed. Answers with what stands
-    /// then, none for a partition that is gone. After an error the same may be asked again.
+    /// Changes ISRs as leaders do under a controller older than Kafka 2.7, each only if the rest of its state is as proposed. Returns the
+    /// resulting states, with none for a partition that no longer exists. It is safe to repeat after an error.
     async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError>;
 
-    /// Takes the next block of producer ids, as brokers do under a controller of before Kafka 3.0.
+    /// Takes the next block of producer IDs, as brokers do under a controller older than Kafka 3.0.
     async fn take_producer_ids(&self, broker_id: BrokerId) -> Result<Range<i64>, MemberError>;
 
     /// Configs, quotas, SCRAM users, ACLs and tokens: a commit under [`crate::Fence::Member`]. An ACL is removed by the id that the last
@@ -316,7 +316,7 @@ impl Uncarried {
     }
 }
 
-/// A quick look at who rules the tree.
+/// The znodes that show who holds the controller role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TreeControl {
     /// The ID in `/cluster/id`, or why it cannot be decoded; none if the znode does not exist.
@@ -333,19 +333,19 @@ pub struct TreeControl {
     pub brokers: BTreeMap<BrokerId, Vec<Endpoint>>,
 }
 
-/// The tree as read in one pass.
+/// The metadata in ZooKeeper, as read in one pass.
 #[derive(Clone, Debug)]
 pub struct TreeListing {
     /// What it stands for. Partition epochs are dataVersions; a partition without a `state` has partition epoch −1, leader
     /// epoch −1, no leader and an empty ISR.
     pub image: Arc<Image>,
-    /// What cannot be carried.
+    /// What cannot be copied to the metadata log.
     pub uncarried: Uncarried,
     /// Highest controller epoch in any `state` znode, −1 if there is none.
     pub highest_stamp: i32,
-    /// Names of topics without an id. In the image each has an id that no topic of a log has, and no partitions.
+    /// The names of topics without an ID. In the image, each has no partitions, and an ID that no topic in a metadata log has.
     pub topics_without_id: Vec<String>,
-    /// What others wrote under the claim since it was listed last; told once.
+    /// The external writes since the last listing under this claim. Each is reported once.
     pub foreign_writes: Vec<ForeignWrite>,
 }
 
@@ -355,7 +355,7 @@ pub enum ClaimError {
     /// ZooKeeper could not be reached; try again.
     #[error("ZooKeeper is unavailable: {0}")]
     Unavailable(String),
-    /// Somebody moved first; re-read and try again.
+    /// Another node has written first. Read again, and retry.
     #[error("another node interfered with the claim of the controller role in ZooKeeper: {0}")]
     Raced(String),
     /// A KRaft controller with the same or a higher epoch holds the cluster.
@@ -364,7 +364,7 @@ pub enum ClaimError {
         /// `kraftControllerEpoch` of `/controller`.
         kraft_controller_epoch: i32,
     },
-    /// The tree is not one a quorum may claim (no `/controller_epoch`, foreign `/migration`, …).
+    /// The quorum must not claim this ZooKeeper, for example because it has no `/controller_epoch`, or the `/migration` of another quorum.
     #[error("{0}")]
     Refused(String),
 }
@@ -389,7 +389,7 @@ pub struct PartitionPad {
     pub partition_epoch: i32,
 }
 
-/// The ZooKeeper side of a move, in a session of its own that the first call opens.
+/// The ZooKeeper side of a migration, in a session of its own that the first call opens.
 #[async_trait]
 pub trait Mirror: Send + Sync {
     /// Reads `/cluster/id`, `/controller`, `/controller_epoch`, `/migration` and the brokers' IDs.
@@ -402,12 +402,12 @@ pub trait Mirror: Send + Sync {
     /// ID without the claim. [`ClaimError::Refused`] if [`Self::find_metadata`] finds anything, or if the servers run ZooKeeper 3.4.
     async fn initialize(&self, cluster_id: &str, claimant: Claimant) -> Result<(), ClaimError>;
 
-    /// Reads the tree while the old controller still rules.
+    /// Reads the metadata while the ZooKeeper controller is still active.
     async fn stage(&self) -> Result<TreeListing, LoadError>;
 
-    /// Deposes whoever rules: `/controller_epoch` + 1 and a persistent `/controller`, in one multi that applies only while
-    /// `/controller_epoch` has this dataVersion (else [`ClaimError::Raced`]). An earlier claim of the same controller and
-    /// leader epoch that stands counts as won. `/migration` is created, or written over with what it says, right after.
+    /// Deposes the current controller: `/controller_epoch` + 1 and a persistent `/controller`, in one multi that applies only while
+    /// `/controller_epoch` has this dataVersion (else [`ClaimError::Raced`]). If the same controller already holds a claim in this leader
+    /// epoch, that counts as won. Right afterwards, `/migration` is created, or rewritten with the same content.
     async fn seize(
         &self,
         controller_id: BrokerId,
@@ -423,8 +423,8 @@ pub trait Mirror: Send + Sync {
     /// Re-reads under the claim, with a second listing of `/brokers/topics`: Apache's topic creation is not fenced.
     async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError>;
 
-    /// Applies records to the tree under the claim's fence. [`Outcome::Conflict`]: others wrote the tree; nothing of theirs is
-    /// written over before a listing has told it.
+    /// Writes records to ZooKeeper under the claim's fence. [`Outcome::Conflict`] means that there was an external write. None is
+    /// overwritten before a listing has reported it.
     async fn apply(&self, claim: &Claim, plan: MirrorPlan) -> Result<Vec<Outcome>, CommitError>;
 
     /// Sets `/migration`, alone, after every multi of a stage has answered.

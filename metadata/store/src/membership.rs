@@ -1,20 +1,48 @@
 //! The state machine of a broker process: which metadata source it follows, where it registers, and when it takes roles
-//! (`docs/decisions/0020-a-new-process-inherits-no-role.md`). Pure: the server and both simulators run it.
-//!
-//! After an unclean stop, a broker's logs may lack acknowledged records, so it must leave every ISR before it can be elected. A
-//! KRaft controller does that when the new process registers. A ZooKeeper controller does it only if it sees the broker's znode
-//! missing, so the broker stays unregistered until it has.
+//! (`docs/decisions/0020-a-new-process-inherits-no-role.md`). Pure: the server and the simulations run the same code.
 //!
 //! ```text
 //! ZooKeeper, unclean stop:  AwaitSessionExpiry ─▶ AwaitIsrRemoval ─▶ Register ─▶ AwaitRoles ─▶ Serve
 //! otherwise:                                                         Register ─▶ AwaitRoles ─▶ Serve
 //!
-//! source:  ZooKeeper ── log says MIGRATION, and no broker holds /controller ──▶ KRaft
-//!                    ◀── log says PRE_MIGRATION, and a broker holds /controller ──
+//! source:  ZooKeeper ── the metadata log says MIGRATION, and no broker holds /controller ──▶ KRaft
+//!                    ◀── it says PRE_MIGRATION, and a broker holds /controller ──
 //! ```
 //!
-//! The source can change at any step. Before the first registration, that starts the sequence again. After it, the process stays
-//! registered with both stores, so the controller of either can give it roles.
+//! # What it guarantees
+//!
+//! A new process never acts on a role that was given to its predecessor. Kafka acknowledges records before they are synced, so after an
+//! unclean stop a broker's logs may lack acknowledged records. If it still counted as the leader, or as in sync and so as electable, its
+//! followers would truncate those records too. A controller therefore has to learn of the restart, and remove the broker from its ISRs,
+//! before the process serves.
+//!
+//! # Why that holds
+//!
+//! A KRaft controller does that when the new process registers. The process takes roles only from metadata that shows its own registration,
+//! and so comes after that removal ([`Membership::on_image`]). The metadata log before that point still names it as a leader.
+//!
+//! A ZooKeeper controller does it only if it sees the broker's znode missing. One that is elected later cannot know of the restart, and
+//! while a migration pauses metadata changes, no controller acts at all. The broker therefore stays unregistered until it has read in
+//! ZooKeeper that it was removed ([`Membership::on_isrs`]).
+//!
+//! # What depends on the order
+//!
+//! During a migration, a process registers with both stores, but first with the one that is its metadata source. Before the copy, the
+//! quorum has no partitions, so it would accept the process and remove it from no ISR. After the copy, that registration would count as
+//! proof that it had been removed.
+//!
+//! The source can change at any step. Before the first registration, that starts the sequence again, because the store that the process was
+//! waiting for may never act again. After it, the process stays registered with both stores, so the controller of either can give it roles.
+//! A process that has no roles yet at a rollback discards the partitions of its image, which show the roles of its predecessor.
+//!
+//! # What it does not guarantee
+//!
+//! The wait in ZooKeeper has a limit, except where another member of the ISR is alive and can be elected. It assumes that a controller
+//! which has been active for the whole grace period has seen that the broker is gone. A broker that is the last member of an ISR stays in
+//! it, with whatever its log has. A clean shutdown is trusted here. `docs/durability.md` describes the other safeguards for these cases.
+//!
+//! The migration's simulation and model check find the planted bugs `RestartGoesUnnoticed`, `LogGivesOldRoles`, `RollbackKeepsOldRoles`,
+//! `StartIgnoresSwitch` and `SwitchDoesNotWait`, each of which removes one of the rules in this file.
 
 use kedge_metadata_state::{
     Authority, BrokerId, Dialect, Image, MonotonicTime, Uuid,
@@ -83,9 +111,29 @@ pub struct Membership {
     needs_controller: bool,
 }
 
-/// Whether a log in this state is the authority for the cluster's metadata.
+/// Whether a metadata log in this state is authoritative for a cluster that has come from ZooKeeper.
 pub fn is_log_authoritative(state: ZkMigrationState) -> bool {
     matches!(state, ZkMigrationState::Migration | ZkMigrationState::PostMigration)
+}
+
+/// Whether a broker that has stopped uncleanly must stay unregistered because this partition still has it in its ISR.
+///
+/// If the leader is gone and another member is alive, the broker waits without a limit. Every controller holds that election, and a broker
+/// that registered first could win it with a shorter log.
+///
+/// In two cases it waits only for the grace period. If the partition has a leader, the broker should be removed, but after a failover an
+/// old Apache Kafka controller leaves a dead follower in the ISR, and a dead leader that has no successor. If the other members are absent,
+/// they may only be paused and still have every record, but they may also never return. When no other broker is registered at all, the
+/// whole cluster is down, and some broker has to be the first.
+///
+/// A partition whose epochs cannot rise is not waited for. No controller can change it, and nobody leads it.
+fn must_wait_for(partition: &LeaderAndIsr, broker_id: BrokerId, isrs: &IsrMemberships, is_grace_over: bool) -> bool {
+    let is_alive = |replica: &BrokerId| *replica != broker_id && isrs.live_brokers.contains(replica);
+    let awaits_election = !is_alive(&partition.leader) && partition.isr.iter().any(is_alive);
+    let awaits_removal = partition.leader != PartitionImage::NO_LEADER;
+    let awaits_other_member = partition.isr.len() > 1 && isrs.live_brokers.iter().any(is_alive);
+    PartitionImage::epochs_can_rise(partition.leader_epoch, partition.partition_epoch)
+        && (awaits_election || ((awaits_removal || awaits_other_member) && !is_grace_over))
 }
 
 impl Membership {
@@ -135,19 +183,7 @@ impl Membership {
         }
         let Process { broker_id, controller_grace_ms, .. } = self.process;
         let is_grace_over = self.controller_seen.is_some_and(|(_, since)| now - since >= controller_grace_ms);
-        let is_alive = |replica: &BrokerId| *replica != broker_id && isrs.live_brokers.contains(replica);
-        // No controller can change the others, and nobody leads them.
-        let mut changeable =
-            isrs.partitions.iter().filter(|it| PartitionImage::epochs_can_rise(it.leader_epoch, it.partition_epoch));
-        let pending = changeable.find(|partition| {
-            let awaits_election = !is_alive(&partition.leader) && partition.isr.iter().any(is_alive);
-            // Every controller holds that election. But old Apache controllers, after a failover, leave a dead follower in
-            // the ISR, and a dead leader that has no successor.
-            let awaits_removal = partition.leader != PartitionImage::NO_LEADER;
-            // Unless the whole cluster is down, an absent member may only be paused, and still have every record.
-            let awaits_other_member = partition.isr.len() > 1 && isrs.live_brokers.iter().any(is_alive);
-            awaits_election || ((awaits_removal || awaits_other_member) && !is_grace_over)
-        });
+        let pending = isrs.partitions.iter().find(|partition| must_wait_for(partition, broker_id, isrs, is_grace_over));
         match (self.step(), pending) {
             (Step::AwaitIsrRemoval, None) => self.first_registration = Some(Step::Register(Authority::ZooKeeper)),
             (Step::AwaitIsrRemoval, Some(_)) => self.needs_controller = true,
@@ -211,9 +247,9 @@ impl Membership {
         self.source
     }
 
-    /// Whether to change to the other source, given the state at the end of the log and who holds `/controller`. Both must agree.
+    /// Whether to change to the other source, given the state at the end of the metadata log and who holds `/controller`. Both must agree.
     ///
-    /// A log is never followed before the copy: it has no topics, so every replica would be renamed to `-stray`.
+    /// The metadata log is never followed before the copy: it has no topics, so every replica would be renamed to `-stray`.
     pub fn is_switch_due(&self, state: ZkMigrationState, is_controller_a_broker: bool) -> bool {
         let is_authoritative = is_log_authoritative(state) || has_bug(PlantedBug::SwitchDoesNotWait);
         match self.source {
@@ -232,12 +268,12 @@ impl Membership {
         self.source_known_to_quorum = None;
     }
 
-    /// The image to which the ZooKeeper controller's requests apply after a rollback, given the last one from the log.
+    /// The image to which the ZooKeeper controller's requests apply after a rollback, given the last one from the metadata log.
     pub fn image_after_rollback(&self, last: Image) -> Image {
         if self.has_roles || has_bug(PlantedBug::RollbackKeepsOldRoles) {
             return Image { dialect: Dialect::ZOOKEEPER, ..last };
         }
-        // The roles in the log are those of the previous process.
+        // The roles in the metadata log are those of the previous process.
         Image { security: last.security, ..Image::empty(Dialect::ZOOKEEPER) }
     }
 

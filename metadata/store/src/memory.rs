@@ -1,4 +1,4 @@
-//! An authority in memory: the shortest reading of the contract, for tests and for nodes that need no durability.
+//! A metadata store in memory: the simplest implementation of the contract, for tests and for nodes that need no durability.
 //!
 //! [`MemoryCluster`] is the cluster; each [`MemoryStore`] opened on it plays one process. Faults are injected by name
 //! ([`MemoryFault`]) and hit the next call they fit.
@@ -40,7 +40,7 @@ pub enum MemoryFault {
 pub struct MemoryCluster {
     shared: Arc<Mutex<Shared>>,
     /// Changes whenever a campaign may have become winnable or losable.
-    rule_changed: Arc<watch::Sender<u64>>,
+    controller_changed: Arc<watch::Sender<u64>>,
 }
 
 #[derive(Debug)]
@@ -49,13 +49,13 @@ struct Shared {
     position: i64,
     controller_epoch: i32,
     claim: u64,
-    ruler: Option<Ruler>,
+    active: Option<ActiveController>,
     available: bool,
     processes: BTreeMap<BrokerId, Process>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Ruler {
+struct ActiveController {
     node_id: BrokerId,
     claim: u64,
 }
@@ -77,11 +77,11 @@ impl MemoryCluster {
             position: 0,
             controller_epoch: 0,
             claim: 0,
-            ruler: None,
+            active: None,
             available: true,
             processes: BTreeMap::new(),
         };
-        MemoryCluster { shared: Arc::new(Mutex::new(shared)), rule_changed: Arc::new(watch::Sender::new(0)) }
+        MemoryCluster { shared: Arc::new(Mutex::new(shared)), controller_changed: Arc::new(watch::Sender::new(0)) }
     }
 
     /// The store of one process.
@@ -123,7 +123,7 @@ impl MemoryCluster {
     }
 
     fn signal(&self) {
-        self.rule_changed.send_modify(|count| *count += 1);
+        self.controller_changed.send_modify(|count| *count += 1);
     }
 }
 
@@ -161,13 +161,13 @@ impl Shared {
 
     /// Ends the active controller's term and notifies it.
     fn depose(&mut self, controller_epoch: i32) {
-        if let Some(ruler) = self.ruler.take() {
-            self.process(ruler.node_id).send(Observed::Deposed { controller_epoch });
+        if let Some(active) = self.active.take() {
+            self.process(active.node_id).send(Observed::Deposed { controller_epoch });
         }
     }
 
     fn expire(&mut self, node_id: BrokerId) {
-        if self.ruler.is_some_and(|ruler| ruler.node_id == node_id) {
+        if self.active.is_some_and(|active| active.node_id == node_id) {
             self.depose(self.controller_epoch);
         }
         let at = self.position_after(&[]);
@@ -183,7 +183,7 @@ impl Shared {
                     StoreFence::Memory { claim } => claim,
                     StoreFence::ZooKeeper { .. } | StoreFence::Raft { .. } => return false,
                 };
-                self.ruler == Some(Ruler { node_id, claim })
+                self.active == Some(ActiveController { node_id, claim })
             }
         }
     }
@@ -215,7 +215,7 @@ impl Process {
     }
 }
 
-/// Marks of a log are not content: there is no log here.
+/// NoOpRecords and transaction markers have a meaning only in a log, and this store has none.
 fn can_hold(record: &Record) -> Held {
     match record {
         Record::Metadata(
@@ -281,23 +281,23 @@ impl MetadataStore for MemoryStore {
     }
 
     async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
-        let mut changed = self.cluster.rule_changed.subscribe();
+        let mut changed = self.cluster.controller_changed.subscribe();
         loop {
             changed.mark_unchanged();
             {
                 let mut shared = self.cluster.lock();
-                if shared.available && shared.ruler.is_none() {
+                if shared.available && shared.active.is_none() {
                     shared.claim += 1;
                     shared.controller_epoch += 1;
-                    let ruler = Ruler { node_id: candidate.node_id, claim: shared.claim };
-                    shared.ruler = Some(ruler);
+                    let active = ActiveController { node_id: candidate.node_id, claim: shared.claim };
+                    shared.active = Some(active);
                     let reply_lost =
                         shared.take_fault(self.node_id, |fault| *fault == MemoryFault::LoseClaimReply).is_some();
-                    // A claim whose reply was lost is settled by reading back who rules: it is this claim.
-                    assert!(!reply_lost || shared.ruler == Some(ruler), "nobody moved under the lock");
+                    // A store resolves a claim whose reply was lost by reading who the active controller is.
+                    assert!(!reply_lost || shared.active == Some(active), "nothing has changed under the lock");
                     return Ok(ControllerTerm {
                         controller_epoch: shared.controller_epoch,
-                        fence: StoreFence::Memory { claim: ruler.claim },
+                        fence: StoreFence::Memory { claim: active.claim },
                     });
                 }
             }
@@ -329,7 +329,7 @@ impl MetadataStore for MemoryStore {
     async fn resign(&self, term: ControllerTerm) {
         let mut shared = self.cluster.lock();
         if shared.fence_holds(&Fence::ControllerTerm(&term), self.node_id) {
-            shared.ruler = None;
+            shared.active = None;
             drop(shared);
             self.cluster.signal();
         }

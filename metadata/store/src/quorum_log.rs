@@ -1,4 +1,4 @@
-//! The committed metadata log of a quorum, in the words that it, the controller's API and observers share (KIP-595, KIP-630).
+//! The types with which the quorum, the controller's API and the observers describe the committed metadata log (KIP-595, KIP-630).
 
 use kedge_metadata_state::{BrokerId, ErrorCode, TimestampMs, Uuid};
 
@@ -9,6 +9,16 @@ pub struct OffsetAndEpoch {
     pub end_offset: i64,
     /// Leader epoch of that last record.
     pub leader_epoch: i32,
+}
+
+impl OffsetAndEpoch {
+    /// The key by which an election decides which of two logs with these ends is more up to date.
+    ///
+    /// The epoch comes first. A longer log of an earlier epoch ends in records that a later leader did not have, so they were never
+    /// committed. The order that this type derives compares the offset first. It is for the snapshots of one log, where both orders agree.
+    pub fn election_order(self) -> (i32, i64) {
+        (self.leader_epoch, self.end_offset)
+    }
 }
 
 /// The leader lacks records that a replica knows to be committed.
@@ -24,6 +34,10 @@ pub struct CommittedLogDiverges {
 /// Where a replica cuts its log after a Fetch response with a diverging epoch, as in Kafka's `ReplicatedLog.truncateToEndOffset`.
 ///
 /// `on_leader` is where that epoch ends on the leader. `own_epochs` are the replica's leader epochs with their offsets, ascending.
+///
+/// An epoch has one leader, so two logs that both have it are equal up to where the first of them ends it. If the replica lacks the epoch,
+/// nothing is known about its earlier records yet, and it cuts only its later epochs. A cut below the high watermark is an error, because a
+/// correct leader has every committed record.
 pub fn truncation_offset(
     on_leader: OffsetAndEpoch,
     own_epochs: &[(i32, i64)],
@@ -40,7 +54,7 @@ pub fn truncation_offset(
     if end_offset < high_watermark { Err(CommittedLogDiverges { end_offset, high_watermark }) } else { Ok(end_offset) }
 }
 
-/// The leader as a node may speak of it.
+/// The leader and the epoch that a node names in its responses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderAndEpoch {
     /// None (−1 on the wire) while no leader of that epoch is known.
@@ -49,7 +63,7 @@ pub struct LeaderAndEpoch {
     pub leader_epoch: i32,
 }
 
-/// What an observer asks for.
+/// The fields of a Fetch request for the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchAsk {
     /// The leader epoch it believes in.
@@ -103,7 +117,7 @@ pub struct ReplicaProgress {
     pub last_caught_up_timestamp_ms: TimestampMs,
 }
 
-/// What DescribeQuorum tells.
+/// The content of a DescribeQuorum response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumDescription {
     /// Who leads, and in which epoch.

@@ -4,13 +4,23 @@
 //! position, the voter converts its own log, exactly as it would for `kedge handover take`. No voter tells another to convert. Each one
 //! decides for itself, and the later ones adopt the generation of the first.
 //!
-//! Safety depends neither on the timeout nor on the reports, which may be out of date when the voter acts. A voter's directory is in one
-//! mode and one generation at a time, and the voter votes and acknowledges only there. It keeps its epoch and its log when it converts.
-//! Every election and every commit needs a majority of the same voters, in either protocol, so any two of them have a voter in common.
-//! That voter does not vote twice in an epoch, does not help a leader of an earlier epoch to commit, and does not vote for a log that
-//! lacks what it has acknowledged. An Apache Kafka leader that was only frozen or cut off can therefore commit nothing once a Kedge leader
-//! is elected, and that leader has everything that was committed before. The timeout and the reports only keep a voter from leaving a
-//! quorum that works. The model check in `kedge_raft` lets any voter convert at any moment, into any generation that it accepts.
+//! # Why it is safe
+//!
+//! Safety depends neither on the timeout nor on the reports, which may be out of date when the voter acts. A conversion is safe at any
+//! moment, by the argument in [`crate::handover`]: the voter keeps its epoch and its log, and from then on votes and acknowledges only in
+//! its new generation.
+//!
+//! The hard case is an Apache Kafka leader that was only frozen or cut off. A Kedge leader needs the votes of a majority that has
+//! converted. Those voters no longer fetch from the old leader, so whatever it commits, one of them had acknowledged before. That voter
+//! refuses every candidate that lacks it. When the old leader returns, it truncates its uncommitted records and follows. This needs the
+//! voter to stop fetching *before* it converts. One that still acknowledged records afterwards could complete a majority in both protocols.
+//!
+//! The timeout and the reports protect availability. They keep a voter from leaving a quorum that works, and they bring the voters into one
+//! generation. A voter that nobody follows gives up, so that it can elect Apache Kafka again. One report does protect data: a voter with
+//! another metadata log stops the take, because the quorum may have been recovered, and the old voters must not start a second one.
+//!
+//! The model check in `kedge_raft` lets any voter convert at any moment, into any generation that it accepts. It finds two quorums if a
+//! converted voter keeps fetching, and voters in different generations with the planted bug `TakeIsNotJoined`.
 
 use std::{collections::BTreeMap, fmt};
 

@@ -12,7 +12,7 @@ use kedge_metadata_state::{
 
 use super::{
     Ability, Fault, Harness,
-    world::{Follower, Ruler, eventually_loads, skipped, unit},
+    world::{ActiveController, Follower, eventually_loads, skipped, unit},
 };
 use crate::contract::{Held, Unit};
 
@@ -117,36 +117,37 @@ fn everything() -> Vec<Unit> {
     units
 }
 
-async fn holds_security<H: Harness>(ruler: &Ruler<H>) -> bool {
+async fn holds_security<H: Harness>(active: &ActiveController<H>) -> bool {
     let records: Vec<Record> = everything().into_iter().flat_map(|unit| unit.records).collect();
-    let holds = records.iter().all(|record| ruler.store.can_hold(record) == Held::Exactly);
+    let holds = records.iter().all(|record| active.store.can_hold(record) == Held::Exactly);
     if !holds {
         skipped::<H>("no place for security");
     }
     holds
 }
 
-/// Who may do what, and how much, comes back from a load as it was committed.
+/// ACLs, quotas, credentials and tokens come back from a load as they were committed.
 pub async fn security_is_loaded_back<H: Harness>() {
-    let mut ruler = Ruler::crown(H::start().await).await;
-    if !holds_security(&ruler).await {
+    let mut active = ActiveController::elect(H::start().await).await;
+    if !holds_security(&active).await {
         return;
     }
-    ruler.commit_all(everything()).await;
+    active.commit_all(everything()).await;
     for node_id in [1, 2] {
-        let store = ruler.harness.open(node_id).await;
-        eventually_loads(&*store, &ruler.expected).await;
+        let store = active.harness.open(node_id).await;
+        eventually_loads(&*store, &active.expected).await;
     }
 }
 
-/// What goes takes nothing else along: neither its neighbours in a pattern, DENYs above all (CVE-2024-27309), nor a user's other half.
+/// A removal deletes nothing else: neither the other ACLs of a pattern, above all those that deny (CVE-2024-27309), nor the other quotas
+/// and credentials of a user.
 pub async fn what_goes_takes_nothing_else_along<H: Harness>() {
-    let mut ruler = Ruler::crown(H::start().await).await;
-    if !holds_security(&ruler).await {
+    let mut active = ActiveController::elect(H::start().await).await;
+    if !holds_security(&active).await {
         return;
     }
-    ruler.commit_all(everything()).await;
-    let other = ruler.harness.open(ruler.other_node()).await;
+    active.commit_all(everything()).await;
+    let other = active.harness.open(active.other_node()).await;
     let mut follower = Follower::start(&*other).await;
     let gone = |name: &str, mechanism| {
         let record = RemoveUserScramCredentialRecord { name: name.to_owned(), mechanism };
@@ -169,11 +170,11 @@ pub async fn what_goes_takes_nothing_else_along<H: Harness>() {
         ]),
     ];
     for step in steps {
-        ruler.commit_all(vec![step]).await;
-        follower.reach(&ruler.expected).await;
+        active.commit_all(vec![step]).await;
+        follower.reach(&active.expected).await;
     }
-    let reopened = ruler.harness.open(ruler.node_id).await;
-    eventually_loads(&*reopened, &ruler.expected).await;
+    let reopened = active.harness.open(active.node_id).await;
+    eventually_loads(&*reopened, &active.expected).await;
 }
 
 /// What an old tool or another broker changes is heard of, and the next change builds on it.
@@ -182,22 +183,22 @@ pub async fn a_foreign_change_of_security_is_seen<H: Harness>() {
     if !harness.supports(Ability::ForeignEdit) {
         return skipped::<H>("nobody else can edit");
     }
-    let mut ruler = Ruler::crown(harness).await;
-    if !holds_security(&ruler).await {
+    let mut active = ActiveController::elect(harness).await;
+    if !holds_security(&active).await {
         return;
     }
-    ruler.commit_all(everything()).await;
-    let mut follower = Follower::start(&*ruler.store).await;
+    active.commit_all(everything()).await;
+    let mut follower = Follower::start(&*active.store).await;
     let edits = [
         added(&acl(LITERAL, "orders", "User:eve", DENY)),
         quota(&[("user", Some("alice"))], "consumer_byte_rate", Some(1.0)),
         token("t-1", 9),
     ];
     let records: Vec<Record> = edits.iter().flat_map(|edit| edit.records.clone()).collect();
-    ruler.harness.inject(Fault::ForeignEdit(records)).await;
-    ruler.expect_units(&edits);
-    follower.reach(&ruler.expected).await;
-    ruler.commit_all(vec![added(&acl(LITERAL, "orders", "User:dave", ALLOW))]).await;
-    follower.reach(&ruler.expected).await;
-    eventually_loads(&*ruler.store, &ruler.expected).await;
+    active.harness.inject(Fault::ForeignEdit(records)).await;
+    active.expect_units(&edits);
+    follower.reach(&active.expected).await;
+    active.commit_all(vec![added(&acl(LITERAL, "orders", "User:dave", ALLOW))]).await;
+    follower.reach(&active.expected).await;
+    eventually_loads(&*active.store, &active.expected).await;
 }

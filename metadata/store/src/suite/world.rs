@@ -1,4 +1,4 @@
-//! What the cases share: a ruler with its term, a follower of a stream, records to commit, waiting with a deadline.
+//! What the cases share: an active controller with its term, a follower of a stream, records to commit, and waits with a deadline.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -14,9 +14,9 @@ use crate::contract::{
     Candidate, CommitError, ControllerTerm, Fence, MetadataStore, Observations, Observed, Outcome, Position, Unit,
 };
 
-// ---- the ruler of a case: a store with a term, and what its commits must have led to -------------------------------
+// ---- the active controller: a store with a term, and the image that its commits must have led to -------------------
 
-pub(super) struct Ruler<H> {
+pub(super) struct ActiveController<H> {
     pub(super) harness: H,
     pub(super) store: Arc<dyn MetadataStore>,
     pub(super) node_id: BrokerId,
@@ -24,13 +24,13 @@ pub(super) struct Ruler<H> {
     pub(super) expected: Image,
 }
 
-impl<H: Harness> Ruler<H> {
-    pub(super) async fn crown(harness: H) -> Ruler<H> {
+impl<H: Harness> ActiveController<H> {
+    pub(super) async fn elect(harness: H) -> ActiveController<H> {
         let node_id = harness.candidate().await;
         let store = harness.open(node_id).await;
         let term = within("the first campaign is won", store.campaign(candidate(node_id))).await.expect("a term");
         let (image, _, _) = store.load().await.expect("the cluster loads");
-        Ruler { harness, store, node_id, term, expected: (*image).clone() }
+        ActiveController { harness, store, node_id, term, expected: (*image).clone() }
     }
 
     pub(super) fn other_node(&self) -> BrokerId {

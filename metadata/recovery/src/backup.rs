@@ -148,7 +148,7 @@ impl Metadata {
 
     /// Orders the states of a log and its successors, as an election does.
     pub fn position(&self) -> (i32, i64) {
-        (self.leader_epoch, self.end_offset)
+        OffsetAndEpoch { end_offset: self.end_offset, leader_epoch: self.leader_epoch }.election_order()
     }
 
     /// See [`MetadataLogId::origin`].

@@ -1,7 +1,47 @@
 //! Decides whether a recovery may go ahead, and from which metadata. No I/O.
 //!
-//! If the chosen copy continues all others, and every broker was asked, no broker has acted on a record that the recovered log lacks. If no
-//! copy is known to do that, only the operator can choose.
+//! A quorum that has lost its majority for good cannot elect a leader, so Raft no longer says which log is right. A recovery collects every
+//! copy of the metadata that is left: from controllers, from brokers, and from backup files. It chooses one, and
+//! [`rebuild`](crate::rebuild) makes the first snapshot of a new log from it.
+//!
+//! # What it guarantees
+//!
+//! The recovered log has every record that any broker is known to have applied, unless the operator has declared that broker lost
+//! (`--without-broker`) or has rejected its metadata (`--source`). This is what protects the data of the partitions. A broker that is given
+//! older metadata than it had sets newer topics aside, truncates to a former leader, and expires records under outdated configs. If the
+//! guarantee cannot be shown, the recovery is refused, and only the operator can choose.
+//!
+//! # Why that holds
+//!
+//! 1. Only copies of one log are compared (`copies_of_the_log`). Controllers that were formatted again have begun another log with the same
+//!    cluster ID, and its offsets mean nothing here. The brokers with replicas decide which log is the cluster's.
+//! 2. The old quorum is not working, as far as any node that answers knows (`check_running_nodes`). Otherwise its log would grow after the
+//!    choice.
+//! 3. The copies are ordered by their history, and not by offsets, epochs or content (the module `branches`). The chosen copy must continue
+//!    all the others, or else the one that the operator has named.
+//! 4. Every broker that the chosen metadata lists as unfenced, or as a replica, is among the sources ([`Choice::missing_brokers`]). A file
+//!    stands for a broker only if it is recent (`is_current_broker`).
+//!
+//! By 3, the chosen copy has every record of every source, and by 4, the brokers are among those sources.
+//!
+//! # What depends on the order
+//!
+//! [`choose`] is called on what has been found so far, because only the metadata says which brokers there are, and their answers may be
+//! newer and name further brokers. [`Choice::check`] counts only on the final choice. An earlier one could pass without a broker that only
+//! the newer metadata lists, and that broker may be the one with the newest copy. `rebuild` therefore calls it itself.
+//!
+//! Step 1 comes before step 2, because formatted controllers may have a leader of their own, which must not block the recovery of the real
+//! log.
+//!
+//! # What it does not guarantee
+//!
+//! A committed change that no remaining node has is lost. A stopped broker is known only by its copy. It writes that in the background, so
+//! after a crash the copy can lack the last changes, and a broker may have none. `rebuild` repairs what the partitions' logs reveal of
+//! that, and turns retention off if the metadata may be outdated. A config that changed just before all brokers crashed is lost unnoticed.
+//! Old voters that cannot be reached may still be running. A Kedge broker that follows the recovered log refuses them by its ID, but an
+//! Apache Kafka broker makes no such check.
+//!
+//! The tests in `tests.rs` and `tests/history.rs` go through these rules. `compat-tests/tests/real/quorum_recovery` recovers real clusters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -154,7 +194,7 @@ pub struct Choice<'a> {
     pub brokers: BTreeMap<BrokerId, &'a BrokerState>,
     /// Those of them whose metadata is rejected.
     pub rejected_brokers: BTreeSet<BrokerId>,
-    /// The brokers' own copies show that they have not had newer metadata for long.
+    /// The brokers' own copies show that it is current, apart from the last moments.
     pub is_confirmed: bool,
 }
 
@@ -172,23 +212,19 @@ pub fn choose<'a>(sources: &'a [Source], request: &Request) -> Result<Choice<'a>
     check_running_nodes(&copies, request)?;
 
     let mut branches = branches(&copies)?;
-    // A source that is named may not have been asked yet.
-    if copies.iter().any(|copy| request.names(copy)) {
-        branches.retain(|branch| branch.copies.iter().any(|copy| request.names(copy)));
-    }
+    keep_named_branches(&mut branches, &copies, request);
     let branch = branches.first().ok_or(Refusal::NoMetadata)?;
     let (source, metadata) = branch.newest();
     let is_of_this_log = |source: &Source| copies.iter().any(|(own, _)| ptr::eq(*own, source));
     let is_rejected = |source: &Source| is_of_this_log(source) && !branch.has(source);
     let rejected_brokers = BTreeSet::from_iter(brokers.iter().filter(|(_, it)| is_rejected(it)).map(|(id, _)| *id));
-    let with_facts = copies.iter().filter_map(|(_, metadata)| Some((metadata.position(), migration_facts(metadata)?)));
     Ok(Choice {
         source,
         metadata,
         image: metadata.image()?,
         rejected: sources.iter().filter(|it| is_rejected(it)).collect(),
         of_other_logs: sources.iter().filter(|it| it.metadata().is_some() && !is_of_this_log(it)).collect(),
-        migration: with_facts.max_by_key(|(position, _)| *position).map(|(_, facts)| facts),
+        migration: newest_migration_facts(&copies),
         is_confirmed: rejected_brokers.is_empty() && is_confirmed(&brokers, request),
         rejected_brokers,
         brokers: brokers.iter().filter_map(|(id, source)| Some((*id, source.backup.broker.as_ref()?))).collect(),
@@ -203,7 +239,21 @@ impl Request {
     }
 }
 
-/// A running broker has followed the quorum to its end. Among stopped brokers, the one that is lost or has no copy may have been the last.
+/// Applies `--source`: keeps only the branches that have the named copy.
+///
+/// The operator chooses a branch and not a copy, so the option cannot select an earlier state of a known history. If no copy has that name,
+/// all branches stay. The source may not have been asked yet, and [`Choice::check`] refuses the name if it never appears.
+fn keep_named_branches(branches: &mut Vec<Branch<'_>>, copies: &[MetadataCopy<'_>], request: &Request) {
+    if copies.iter().any(|copy| request.names(copy)) {
+        branches.retain(|branch| branch.copies.iter().any(|copy| request.names(copy)));
+    }
+}
+
+/// Whether the brokers' copies show that the chosen metadata is current, apart from the last moments. If not, its retention configs may be
+/// long outdated, and must not delete anything.
+///
+/// A running broker has followed the quorum to its end. If all brokers are stopped, each of them has to have a copy, because one that is
+/// lost or has none may have run long after the others.
 fn is_confirmed(brokers: &BTreeMap<BrokerId, &Source>, request: &Request) -> bool {
     let with_replicas = || brokers.values().filter(|broker| broker.has_replicas());
     let all_have_copies = request.without_brokers.is_empty() && with_replicas().all(|it| it.metadata().is_some());
@@ -218,44 +268,101 @@ fn migration_facts(metadata: &Metadata) -> Option<&MigrationFacts> {
     })
 }
 
-/// The most direct and recent source for each broker.
+/// The state of the migration, for metadata that comes from a broker and so has no sidecar.
+///
+/// It is taken from the most advanced copy that has one, on any branch. It may be older than the chosen metadata, so `rebuild` keeps only
+/// what does not contradict that.
+fn newest_migration_facts<'a>(copies: &[MetadataCopy<'a>]) -> Option<&'a MigrationFacts> {
+    let with_facts = copies.iter().filter_map(|(_, metadata)| Some((metadata.position(), migration_facts(metadata)?)));
+    with_facts.max_by_key(|(position, _)| *position).map(|(_, facts)| facts)
+}
+
+/// For each broker, the source that says what it has now.
+///
+/// If there are several, the broker's own answer is preferred to its directories on this host, and those to a file. Among files, the latest
+/// wins.
 fn current_brokers<'a>(sources: &'a [Source], request: &Request) -> BTreeMap<BrokerId, &'a Source> {
-    let is_current = |source: &&Source| {
-        source.is_current
-            && source.backup.broker.is_some()
-            && !request.without_brokers.contains(&source.backup.node_id)
-            && (source.place != Place::File || source.backup.created_ms >= request.now_ms - BROKER_FILE_AGE_MS_MAX)
-    };
-    let mut current = Vec::from_iter(sources.iter().filter(is_current));
+    let mut current = Vec::from_iter(sources.iter().filter(|source| is_current_broker(source, request)));
     current.sort_by_key(|source| (source.place, source.backup.created_ms));
+    // The last source of a broker replaces the earlier ones.
     current.into_iter().map(|source| (source.backup.node_id, source)).collect()
 }
 
-/// Leaves out the logs that formatted controllers have begun. The right log is that of the brokers with replicas, or else that with topics.
+/// Whether a source may stand for a broker. A file does not if it is so old that the broker may have run since, or if it is of a running
+/// Kedge broker, which has to answer itself. The metadata in such a file is still compared with the other copies.
+fn is_current_broker(source: &Source, request: &Request) -> bool {
+    source.is_current
+        && source.backup.broker.is_some()
+        && !request.without_brokers.contains(&source.backup.node_id)
+        && (source.place != Place::File || source.backup.created_ms >= request.now_ms - BROKER_FILE_AGE_MS_MAX)
+}
+
+/// How strongly a copy shows that its log is the cluster's. The fields are compared in this order.
+///
+/// A broker with replicas is the best witness, because the recovery exists to keep its data. Without one, a log with topics is preferred,
+/// because formatted controllers begin with none. Offsets, epochs and times are no evidence: the log of formatted controllers is the more
+/// recent one, and soon has higher numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Evidence {
+    is_of_broker_with_replicas: bool,
+    has_topics: bool,
+}
+
+impl Evidence {
+    fn of((source, metadata): MetadataCopy<'_>, brokers: &BTreeMap<BrokerId, &Source>) -> Evidence {
+        Evidence {
+            is_of_broker_with_replicas: source.has_replicas() && brokers.contains_key(&source.backup.node_id),
+            has_topics: metadata.topics_count > 0,
+        }
+    }
+}
+
+/// The copy that decides which log is the cluster's. Among those with the strongest evidence, one with a log ID is preferred, because the
+/// others can be compared with it exactly. It need not be the newest copy of that log.
+fn reference_copy<'a>(copies: &[MetadataCopy<'a>], brokers: &BTreeMap<BrokerId, &Source>) -> Option<MetadataCopy<'a>> {
+    copies.iter().copied().max_by_key(|copy| (Evidence::of(*copy, brokers), copy.1.log_id.is_some()))
+}
+
+/// Whether a copy is of the same log as the reference, or of a predecessor or a successor by recovery.
+///
+/// A log has no ID until an upgraded Kedge controller has given it one. If either ID is missing, the copy counts as the same log, unless it
+/// has no topics while the reference has some, which is how a formatted controller looks. A copy that is admitted wrongly still has to be
+/// ordered by its history.
+fn is_same_log(metadata: &Metadata, reference: &Metadata) -> bool {
+    match (metadata.origin(), reference.origin()) {
+        (Some(origin), Some(reference_origin)) => origin == reference_origin,
+        _ => metadata.topics_count > 0 || reference.topics_count == 0,
+    }
+}
+
+/// Whether a source is a file that was taken while its quorum had a leader.
+///
+/// The operator has passed it with `--from` as a backup of the cluster. If it is of another log, then either the file or the brokers are
+/// not what the operator thinks, so it is never left out silently. Other sources of another log are: they are found without being asked
+/// for, or are the leftovers of a stopped node.
+fn is_backup_of_working_quorum(source: &Source) -> bool {
+    source.place == Place::File && source.backup.has_leader
+}
+
+/// The copies of the cluster's log, without those of logs that formatted controllers have begun. Refuses if another log has equal evidence,
+/// or if the operator has passed a backup of one.
 fn copies_of_the_log<'a>(
     sources: &'a [Source],
     brokers: &BTreeMap<BrokerId, &'a Source>,
 ) -> Result<Vec<MetadataCopy<'a>>, Refusal> {
-    let mut copies = Vec::from_iter(sources.iter().filter_map(|source| Some((source, source.metadata()?))));
-    let weight = |(source, metadata): &(&Source, &Metadata)| {
-        (source.has_replicas() && brokers.contains_key(&source.backup.node_id), metadata.topics_count > 0)
-    };
-    let best = *copies.iter().max_by_key(|copy| (weight(copy), copy.1.log_id.is_some())).ok_or(Refusal::NoMetadata)?;
-    let (best_source, best_metadata) = best;
-    let is_same_log = |metadata: &Metadata| match (metadata.origin(), best_metadata.origin()) {
-        (Some(origin), Some(best_origin)) => origin == best_origin,
-        _ => metadata.topics_count > 0 || best_metadata.topics_count == 0,
-    };
-    let is_named = |source: &Source| source.place == Place::File && source.backup.has_leader;
-    let contradiction =
-        copies.iter().find(|copy| !is_same_log(copy.1) && (weight(copy) == weight(&best) || is_named(copy.0)));
-    if let Some((other, _)) = contradiction {
-        return Err(Refusal::DifferentLogs(best_source.name.clone(), other.name.clone()));
+    let copies = Vec::from_iter(sources.iter().filter_map(|source| Some((source, source.metadata()?))));
+    let reference = reference_copy(&copies, brokers).ok_or(Refusal::NoMetadata)?;
+    let (of_this_log, of_other_logs): (Vec<_>, Vec<_>) =
+        copies.into_iter().partition(|(_, metadata)| is_same_log(metadata, reference.1));
+    for other in of_other_logs {
+        if Evidence::of(other, brokers) == Evidence::of(reference, brokers) || is_backup_of_working_quorum(other.0) {
+            return Err(Refusal::DifferentLogs(reference.0.name.clone(), other.0.name.clone()));
+        }
     }
-    copies.retain(|(_, metadata)| is_same_log(metadata));
-    Ok(copies)
+    Ok(of_this_log)
 }
 
+/// Refuses if a running node of this log shows that the recovery is not needed, has been done, or would leave out a live broker.
 fn check_running_nodes(copies: &[(&Source, &Metadata)], request: &Request) -> Result<(), Refusal> {
     for (source, metadata) in copies.iter().filter(|(source, _)| source.place == Place::RunningNode) {
         if source.backup.has_leader {
@@ -282,12 +389,16 @@ impl Choice<'_> {
             .collect()
     }
 
+    /// False before the copy and after a rollback, when ZooKeeper has the cluster's metadata.
     pub fn is_authoritative(&self) -> bool {
         self.image.features.zk_migration_state != ZkMigrationState::PreMigration
     }
 
-    /// Fails unless every broker is accounted for, the newest metadata is known or named, and the brokers agree on whether ZooKeeper
-    /// has it.
+    /// Fails unless every broker is accounted for, the newest metadata is known or named, and the brokers agree with it on whether
+    /// ZooKeeper or the quorum is authoritative.
+    ///
+    /// Metadata from dual-write is outdated if a broker has since returned to ZooKeeper in a rollback. Metadata from before the copy has no
+    /// topics, and is outdated if a broker has since switched to the quorum.
     pub fn check(&self, request: &Request) -> Result<(), Refusal> {
         let missing = self.missing_brokers(request);
         if !missing.is_empty() {

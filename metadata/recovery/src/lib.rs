@@ -9,6 +9,9 @@
 //! - [`choice`]: whether a recovery may go ahead, and from which backup.
 //! - [`secrets`]: what a broker leaves out of its answer, and where a recovery gets it.
 //! - [`rebuild`]: the metadata with which the recovered quorum starts.
+//!
+//! The safety argument for a recovery is at the top of [`choice`]. `branches`, [`rebuild`], `rebuild::partitions`, [`secrets`] and
+//! [`broker_copy`] each begin with their part of it, and `kedge_raft::recovery` has the part about the voter's files.
 
 pub mod backup;
 mod branches;

@@ -1,14 +1,35 @@
-//! The metadata with which a recovered quorum starts. No I/O.
+//! The metadata with which a recovered quorum starts. No I/O. [`crate::choice`] says why no broker has applied more than the chosen copy.
 //!
-//! The lost log may have gone further than the chosen copy. Brokers have also acted on the controller's responses, with new ISRs,
-//! producer IDs and broker epochs. Every number therefore skips ahead, and [`partitions`] chooses the leaders from the brokers' logs.
+//! # What it guarantees
+//!
+//! The recovered quorum does not issue an offset, a quorum epoch, a leader epoch or a producer ID that the lost one has issued. The brokers
+//! do not truncate or expire records merely because the metadata is older than their logs, unless the operator passes `--keep-retention`.
+//!
+//! # Why the chosen copy is not enough
+//!
+//! The lost log may have gone further than any copy. Brokers also act on the controller's responses before they read the records: a leader
+//! uses a new ISR, and a broker its epoch and its block of producer IDs. A number that came back would defeat the check that it exists for.
+//! A second producer with the same ID would have its records dropped as duplicates, and a leader epoch that stood for two leaders would
+//! hide a divergence from the followers.
+//!
+//! These numbers therefore skip ahead (`start_of_recovered_log`). The gaps are far larger than what a quorum issues between the last copy
+//! and its loss, but they are estimates and no proof. Offsets, the quorum's epoch and producer IDs also rise to a value that is derived
+//! from the time, which covers an old backup, and two recoveries from the same one. That assumes a clock that is roughly right. A partition
+//! epoch can recur, but not with the same leader epoch.
+//!
+//! The module `partitions` chooses each leader from the brokers' logs. Brokers that are not running are fenced before that, so that none of
+//! them becomes a leader. If the metadata may be outdated, retention and compaction are turned off until the operator has checked the
+//! configs.
+//!
+//! The log gets a new ID, which names its predecessor. Old voters are refused by it, and each broker can tell from it whether the new log
+//! has all that it has applied.
 
 mod partitions;
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_metadata_state::{
-    Image, MetadataLogId, Record, Recovery, Uuid,
+    Image, MetadataLogId, Record, Recovery, TimestampMs, Uuid,
     image::{ConfigResourceType, ZkMigrationState},
     producer_ids::{PRODUCER_ID_BLOCK_SIZE, PRODUCER_IDS_SKIPPED},
     records::{ConfigRecord, MetadataRecord},
@@ -55,25 +76,15 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
     let (mut image, source_of_secrets) = secrets::restore(choice)?;
     let source_of_secrets = source_of_secrets.map(|source| source.name.clone());
     let metadata = choice.metadata;
-    // A rejected copy may have gone further. The time keeps these numbers rising even if the same backup is used twice.
-    let last_epoch = choice.copies.iter().map(|(_, it)| it.leader_epoch).fold(metadata.leader_epoch, i32::max);
-    let last_offset = choice.copies.iter().map(|(_, it)| it.end_offset).fold(metadata.end_offset, i64::max);
-    let lowest_epoch = i32::try_from(request.now_ms / MS_PER_QUORUM_EPOCH).unwrap_or(0);
-    let leader_epoch = last_epoch.checked_add(QUORUM_EPOCHS_SKIPPED).map(|epoch| epoch.max(lowest_epoch));
-    let leader_epoch = leader_epoch.ok_or_else(|| Refusal::Invalid("the quorum's epoch cannot rise".to_owned()))?;
-    let end_offset = last_offset.saturating_add(OFFSETS_SKIPPED).max(request.now_ms);
+    let start = start_of_recovered_log(choice, request.now_ms)?;
     let lowest_producer_id = request.now_ms * PRODUCER_ID_BLOCK_SIZE;
-
-    // A broker follows the recovered log only if this offset covers what it has applied.
-    let of_brokers = choice.copies.iter().filter(|(source, _)| choice.stands_for_broker(source));
     let recovery = Recovery {
-        recovered_offset: of_brokers.map(|(_, it)| it.end_offset).fold(metadata.end_offset, i64::max),
-        start_offset: end_offset,
+        recovered_offset: recovered_offset(choice),
+        start_offset: start.end_offset,
         without_brokers: request.without_brokers.clone(),
     };
     image.features.metadata_log_id =
         Some(MetadataLogId::recovered(request.now_ms, random, metadata.log_id.as_ref(), &recovery));
-    let start = OffsetAndEpoch { end_offset, leader_epoch };
     if !choice.is_authoritative() {
         return Ok(Rebuilt {
             image,
@@ -107,6 +118,30 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
     Ok(Rebuilt { image, start, findings, source_of_secrets, topics_without_retention })
 }
 
+/// The first offset and the epoch of the recovered log.
+///
+/// Both lie above those of every copy, including the rejected ones, which may have gone further. Broker epochs are offsets, so none is
+/// issued twice. Every observer is behind this start and in an earlier epoch, so it fetches the snapshot and appends nothing to what it
+/// had.
+fn start_of_recovered_log(choice: &Choice<'_>, now_ms: TimestampMs) -> Result<OffsetAndEpoch, Refusal> {
+    let metadata = choice.metadata;
+    let last_epoch = choice.copies.iter().map(|(_, it)| it.leader_epoch).fold(metadata.leader_epoch, i32::max);
+    let last_offset = choice.copies.iter().map(|(_, it)| it.end_offset).fold(metadata.end_offset, i64::max);
+    let lowest_epoch = i32::try_from(now_ms / MS_PER_QUORUM_EPOCH).unwrap_or(0);
+    let leader_epoch = last_epoch.checked_add(QUORUM_EPOCHS_SKIPPED).map(|epoch| epoch.max(lowest_epoch));
+    let leader_epoch = leader_epoch.ok_or_else(|| Refusal::Invalid("the quorum's epoch cannot rise".to_owned()))?;
+    Ok(OffsetAndEpoch { end_offset: last_offset.saturating_add(OFFSETS_SKIPPED).max(now_ms), leader_epoch })
+}
+
+/// The offset up to which the recovered log replaces its predecessor.
+///
+/// A broker follows the recovered log only if this covers what it has applied. It is the end of the chosen metadata, unless the operator
+/// has rejected a broker's metadata that goes further. That broker has to follow too.
+fn recovered_offset(choice: &Choice<'_>) -> i64 {
+    let of_brokers = choice.copies.iter().filter(|(source, _)| choice.stands_for_broker(source));
+    of_brokers.map(|(_, it)| it.end_offset).fold(choice.metadata.end_offset, i64::max)
+}
+
 fn topic_config(topic: &str, (key, value): (&str, &str)) -> Record {
     let record = ConfigRecord {
         resource_type: ConfigResourceType::Topic as i8,
@@ -117,7 +152,8 @@ fn topic_config(topic: &str, (key, value): (&str, &str)) -> Record {
     MetadataRecord::Config(record).into()
 }
 
-/// Brokers do not have these facts, so older ones are brought in line with what the metadata says.
+/// The state of the migration in the recovered sidecar. A broker's copy has none, so that of an older copy is adjusted to what the chosen
+/// metadata says.
 fn migration_facts(choice: &Choice<'_>, request: &Request) -> Option<MigrationFacts> {
     let image = &choice.image;
     if image.sidecar.migration.is_some() {

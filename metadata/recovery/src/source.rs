@@ -2,7 +2,7 @@
 
 use super::backup::{Backup, Metadata};
 
-/// How a backup was obtained.
+/// How a backup was obtained. The order is from the least direct to the most, and decides which source stands for a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
     File,

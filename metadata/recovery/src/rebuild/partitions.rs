@@ -1,4 +1,20 @@
 //! Gives every partition a leader whose log is complete, and adds the topics and partitions that exist only on the brokers. No I/O.
+//!
+//! # Why the ISR cannot be taken as it is
+//!
+//! A leader acts on the response to AlterPartition. It may have removed a follower from the ISR, and acknowledged records without it,
+//! although every remaining copy of the metadata still lists that follower. Electing that follower would make the others truncate those
+//! records. There may also have been whole elections that no copy has.
+//!
+//! The recovered ISR therefore has one member, which is chosen from the logs themselves (`Election::most_complete`). The other replicas
+//! truncate to it and rejoin the ISR as usual. The leader epoch rises above that of every log, so that a follower finds where its log
+//! diverges. If no replica that may be in sync has its log, and the ISR is not lost altogether, the partition stays offline and waits for
+//! it.
+//!
+//! Acknowledged records can still be missing if the replicas that had them are lost, or have lost unsynced data. [`Findings`] names the
+//! partitions whose leader or whole ISR is lost.
+//!
+//! `the_replica_with_all_acknowledged_records_is_the_only_one_in_the_isr` in `tests.rs` has a case for each rule.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -89,14 +105,8 @@ fn find_logs<'a>(
     let mut found: BTreeMap<&str, (TopicId, TopicLogs<'_>)> = BTreeMap::new();
     for (broker_id, broker) in brokers {
         for replica in &broker.replicas {
-            let known_id = image.topics.by_name.get(&replica.topic).copied();
-            // A log without a topic ID may be left over from a deleted topic of the same name.
-            let is_assigned = |id: &TopicId| {
-                image.topics.partition(id, replica.partition).is_some_and(|it| it.replicas.contains(broker_id))
-            };
-            let topic_id = replica.topic_id().or(known_id.filter(is_assigned));
-            let may_be_new = replica.may_be_new || rejected_brokers.contains(broker_id);
-            let Some(topic_id) = topic_id.filter(|id| Some(*id) == known_id || may_be_new) else { continue };
+            let is_rejected = rejected_brokers.contains(broker_id);
+            let Some(topic_id) = topic_of_log(image, *broker_id, replica, is_rejected) else { continue };
             let (found_id, logs) = found.entry(&replica.topic).or_insert((topic_id, TopicLogs::new()));
             if *found_id != topic_id {
                 let first = *logs.values().flat_map(Logs::keys).next().expect("the other ID was found in a log");
@@ -108,7 +118,21 @@ fn find_logs<'a>(
     Ok(found)
 }
 
-/// A topic of the same name was deleted, because no broker has a log of it.
+/// The topic to which a broker's log belongs. None if the log is left over from a deleted topic, and must not be elected.
+///
+/// A log without a topic ID counts only if the metadata assigns that partition to this broker. A log with an ID that the metadata lacks is
+/// either of a deleted topic, or of one that was created later. It is kept if the broker cannot rule out the latter, or if the broker's
+/// metadata was rejected. A deleted topic that comes back can be deleted again, whereas a new one that is dropped loses its records.
+fn topic_of_log(image: &Image, broker_id: BrokerId, replica: &Replica, is_broker_rejected: bool) -> Option<TopicId> {
+    let known_id = image.topics.by_name.get(&replica.topic).copied();
+    let is_assigned =
+        |id: &TopicId| image.topics.partition(id, replica.partition).is_some_and(|it| it.replicas.contains(&broker_id));
+    let topic_id = replica.topic_id().or(known_id.filter(is_assigned))?;
+    (Some(topic_id) == known_id || replica.may_be_new || is_broker_rejected).then_some(topic_id)
+}
+
+/// Adds a topic that only the brokers have. If the metadata has another one of that name, that one was deleted, because no broker has a log
+/// of it.
 fn add_topic(image: &mut Image, name: &str, topic_id: TopicId) {
     if let Some(&deleted_id) = image.topics.by_name.get(name) {
         let removal = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: deleted_id });
@@ -125,7 +149,7 @@ fn add_partitions(image: &mut Image, topic_id: TopicId, logs: &TopicLogs<'_>) {
         }
         let (_, next_logs) = logs.range(partition_id..).next().expect("the last one has logs");
         let mut replicas = Vec::from_iter(next_logs.keys().copied());
-        // This spreads the preferred leaders.
+        // This distributes the preferred leaders over the brokers.
         replicas.rotate_left(partition_id.unsigned_abs() as usize % next_logs.len());
         let record = PartitionRecord {
             isr: replicas.clone(),
@@ -206,39 +230,65 @@ impl Election<'_> {
         self.brokers.get(&broker_id).is_some_and(|broker| broker.is_running)
     }
 
-    /// Its members would come back with empty disks, and make the other replicas truncate.
+    /// Whether every member of the ISR is lost or has no log at all. Waiting for them would not help: they would come back with empty
+    /// disks, and make the other replicas truncate.
     fn is_isr_lost(&self) -> bool {
         self.partition.isr.iter().all(|id| self.brokers.get(id).is_none_or(|broker| broker.replicas.is_empty()))
     }
 
+    /// The replica that becomes the only member of the ISR. None if the partition has to wait for a log that was not found.
+    ///
+    /// A leader that still runs stays, unless a log shows a later election. It has every acknowledged record, and it has appended more
+    /// since the brokers answered, so its reported end may not be the highest. Otherwise the most complete log wins, among the replicas
+    /// that may be in sync.
     fn most_complete(
         &self,
         replicas: &[BrokerId],
         last_leader: Option<BrokerId>,
         has_newer_logs: bool,
     ) -> Option<BrokerId> {
-        let PartitionImage { leader, leader_epoch, isr, .. } = self.partition;
+        let PartitionImage { leader, isr, .. } = self.partition;
         if self.logs.is_empty() {
             // It was created just before the quorum was lost, or deleted after an old backup.
             return last_leader.filter(|_| replicas.iter().all(|id| self.brokers.contains_key(id)));
         }
-        // A running leader has appended more since the logs were compared.
         if !has_newer_logs && self.logs.contains_key(leader) && self.is_running(*leader) {
             return Some(*leader);
         }
-        let is_isr_lost = self.is_isr_lost();
-        if !has_newer_logs && !is_isr_lost && !isr.iter().any(|id| self.logs.contains_key(id)) {
+        if !has_newer_logs && !self.is_isr_lost() && !isr.iter().any(|id| self.logs.contains_key(id)) {
             return None;
         }
-        // A replica with records of the last leader may have joined the ISR since.
-        let may_be_in_sync =
-            |id: &BrokerId, log: &Replica| is_isr_lost || isr.contains(id) || log.last_epoch >= *leader_epoch;
-        let candidates = || self.logs.iter().filter(|(id, log)| replicas.contains(id) && may_be_in_sync(id, log));
-        // A log whose records have all expired has no epoch. One that ends earlier would issue its offsets again.
-        let expired_end = candidates().filter(|(_, log)| log.last_epoch < 0).map(|(_, log)| log.end_offset).max();
+        let candidates =
+            || self.logs.iter().filter(|(id, log)| replicas.contains(id) && self.may_be_in_sync(**id, log));
+        let lowest_end = end_of_expired_logs(candidates().map(|(_, log)| *log));
         candidates()
-            .filter(|(_, log)| Some(log.end_offset) >= expired_end)
-            .max_by_key(|(id, log)| (log.last_epoch, log.end_offset, self.is_running(**id), Some(**id) == last_leader))
+            .filter(|(_, log)| Some(log.end_offset) >= lowest_end)
+            .max_by_key(|(id, log)| self.completeness(**id, log, last_leader))
             .map(|(id, _)| *id)
     }
+
+    /// Whether a replica may have all acknowledged records.
+    ///
+    /// Besides the members of the ISR, that is any replica with records of the last known leader or a later one, because it may have joined
+    /// the ISR since. Any other was behind, and its log may end in records that were never committed. If the whole ISR is lost, every
+    /// replica is better than none.
+    fn may_be_in_sync(&self, broker_id: BrokerId, log: &Replica) -> bool {
+        self.is_isr_lost() || self.partition.isr.contains(&broker_id) || log.last_epoch >= self.partition.leader_epoch
+    }
+
+    /// The key by which the most complete log is chosen.
+    ///
+    /// The leader epoch comes before the offset, because a longer log of an earlier epoch ends in records that a later leader did not have.
+    /// Between equal logs, a running broker is preferred, because it can lead at once, and then the last leader.
+    fn completeness(&self, broker_id: BrokerId, log: &Replica, last_leader: Option<BrokerId>) -> impl Ord + use<> {
+        (log.last_epoch, log.end_offset, self.is_running(broker_id), Some(broker_id) == last_leader)
+    }
+}
+
+/// The highest end among the logs whose records have all expired. No log that ends before it may be elected.
+///
+/// Such a log has no leader epoch, so it would lose every comparison. But consumers have seen its offsets, and a shorter log would issue
+/// them again for other records.
+fn end_of_expired_logs<'a>(logs: impl Iterator<Item = &'a Replica>) -> Option<i64> {
+    logs.filter(|log| log.last_epoch < 0).map(|log| log.end_offset).max()
 }

@@ -7,6 +7,24 @@
 //! openraft cannot step down by itself. A resigned leader therefore keeps its term, but does not act as the leader until a majority
 //! is in contact again. It sends nothing for the time of two elections, then tries to reach the voters for one timeout, and so on. It
 //! learns of a successor in the usual way.
+//!
+//! # What it guarantees
+//!
+//! Committed data does not depend on this check: a leader without a majority commits nothing anyway. The check bounds how long such a
+//! leader still acts as one. Without it, the brokers on its side of a partition would go on fetching from it and sending it their
+//! heartbeats, and would never look for the new leader. If only its own requests still got through, its followers would never hold an
+//! election at all.
+//!
+//! The leader resigns once no majority has been in contact for 1.5 times the fetch timeout. During a change of the voters, it needs a
+//! majority of both the old and the new ones. If its own process was paused, it waits one more fetch timeout, and only once, so that a
+//! leader which is always slow still resigns.
+//!
+//! Leading again in the same term is safe. The node is still the only leader of that term, and if a successor has been elected, no majority
+//! accepts its entries. The check is no lease, however: a successor can be elected before this leader has resigned, so nothing may conclude
+//! from it that this node is the latest leader.
+//!
+//! `tests/it/check_quorum.rs` cuts a leader off in each direction. The simulation of a whole cluster in `broker/simulator` finds the
+//! planted bug `LeaderNeverResigns`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut, Bytes};
 use kedge_protocol::Uuid;
 
-/// Bytes that are not what they should be.
+/// Bytes that cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {problem}")]
 pub struct CodecError {
@@ -17,6 +17,11 @@ impl CodecError {
     pub(crate) fn new(what: &'static str, problem: impl ToString) -> CodecError {
         CodecError { what, problem: problem.to_string() }
     }
+}
+
+/// The I/O error for a file whose content is invalid.
+pub(crate) fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> std::io::Error {
+    std::io::Error::new(std::io::ErrorKind::InvalidData, error)
 }
 
 /// Reads fields off the front of a buffer. Slices share the buffer; no length is believed beyond what remains.

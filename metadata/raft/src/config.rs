@@ -31,7 +31,7 @@ const SHORTEST_TAKE_BACK: Duration = Duration::from_secs(20);
 /// Kafka's keys go up to 2³¹−1 ms; nobody waits for a week.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// How patient a voter is.
+/// The timeouts of a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     /// Pause between a leader's heartbeats.
@@ -61,17 +61,17 @@ impl Timeouts {
         }
     }
 
-    /// By how much voters that wait for the same election come one after the other.
+    /// The time between the turns of two voters in an election.
     pub(crate) fn turn(&self, voters_count: usize) -> Duration {
         self.election * 3 / 8 / u32::try_from(voters_count.max(1)).unwrap_or(u32::MAX)
     }
 
-    /// For so long a passive voter waits for a leader before it takes the quorum back. Apache Kafka has time for several elections.
+    /// How long a passive voter waits for a leader before it takes the quorum back. Apache Kafka has time for several elections.
     pub fn take_back(&self) -> Duration {
         ((self.silence + self.election) * 4).max(SHORTEST_TAKE_BACK)
     }
 
-    /// For so long after it has heard a leader a voter votes for nobody else: from one heartbeat to the next, and a half.
+    /// How long after hearing a leader a voter refuses other candidates: one and a half heartbeat intervals.
     pub(crate) fn lease(&self) -> Duration {
         self.heartbeat * 3 / 2
     }

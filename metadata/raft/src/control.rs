@@ -57,7 +57,7 @@ pub(crate) fn require_static(voters: Option<VoterSet>) -> Result<(), CodecError>
     voters.map_or(Ok(()), |_| Err(CodecError::new("VotersRecord", APACHE_DYNAMIC_QUORUM)))
 }
 
-/// Understands a control record. An unknown kind is an error: whoever wrote it expects it to be obeyed.
+/// Decodes a control record. An unknown kind is an error, because its writer expects it to be obeyed.
 pub(crate) fn read(key: &[u8], value: Bytes) -> Result<BatchContent, CodecError> {
     let key = ControlKey::parse(key).ok_or_else(|| CodecError::new("control record", "its key is too short"))?;
     match key.control_type {

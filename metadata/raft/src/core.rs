@@ -1,6 +1,43 @@
-//! The state that applied entries lead to: the derived log, the image, the open transaction, the snapshots, and who listens.
+//! The result of applying committed entries: the metadata log, the image, the open transaction and the snapshots. Everything here happens
+//! under one lock, which is held for short file writes and never across an await.
 //!
-//! Everything here happens under one lock, held for short file writes and never across an await.
+//! # What it guarantees
+//!
+//! Voters that have applied the same entries have the same bytes at the same offsets of `__cluster_metadata-0`, and the same image. A
+//! broker can therefore fetch from one leader, and continue with the next. The image never shows a part of a metadata transaction. After a
+//! crash, the voter returns to a state that it has had, and the Raft log brings it forward to the same bytes.
+//!
+//! # Why that holds
+//!
+//! The proposer encodes the batch, with its offsets, epoch and timestamp, and applying only copies it. Whether an entry is appended or
+//! refused depends on the entry, its term, the end of the log and whether a seal came before it ([`MetadataEntry::effect`]), and these are
+//! equal on all voters. A committed entry that cannot be decoded or replayed stops the voter. Skipping it would leave this voter with other
+//! metadata than the rest.
+//!
+//! The metadata log is not synced for each entry, because the Raft log already has it. From time to time, [`Core::write_applied`] syncs the
+//! log and then stores in `kedge-applied` what Kafka's files cannot say: the Raft log ID, the membership and the sidecar. [`Core::open`]
+//! starts from that file, or from the newest snapshot if the file is unusable ([`can_restart_from`]), and cuts the metadata log there.
+//! openraft purges only entries that a snapshot covers, so it can apply the rest again in both cases.
+//!
+//! Only a *stable* state is stored, in that file or in a snapshot: one outside a transaction and before a seal. The records of an open
+//! transaction wait in memory, and a restart from its middle would lose them. A restart from after a seal would forget the seal, and append
+//! entries that the other voters have refused.
+//!
+//! # What depends on the order
+//!
+//! A snapshot is on disk before the log that it replaces is deleted, whether this voter has taken it ([`Core::finish_snapshot`]) or
+//! received it ([`Core::install`]). In the other order, a crash would leave a log that starts after its newest snapshot, and the voter
+//! could not start. The older snapshots are deleted last, so a crash can leave some that end before the log starts.
+//! [`verdict::oldest_snapshot`] ignores those.
+//!
+//! # What it assumes
+//!
+//! [`Core::open`] cuts whatever lies beyond the stored state. That is right only if Kedge wrote it, so [`crate::foreign`] has to examine
+//! the directory first. Until the Raft log has been replayed, a restarted voter is behind its earlier self. Brokers do not see that,
+//! because only an established leader serves the log ([`crate::leadership`]).
+//!
+//! `tests/it/crash.rs` stops a voter at each crash point of this module, damages the derived files, and compares the bytes with the other
+//! voters'.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -9,13 +46,11 @@ use std::{
     sync::Arc,
 };
 
-use bytes::Bytes;
 use kedge_files::names::APPLIED;
 use kedge_metadata_state::{
-    Delta, Dialect, Era, Image, MetadataVersion, Record, SidecarRecord,
+    Dialect, Era, Image, MetadataVersion, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
     undo,
-    voters::VoterSet,
 };
 use kedge_metadata_store::{Observed, OffsetAndEpoch, Position};
 use kedge_protocol::batch::BatchHeader;
@@ -24,7 +59,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use crate::{
-    codec::CodecError,
+    checksummed,
+    codec::{CodecError, invalid},
     crash_points::CrashPoints,
     derived::DerivedLog,
     entry::{Applied, BatchContent, Effect, MetadataEntry, UnrecordedVoters, merge, read_batch},
@@ -32,8 +68,9 @@ use crate::{
     limits::{APPLIED_INTERVAL_BYTES, APPLIED_INTERVAL_ENTRIES, INDEX_OFFSETS_MAX},
     members::Members,
     other_logs::{SendersLog, StoredLogId},
-    sealed,
-    snapshot::{self, Loaded, POINT_FORMATS, Point, Received, StoredSnapshot},
+    replay::{replay, replay_from, with_sidecar},
+    scratch::Scratch,
+    snapshot::{self, LoadedSnapshot, POINT_FORMATS, Point, ReceivedSnapshot, StoredSnapshot},
     types::{Entry, LogId, StoredMembership},
     verdict,
 };
@@ -75,7 +112,7 @@ pub(crate) struct Core {
     pub(crate) image: Arc<Image>,
     transaction: TransactionBuffer,
     subscribers: Vec<mpsc::UnboundedSender<Observed>>,
-    /// Terms that this process has led: entries of theirs are its own.
+    /// The terms that this process has led. It has proposed their entries itself.
     pub(crate) own_terms: BTreeSet<i32>,
     /// Where the last accepted entry of such a term ended.
     own_end_offsets: BTreeMap<i32, i64>,
@@ -89,7 +126,7 @@ pub(crate) struct Core {
     entries_since_written: u64,
     pub(crate) bytes_since_snapshot: u64,
     pub(crate) refused_entries: u64,
-    /// A seal has been applied. That is never written down, so a restart applies it again.
+    /// A seal has been applied. That is never stored, so a restart applies it again.
     pub(crate) is_sealed: bool,
     /// The files have damage before this offset. The next snapshot that reaches it replaces them.
     damaged_before: Option<i64>,
@@ -103,19 +140,26 @@ pub(crate) fn applied_path(dir: &Path) -> PathBuf {
     dir.join(APPLIED)
 }
 
-pub(crate) fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
+/// Whether a restart begins at the point in `kedge-applied`, and not at the newest snapshot.
+///
+/// The file has no image, which has to be rebuilt from the snapshot and the batches after it. So the file must not be older than the
+/// snapshot, as it is after a crash during an installation, and the log must reach both points with their leader epochs. A log that does
+/// not has been damaged, or is the one that the snapshot was to replace.
+fn can_restart_from(applied: &Point, snapshot: &Point, log: &DerivedLog) -> bool {
+    applied.log_id >= snapshot.log_id && log.reaches(snapshot.snapshot_id()) && log.reaches(applied.snapshot_id())
 }
 
 impl Core {
-    /// Opens a node's `__cluster_metadata-0` and brings image and log to the last state that was written down: the newer
-    /// of `kedge-applied` and the latest snapshot. What the log holds beyond is cut; the Raft log brings it again.
+    /// Opens a node's `__cluster_metadata-0`, and restores the image and the log to the last stored state: the newer of `kedge-applied` and
+    /// the latest snapshot. The rest of the log is cut, and is applied again from the Raft log.
     pub(crate) fn open(dir: &Path, retention: Retention, crash: CrashPoints) -> io::Result<Core> {
         files::create_dir(dir)?;
         let listed = snapshot::list(dir)?;
         let base = match listed.snapshots.last() {
             Some(latest) => snapshot::load(latest)?,
-            None => Loaded { point: Point::default(), image: Image::empty(Dialect::kraft(MetadataVersion::LATEST)) },
+            None => {
+                LoadedSnapshot { point: Point::default(), image: Image::empty(Dialect::kraft(MetadataVersion::LATEST)) }
+            }
         };
         let mut log = DerivedLog::open(dir, retention.segment_size_bytes_max, base.point.snapshot_id())?;
         if log.start_offset() > base.point.end_offset {
@@ -125,18 +169,16 @@ impl Core {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
-        let snapshots = listed.tidy()?;
-        log.mend()?;
-        let reaches_snapshot = log.reaches(base.point.snapshot_id());
-        let applied_file = read_applied(dir)?.filter(|file| {
-            reaches_snapshot && file.point.log_id >= base.point.log_id && log.reaches(file.point.snapshot_id())
-        });
+        let snapshots = listed.delete_incomplete()?;
+        log.repair()?;
+        let applied_file = read_applied(dir)?.filter(|file| can_restart_from(&file.point, &base.point, &log));
         let target = applied_file.as_ref().map_or(&base.point, |file| &file.point).clone();
-        if !reaches_snapshot {
+        if !log.reaches(base.point.snapshot_id()) {
             log.start_at(base.point.snapshot_id())?;
         }
         log.truncate_to(target.end_offset)?;
-        // A tail that a passive voter left may not be committed, so it must not come back after a power loss.
+        // An interrupted change to passive mode can have left uncommitted batches in the log. The cut is synced, so that they cannot come
+        // back after a power loss.
         log.sync()?;
         let mut core = Core {
             dir: dir.to_owned(),
@@ -234,8 +276,8 @@ impl Core {
         }
         self.note_index();
         self.entries_since_written += 1;
-        // New voters and the log's ID are written down at once, so that a restart begins with them. The voters also make an older
-        // version refuse the directory.
+        // New voters and a new ID of the log are stored at once, so that a restarted voter knows them before it has replayed anything. With
+        // voters, the file also has a format that versions without dynamic quorums refuse.
         if self.entries_since_written >= APPLIED_INTERVAL_ENTRIES
             || self.log.unsynced_bytes() >= APPLIED_INTERVAL_BYTES
             || self.stable.voters != self.written.voters
@@ -284,7 +326,7 @@ impl Core {
         }
         let era = Era::of(&self.image, self.applied.leader_epoch);
         for complete in self.transaction.feed(batch).map_err(invalid)? {
-            self.take(complete, own)?;
+            self.make_visible(complete, own)?;
         }
         self.applied.lineage.note(era, self.applied.end_offset, Era::of(&self.image, entry.leader_epoch));
         self.applied.end_offset = header.next_offset();
@@ -307,22 +349,22 @@ impl Core {
         self.log.sync()
     }
 
-    /// Makes complete records visible.
-    fn take(&mut self, complete: CompleteRecords, own: bool) -> io::Result<()> {
+    /// Applies the records of a batch, or of a whole transaction, to the image.
+    fn make_visible(&mut self, complete: CompleteRecords, own: bool) -> io::Result<()> {
         if complete.records.is_empty() {
             return Ok(());
         }
         self.image = Arc::new(replay(&self.image, &complete.records)?);
-        self.tell(Observed::Batch { at: Position(complete.last_offset), records: complete.records, own });
+        self.notify(Observed::Batch { at: Position(complete.last_offset), records: complete.records, own });
         Ok(())
     }
 
-    /// Sends an event to everyone who listens.
-    pub(crate) fn tell(&mut self, event: Observed) {
+    /// Sends an event to every subscriber.
+    pub(crate) fn notify(&mut self, event: Observed) {
         self.subscribers.retain(|subscriber| subscriber.send(event.clone()).is_ok());
     }
 
-    /// The visible image, where it stands, and events from there on.
+    /// Returns the visible image and its position. The subscriber gets every event after that position.
     pub(crate) fn subscribe(&mut self, subscriber: mpsc::UnboundedSender<Observed>) -> (Arc<Image>, Position) {
         self.subscribers.push(subscriber);
         (self.image.clone(), Position(self.stable.end_offset - 1))
@@ -330,12 +372,7 @@ impl Core {
 
     /// A scratch copy to try records on before they are proposed.
     pub(crate) fn scratch(&self) -> Scratch {
-        Scratch {
-            delta: Delta::new(&self.image),
-            replayed: Vec::new(),
-            transaction: self.transaction.clone(),
-            next_offset: self.log.end_offset(),
-        }
+        Scratch::new(&self.image, self.transaction.clone(), self.log.end_offset())
     }
 
     /// Where the last entry ended that this process proposed in a term and that was accepted.
@@ -391,7 +428,7 @@ impl Core {
         }
     }
 
-    /// Writes down the last stable state, the log synced before it. Inside a transaction that is where it began.
+    /// Syncs the log, and then stores the last stable state. Inside a transaction, that is the state before its beginning.
     pub(crate) fn write_applied(&mut self) -> io::Result<()> {
         self.entries_since_written = 0;
         self.log.sync()?;
@@ -407,7 +444,7 @@ impl Core {
         self.has_applied_file.then(|| applied_path(&self.dir))
     }
 
-    /// Writes down the last stable state, even if that has been done.
+    /// Stores the last stable state, even if the file should have it already.
     pub(crate) fn rewrite_applied(&mut self) -> io::Result<()> {
         self.check_open()?;
         self.log.sync()?;
@@ -420,14 +457,14 @@ impl Core {
             point: self.stable.clone(),
             sidecar: snapshot::sidecar_records(&self.image),
         };
-        files::replace(&applied_path(&self.dir), &sealed::seal(&file))?;
+        files::replace(&applied_path(&self.dir), &checksummed::encode(&file))?;
         self.written = self.stable.clone();
         self.has_applied_file = true;
         self.note_log_id();
         self.crash.hit("applied.written")
     }
 
-    /// Index of the last entry whose effect is on disk: written down, or covered by the newest snapshot.
+    /// The index of the last entry whose effect is on disk, in `kedge-applied` or in the newest snapshot.
     pub(crate) fn written_index(&self) -> Option<u64> {
         self.written.log_id.map(|log_id| log_id.index)
     }
@@ -439,13 +476,14 @@ impl Core {
             .filter(|_| self.snapshots.last().is_none_or(|latest| latest.point.log_id < self.written.log_id))
     }
 
-    /// Takes no entry any more and tells no one anything.
+    /// From here on, no entry is applied and no subscriber gets an event.
     pub(crate) fn close(&mut self) {
         self.closed = true;
         self.subscribers.clear();
     }
 
-    /// What a snapshot of now would hold. Where the log ends there, a segment begins there too.
+    /// The content of a snapshot of the last stable state. If the log ends there, a new segment begins there, so that the older ones can be
+    /// deleted later.
     pub(crate) fn begin_snapshot(&mut self) -> io::Result<(Arc<Image>, Point)> {
         self.check_open()?;
         self.write_applied()?;
@@ -490,15 +528,15 @@ impl Core {
         Ok(())
     }
 
-    /// Takes a written snapshot in, and deletes what the retention no longer covers.
+    /// Adds a snapshot whose files have been written, and deletes what the retention no longer covers.
     pub(crate) fn finish_snapshot(&mut self, snapshot: StoredSnapshot) -> io::Result<()> {
         let id = snapshot.id();
         self.snapshots.retain(|known| known.id() != snapshot.id());
         self.snapshots.push(snapshot);
-        self.snapshots.sort_by_key(|snapshot| (snapshot.id(), snapshot.point.log_id));
+        self.snapshots.sort_by_key(StoredSnapshot::id);
         self.crash.hit("snapshot.written")?;
         self.drop_damaged_files(id)?;
-        while self.snapshots.len() > 1 && self.size_bytes() > self.retention.retention_size_bytes_max {
+        while self.is_oldest_snapshot_expired() {
             let oldest = self.snapshots.remove(0);
             self.log.advance_start(self.snapshots[0].point.end_offset)?;
             snapshot::delete(&oldest)?;
@@ -506,18 +544,20 @@ impl Core {
         Ok(())
     }
 
-    fn size_bytes(&self) -> u64 {
-        let snapshots: u64 = self.snapshots.iter().map(|snapshot| snapshot.checkpoint_size_bytes).sum();
-        self.log.size_bytes() + snapshots
+    /// Whether retention deletes the oldest snapshot, and the segments before the next one. The newest snapshot stays whatever its size,
+    /// because it is the only copy of the entries that the Raft log has purged.
+    fn is_oldest_snapshot_expired(&self) -> bool {
+        let snapshots_bytes: u64 = self.snapshots.iter().map(|snapshot| snapshot.checkpoint_size_bytes).sum();
+        self.snapshots.len() > 1 && self.log.size_bytes() + snapshots_bytes > self.retention.retention_size_bytes_max
     }
 
     /// Replaces everything by a snapshot that another voter sent. The derived log starts at its end.
-    pub(crate) fn install(&mut self, received: Received) -> io::Result<()> {
+    pub(crate) fn install(&mut self, received: ReceivedSnapshot) -> io::Result<()> {
         self.check_open()?;
         let snapshot = snapshot::write_received(&self.dir, &received, &self.crash)?;
         self.crash.hit("install.files-written")?;
         self.installs += 1;
-        let Loaded { point, image } = received.loaded;
+        let LoadedSnapshot { point, image } = received.loaded;
         self.log.start_at(point.snapshot_id())?;
         self.crash.hit("install.log-started")?;
         for old in std::mem::take(&mut self.snapshots) {
@@ -536,7 +576,7 @@ impl Core {
         self.bytes_since_snapshot = 0;
         self.write_applied()?;
         let event = Observed::Reset { at: Position(self.stable.end_offset - 1), image: self.image.clone() };
-        self.tell(event);
+        self.notify(event);
         Ok(())
     }
 
@@ -560,133 +600,15 @@ fn read_entry_batch(entry: &MetadataEntry) -> io::Result<(BatchHeader, BatchCont
     Ok((header, content))
 }
 
-/// Replays one batch of a log on an image. Returns its header, and the voters if it lists them.
-pub(crate) fn replay_batch(
-    batch: &Bytes,
-    transaction: &mut TransactionBuffer,
-    image: &mut Image,
-) -> io::Result<(BatchHeader, Option<VoterSet>)> {
-    let (header, content) = read_batch(batch).map_err(invalid)?;
-    let (records, voters) = match content {
-        BatchContent::Data(records) => (records.into_iter().map(Record::Metadata).collect(), None),
-        BatchContent::Voters(voters) => (Vec::new(), Some(voters)),
-        _ => (Vec::new(), None),
-    };
-    let batch = CommittedBatch {
-        base_offset: header.base_offset,
-        last_offset: header.last_offset(),
-        leader_epoch: header.partition_leader_epoch,
-        records,
-    };
-    for complete in transaction.feed(batch).map_err(invalid)? {
-        *image = replay(image, &complete.records)?;
-    }
-    Ok((header, voters))
-}
-
-/// Replays a log on an image from where the buffer stands; `each` sees every batch, and the image after it.
-pub(crate) fn replay_from(
-    log: &DerivedLog,
-    transaction: &mut TransactionBuffer,
-    mut image: Image,
-    mut each: impl FnMut(&BatchHeader, Option<VoterSet>, &Image) -> io::Result<()>,
-) -> io::Result<Image> {
-    log.for_each_batch(transaction.next_offset()..log.end_offset(), |_, batch| {
-        let (header, voters) = replay_batch(&batch, transaction, &mut image)?;
-        each(&header, voters, &image)
-    })?;
-    Ok(image)
-}
-
-/// The image with these facts of Kedge's own in place of those it has.
-pub(crate) fn with_sidecar(mut image: Image, sidecar: Vec<SidecarRecord>) -> io::Result<Image> {
-    image.sidecar = Default::default();
-    replay(&image, &sidecar.into_iter().map(Record::Sidecar).collect::<Vec<_>>())
-}
-
 pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
     let Some(bytes) = files::read_optional(&applied_path(dir))? else { return Ok(None) };
-    match sealed::open::<AppliedFile>(APPLIED, &bytes) {
+    match checksummed::decode::<AppliedFile>(APPLIED, &bytes) {
         Ok(file) if POINT_FORMATS.contains(&file.format) => file.point.validate().map(|()| Some(file)).map_err(invalid),
         Ok(file) => Err(invalid(CodecError::new(APPLIED, format!("unknown format {}", file.format)))),
         Err(error) => {
-            // It only saves work: the latest snapshot and the Raft log hold everything.
+            // The file only saves work. The latest snapshot and the Raft log have everything that it says.
             tracing::warn!(%error, "cannot read the file {APPLIED}; starting from the latest snapshot instead");
             Ok(None)
         }
-    }
-}
-
-/// Committed records that do not replay mean that this node and the one that proposed them differ: nothing can go on.
-fn replay(image: &Image, records: &[Record]) -> io::Result<Image> {
-    image.with_records(records).map_err(invalid)
-}
-
-/// The state with records that have not been proposed yet.
-pub(crate) struct Scratch {
-    /// One for all units: an image that is kept for each would have each copy its topic.
-    delta: Delta,
-    /// What it has taken, to make it anew after a unit that fitted in part.
-    replayed: Vec<CompleteRecords>,
-    transaction: TransactionBuffer,
-    pub(crate) next_offset: i64,
-}
-
-impl Scratch {
-    /// The level that record versions follow.
-    pub(crate) fn metadata_version(&self) -> MetadataVersion {
-        self.delta.image().features.metadata_version_or_latest()
-    }
-
-    /// Tries a unit; it then counts for the units after it. An error leaves the scratch as it was.
-    pub(crate) fn try_unit(&mut self, leader_epoch: i32, records: &[Record]) -> Result<(), String> {
-        let batch = CommittedBatch::new(self.next_offset, leader_epoch, records.to_vec());
-        let before = self.transaction.clone();
-        let next_offset = batch.last_offset + 1;
-        let complete = self.transaction.feed(batch).map_err(|error| error.to_string())?;
-        if let Err(error) = self.delta.replay_all(complete.iter().flat_map(|complete| &complete.records)) {
-            let replayed: Vec<Record> = self.replayed.drain(..).flat_map(|complete| complete.records).collect();
-            self.delta = Delta::new(&replay(self.delta.base(), &replayed).expect("they did fit"));
-            self.transaction = before;
-            return Err(error.to_string());
-        }
-        self.replayed.extend(complete);
-        self.next_offset = next_offset;
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kedge_metadata_state::{
-        TopicId,
-        records::{MetadataRecord, PartitionRecord, TopicRecord},
-    };
-
-    use super::*;
-
-    const TOPIC_ID: TopicId = TopicId::from_bytes([7; 16]);
-
-    fn partition(topic_id: TopicId, partition_id: i32) -> Record {
-        MetadataRecord::Partition(PartitionRecord { topic_id, partition_id, ..PartitionRecord::default() }).into()
-    }
-
-    /// An election is a unit for each partition, and each copied all partitions of its topic.
-    #[test]
-    fn units_share_one_copy_of_a_topic_and_one_that_fails_leaves_nothing() {
-        let delta = Delta::new(&Image::empty(Dialect::kraft(MetadataVersion::LATEST)));
-        let mut scratch =
-            Scratch { delta, replayed: Vec::new(), transaction: TransactionBuffer::new(0), next_offset: 0 };
-        let topic = TopicRecord { name: "t".to_owned(), topic_id: TOPIC_ID };
-        scratch.try_unit(1, &[MetadataRecord::Topic(topic).into()]).unwrap();
-        let place = |scratch: &Scratch| Arc::as_ptr(&scratch.delta.image().topics.by_id[&TOPIC_ID]);
-        let first = place(&scratch);
-        scratch.try_unit(1, &[partition(TOPIC_ID, 0)]).unwrap();
-        assert_eq!(place(&scratch), first);
-        for partition_id in [1, 2] {
-            scratch.try_unit(1, &[partition(TOPIC_ID, 9), partition(TopicId::ONE, 0)]).unwrap_err();
-            scratch.try_unit(1, &[partition(TOPIC_ID, partition_id)]).unwrap();
-        }
-        assert!(scratch.delta.image().topics.by_id[&TOPIC_ID].partitions.keys().eq(&[0, 1, 2]));
     }
 }

@@ -1,14 +1,50 @@
-//! When a voter stands for election, and that a leader is heard. openraft's own clock is off: it draws one random time-out for the
-//! life of a process, so that voters which stood in the same instant once do so again and again, and split every vote.
+//! The elections of the quorum under openraft: when a voter becomes a candidate, and when a leader sends its heartbeats.
 //!
-//! Here each election has an order of its own. Voters that wait for the same term take turns in it, no two the same one; and who is
-//! refused by a voter of equal standing does not wait for answers that will not come.
+//! # What an election guarantees
+//!
+//! A term has at most one leader, and that leader has every committed entry. This is Raft's own argument, and openraft makes the decision.
+//! A voter grants one vote in a term, and only to a candidate whose last log ID is not below its own. An election and a commit each need a
+//! majority, so they have a voter in common, which refuses a candidate that lacks the committed entry.
+//!
+//! The argument assumes that a voter remembers its vote and its entries, and that equal log IDs stand for equal entries. Kedge refuses a
+//! request before it reaches openraft wherever one of these may be false:
+//!
+//! | Case | Where |
+//! |---|---|
+//! | The Raft log has lost a synced record, so the voter does not start. | [`crate::wal`] |
+//! | The voter has started with an empty directory. | [`crate::newcomer`] |
+//! | The request is for an earlier directory of this node. | `RaftNode::refuse_other_directory` |
+//! | The sender has another metadata log, after formatting or a recovery. | [`crate::other_logs`] |
+//! | The sender's log has another numbering, after a handover. | [`kedge_metadata_store::handover`] |
+//!
+//! `OpenraftVoter::answer` also refuses a removed voter, and one that a working leader cannot reach. A refusal can delay an election, but
+//! never makes it unsafe.
+//!
+//! Nothing in this module can grant a vote that openraft would refuse. [`Elections::vote`] comes closest: it makes openraft store a vote
+//! for a candidate that is behind, only to adopt that candidate's term. The candidate still gets the first answer, which is a refusal. If
+//! it got the second, it could win without committed entries.
+//!
+//! # What the clock is for
+//!
+//! No timeout matters for safety. A wrong one costs an election, or time without a leader. In particular, no read relies on a leader's
+//! lease.
+//!
+//! openraft's own timer is off, because it draws one random timeout for the life of a process. Voters that have once become candidates at
+//! the same instant would do so again and again, and split every vote. Here, each term has its own order of the voters, which all of them
+//! compute from the term and their IDs ([`ElectionClock::place`]). They take turns in that order. A candidate that is refused because
+//! another one asked at the same time tries again soon, in the order of the next term.
 //!
 //! ```text
-//! heard a leader ──silence──▶ its turn ──▶ stands ──▶ leads
+//! heard a leader ──silence──▶ its turn ──▶ candidate ──▶ leads
 //!       ▲                        ▲           │refused
 //!       └────── heartbeat        └───────────┘
 //! ```
+//!
+//! openraft has no pre-vote. A voter that was cut off returns with a higher term, and can cause a needless election.
+//! [`crate::check_quorum`] covers the opposite case, a leader that is cut off.
+//!
+//! The tests below simulate 100,000 failovers on this clock alone. `tests/it/elections.rs` measures real ones, and the simulations in this
+//! crate's README check that no epoch has two leaders.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,7 +61,7 @@ use crate::{
     config::Timeouts, leadership::Leadership, newcomer::Newcomer, other_logs::ADVICE_AFTER_RECOVERY, types::Raft,
 };
 
-/// The clock of one voter. Pure: time is an argument, and chance is a function of the term.
+/// The election timer of one voter. It does no I/O and draws no random number: the time is an argument, and the order depends on the term.
 #[derive(Clone, Debug)]
 pub(crate) struct ElectionClock {
     node_id: i32,
@@ -46,7 +82,7 @@ pub(crate) struct ElectionClock {
 }
 
 impl ElectionClock {
-    /// A voter that starts now. A leader that lives has time to find it; one that is alone has nobody to wait for.
+    /// A voter that starts now. It gives an existing leader time to reach it, unless it is the only voter.
     pub(crate) fn new(node_id: i32, voter_ids: Vec<i32>, timeouts: Timeouts, now: Instant) -> ElectionClock {
         let timeout = if voter_ids.len() > 1 { timeouts.election + timeouts.heartbeat } else { Duration::ZERO };
         ElectionClock {
@@ -62,7 +98,7 @@ impl ElectionClock {
         }
     }
 
-    /// When it stands for the term after this one.
+    /// When it becomes a candidate for the term after this one.
     pub(crate) fn due(&self, term: u64) -> Instant {
         self.from + self.timeouts.turn(self.voter_ids.len()) * self.place(term + 1)
     }
@@ -102,30 +138,30 @@ impl ElectionClock {
         self.from = now + self.timeouts.heartbeat / 2;
     }
 
-    /// Another one stands: it gets a moment, until this voter has decided about it.
+    /// Another voter asks for a vote. This one delays its own candidacy until it has decided.
     pub(crate) fn asked(&mut self, now: Instant) {
         self.from = self.from.max(now + self.timeouts.election / 10);
     }
 
-    /// This voter gave its vote away: whoever has it gets the time to win.
+    /// This voter has granted its vote, and gives the candidate time to win.
     pub(crate) fn voted(&mut self, now: Instant) {
         self.from = now + self.timeouts.election;
     }
 
-    /// Another one stood, and lacks entries that this voter has: it comes first now.
+    /// A candidate lacks entries that this voter has, so this voter waits only for its turn.
     pub(crate) fn knows_more(&mut self, now: Instant) {
         self.from = now;
     }
 
-    /// A voter refused this one. Where the other is no better, both stood at once: the next election comes soon, in another order,
-    /// unless this one is still won. Where it has more entries, or hears a leader, they come first.
+    /// A voter has refused this candidate. After a tie, in which both asked at once, the next election comes soon, unless this one is still
+    /// won. If the other voter has more entries or hears a leader, it gets time to act first.
     pub(crate) fn refused(&mut self, now: Instant, is_tie: bool) {
         let election = self.timeouts.election;
         self.from = if is_tie { self.from.min(now + election / 10) } else { now + election };
     }
 
-    /// Whether to stand now; if so, the time for answers begins. A process that was stopped itself, or got no processor, has missed
-    /// what it waits for: it listens once more before it deposes a leader that lives.
+    /// Whether to become a candidate now. If so, the time for the responses begins. A process that was paused, or got no CPU time, may have
+    /// missed the heartbeats of a working leader. It therefore listens for one more heartbeat interval first.
     pub(crate) fn stands(&mut self, now: Instant, term: u64) -> bool {
         let due = self.due(term);
         if now < due {
@@ -139,7 +175,7 @@ impl ElectionClock {
     }
 }
 
-/// The clock, and who tells it what happens.
+/// The election timer, and the events that move it.
 pub(crate) struct Elections {
     clock: Mutex<ElectionClock>,
     is_sooner: Notify,
@@ -181,7 +217,8 @@ impl Elections {
         self.clock().was_removed(Instant::now());
     }
 
-    /// Old voters that are a majority would otherwise elect a leader, and attract the brokers that have missed the recovery.
+    /// A voter of a recovered quorum has refused this one, which therefore becomes no candidate any more, and stops if it leads. A majority
+    /// of old voters would otherwise keep a second quorum running, and attract the brokers that have missed the recovery.
     pub(crate) fn was_superseded(&self, by_voter: i32, is_leader: bool) {
         if std::mem::take(&mut self.clock().is_allowed) {
             tracing::error!(
@@ -204,7 +241,7 @@ impl Elections {
         self.is_sooner.notify_one();
     }
 
-    /// A quorum that is new begins with an election.
+    /// Forming a quorum starts an election, which gets the usual time.
     pub(crate) fn begins(&self) {
         self.clock().voted(Instant::now());
     }
@@ -222,7 +259,9 @@ impl Elections {
         if answer.vote_granted {
             self.clock().voted(Instant::now());
         } else if answer.last_log_id > last_log_id {
-            // openraft takes no note of the term of a candidate that lacks entries, and would then stand for the same one in vain.
+            // openraft ignores the term of a candidate that lacks entries. This voter would then ask for votes in the same term, in which
+            // that candidate has already voted for itself. Repeating the request with this voter's own last log ID makes openraft adopt the
+            // term. The vote that it stores is never sent.
             let noted = raft.vote(VoteRequest::new(vote, answer.last_log_id)).await?;
             if noted.vote_granted {
                 self.clock().knows_more(Instant::now());
@@ -241,7 +280,7 @@ impl Elections {
         }
     }
 
-    /// Stands when it is time, and is heard while it leads. Ends with the node.
+    /// Starts an election when it is due, and sends heartbeats while this voter leads. Ends with the node.
     pub(crate) async fn run(self: Arc<Self>, raft: Raft, leadership: Arc<Leadership>, newcomer: Arc<Newcomer>) {
         let mut metrics = raft.server_metrics();
         let mut seen_term = 0;
@@ -302,7 +341,7 @@ mod tests {
             term: u64,
             log: u64,
         },
-        /// It has written down what it decides.
+        /// It has stored its decision.
         Decided {
             voter: usize,
             by: usize,

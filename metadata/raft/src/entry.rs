@@ -94,7 +94,7 @@ pub enum Applied {
     NoRecords,
 }
 
-/// A record that no version can carry which the metadata.version selects.
+/// A record that cannot be encoded in the version that the metadata.version selects.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{0:?} cannot be written at this metadata.version")]
 pub struct NotHeld(pub Box<Record>);
@@ -246,7 +246,8 @@ impl MetadataEntry {
         MetadataEntry::seal(leader_epoch, BARRIER_OFFSET, timestamp_ms)
     }
 
-    /// What applying it does, given the term of its log ID and the end of a log that is not sealed.
+    /// What applying it does, given the term of its log ID and the end of a log that is not sealed. Every voter has the same inputs, and so
+    /// gets the same result.
     pub(crate) fn effect(&self, term: u64, end_offset: i64) -> Effect {
         let fits = u64::try_from(self.leader_epoch).ok() == Some(term) && self.base_offset == end_offset;
         match (self.batch.is_empty(), fits) {
@@ -299,7 +300,7 @@ impl MetadataEntry {
     }
 }
 
-/// A batch of the metadata log, understood.
+/// A decoded batch of the metadata log.
 #[derive(Clone, Debug, PartialEq)]
 pub enum BatchContent {
     /// Metadata records in order.
@@ -346,7 +347,8 @@ pub fn read_batch(bytes: &Bytes) -> Result<(BatchHeader, BatchContent), CodecErr
     Ok((header, control.unwrap_or(BatchContent::Data(records))))
 }
 
-/// Kafka records and sidecar records of an entry in their common order. The NoOpRecord that only lends an offset is left out.
+/// The Kafka records and the sidecar records of an entry, in their common order. A NoOpRecord that only gives the entry an offset is left
+/// out.
 pub fn merge(records: Vec<MetadataRecord>, sidecar: &[SidecarAt]) -> Vec<Record> {
     let filler = matches!(records.as_slice(), [MetadataRecord::NoOp(_)]) && !sidecar.is_empty();
     let mut merged = Vec::with_capacity(records.len() + sidecar.len());
@@ -373,7 +375,7 @@ pub(crate) fn encode_frame(
     record.encode_frame(record_version, out).map_err(|_| NotHeld(Box::new(Record::Metadata(record.clone()))))
 }
 
-// openraft asks for serde on what it carries. Nothing of ours sends an entry through serde: files and RPCs use the format above.
+// openraft requires serde for its entries, but never uses it here: files and RPCs have the format above.
 impl Serialize for MetadataEntry {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();

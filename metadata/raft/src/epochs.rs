@@ -1,6 +1,19 @@
-//! Which leader epoch starts at which offset of the metadata log (Kafka's `LeaderEpochFileCache`). Pure.
+//! Which leader epoch starts at which offset of the metadata log, as in Kafka's `LeaderEpochFileCache`. Pure.
+//!
+//! An epoch has one leader ([`crate::elections`]), so two logs that have a record of the same epoch at the same offset are equal up to
+//! there. A fetcher names its last offset and epoch, and [`EpochTable::end_offset_for`] finds where that epoch ends here.
+//! [`crate::verdict`] concludes from it whether the fetcher may append, or has to truncate first. A wrong answer would either leave a
+//! deposed leader's records in the fetcher's log, or make it cut committed ones.
+//!
+//! The table is right because it is derived from the batches alone. `DerivedLog` builds it from the segments at each start, and changes it
+//! with every append and truncation. `leader-epoch-checkpoint` is written for Apache Kafka and is never read, so it does not matter to
+//! Kedge whether a crash leaves that file behind the log.
+//!
+//! The table knows nothing before the start of the log, and it lacks epochs whose leader wrote no record. `verdict` supplies the first from
+//! the oldest snapshot, and its test `verdicts_are_right_for_every_small_log_whichever_snapshots_are_left` checks the two together.
 
 use kedge_metadata_store::OffsetAndEpoch;
+
 /// Leader epochs in ascending order, each with its first offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EpochTable {

@@ -1,21 +1,40 @@
-//! A metadata log that Apache Kafka wrote, or went on with where Kedge had stopped. It has to be found before anything is written:
-//! Kedge cuts what its Raft log does not vouch for, and Apache's records would go with it.
+//! A metadata log that Apache Kafka wrote, or continued where Kedge had stopped.
+//!
+//! # What it guarantees
+//!
+//! Kedge never cuts Apache Kafka's records as if they were its own leftovers. At a normal start, it cuts the metadata log back to its last
+//! stored state and writes the rest again from its Raft log ([`crate::core`]). Apache Kafka's records are in no Raft log, so they would be
+//! gone, and the brokers would rename the replicas of every topic in them to `-stray`. [`find`] therefore runs before anything is written,
+//! and itself changes nothing.
 //!
 //! ```text
-//! ours to the end? ──yes──▶ start
+//! Kedge's to the end? ──yes──▶ start
 //!       │ no
 //!       ├─ several voters, no Raft log ──▶ a passive voter (`handover`)
-//!       ├─ several voters and a Raft log ──▶ refused, nothing touched: that log may have changes that Apache never saw
+//!       ├─ several voters and a Raft log ──▶ refused: that log may have changes that Apache Kafka never saw
 //!       └─ one voter ──▶ the image at the log's end ─▶ vote ─▶ .checkpoint ─▶ .kedge ──▶ start
-//!                                                                             from here on the log is ours
+//!                                                                             from here on the log is Kedge's
 //! ```
 //!
-//! A batch is ours if it lies before the last state that was written down, or if the Raft log has it. Offset and checksum tell one;
-//! its leader epoch would not, since Apache counts on from the last one it finds. Apache only ever appends, and a LeaderChange
-//! first, so there is something behind the last batch of ours whenever it has been here.
+//! # Whose a batch is
 //!
-//! Taking over changes no byte that observers may have. What it writes is a snapshot at the log's end, as if a leader had sent it.
-//! A crash before the last rename leaves a directory that Apache starts on as before, and that is taken over anew.
+//! A batch is Kedge's if it lies before the last stored state, or if the Raft log has one with the same offset and checksum. Its leader
+//! epoch would not tell, because Apache Kafka continues from the last epoch that it finds, and may reach one that Kedge has used. A single
+//! Apache Kafka voter only appends, and begins with a LeaderChange. So whenever it has run, there is a batch after Kedge's last one.
+//!
+//! # Taking over
+//!
+//! Only a single voter takes such a log over. Every complete batch on its disk is committed, and no other node can continue the log. One
+//! voter of several would start a second quorum, perhaps without records that the others have committed.
+//!
+//! The takeover changes no byte that observers may have. It raises the vote to the highest epoch that Apache Kafka has used, and then
+//! writes a snapshot at the end of the log, as if a leader had sent it. The rename of the `.kedge` file completes it. After an earlier
+//! crash, Apache Kafka can start on the directory as before, and Kedge takes it over again. If the snapshot came before the vote, a crash
+//! between them could let Kedge lead an epoch that Apache Kafka has already used.
+//!
+//! Apache Kafka does not read the Raft log. If it is started on the directory of a single voter, it needs the metadata log to be complete,
+//! so `quorum-state` admits it only after a clean shutdown. `tests/it/foreign_log.rs` alternates the two programs on one directory, with a
+//! crash during the takeover.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,31 +53,33 @@ use kedge_protocol::batch::{BatchHeader, BatchIter};
 use openraft::{EntryPayload, Membership};
 
 use crate::{
+    codec::invalid,
     config::{RaftNodeConfig, StartError},
     control::{APACHE_DYNAMIC_QUORUM, require_static},
-    core::{AppliedFile, invalid, read_applied, replay_from, with_sidecar},
+    core::{AppliedFile, read_applied},
     derived::DerivedLog,
     entry::{EncodedUnit, EntryBuilder},
     quorum_state::QuorumState,
-    snapshot::{self, Listed, Point, sidecar_records},
+    replay::{replay_from, with_sidecar},
+    snapshot::{self, Point, SnapshotFiles, sidecar_records},
     types::{Member, StoredMembership, log_id, raft_node_id},
     wal::{
         WalStore,
-        recover::{Recovered, recover},
+        recover::{RecoveredWal, recover},
     },
 };
 
-/// What was found, read and not changed.
+/// A log with records of Apache Kafka, as it was read.
 pub(crate) struct ForeignLog {
     dir: PathBuf,
     log: DerivedLog,
-    listed: Listed,
+    listed: SnapshotFiles,
     /// What Kedge knew when it stopped, if it has ever run here.
     applied: Option<AppliedFile>,
-    raft: Recovered,
-    /// Where the log ceases to be ours.
+    raft: RecoveredWal,
+    /// The offset after Kedge's last batch.
     since_offset: i64,
-    /// Kedge's own facts in entries after the last state that was written down.
+    /// The sidecar records of the entries after the last stored state.
     sidecar: Vec<SidecarRecord>,
 }
 
@@ -73,7 +94,7 @@ impl fmt::Display for ForeignLog {
     }
 }
 
-/// Looks at a node's `__cluster_metadata-0` and changes nothing. None if all of it is ours, or it holds nothing.
+/// Examines a node's `__cluster_metadata-0`, and changes nothing. None if all of it is Kedge's, or it is empty.
 pub(crate) fn find(dir: &Path, raft_log_dir: &Path) -> Result<Option<ForeignLog>, StartError> {
     if !dir.exists() {
         return Ok(None);
@@ -84,11 +105,11 @@ pub(crate) fn find(dir: &Path, raft_log_dir: &Path) -> Result<Option<ForeignLog>
         log: DerivedLog::open(dir, u64::MAX, OffsetAndEpoch::default()).map_err(in_dir)?,
         listed: snapshot::list(dir).map_err(in_dir)?,
         applied: None,
-        raft: Recovered::default(),
+        raft: RecoveredWal::default(),
         since_offset: 0,
         sidecar: Vec::new(),
     };
-    // Without a Raft log nothing vouches for anything.
+    // Without a Raft log, no batch counts as Kedge's.
     let has_raft_log = raft_log_dir.exists();
     if has_raft_log {
         found.applied = read_applied(dir).map_err(in_dir)?;
@@ -114,13 +135,14 @@ pub(crate) fn check_not_migrating(image: &Image) -> Result<(), String> {
 }
 
 impl ForeignLog {
-    /// The last state that Kedge wrote down.
+    /// The last state that Kedge has stored: `kedge-applied` or the newest snapshot, whichever includes the later Raft entry. Their offsets
+    /// would not decide, because entries without records leave the offset as it is.
     fn written(&self) -> Option<&Point> {
         let snapshot = self.listed.snapshots.last().map(|snapshot| &snapshot.point);
         snapshot.into_iter().chain(self.applied.as_ref().map(|file| &file.point)).max_by_key(|point| point.log_id)
     }
 
-    /// Moves `since_offset` behind the last batch that the Raft log has.
+    /// Moves `since_offset` past the last batch that the Raft log has too.
     fn follow_raft_log(&mut self) -> io::Result<()> {
         let entries = self.raft.entries.values().filter_map(|entry| match &entry.payload {
             EntryPayload::Normal(entry) => {
@@ -164,18 +186,15 @@ impl ForeignLog {
 
         let dir = self.dir.clone();
         let in_dir = |source| StartError::Io { path: dir.clone(), source };
-        self.log.mend().map_err(in_dir)?;
+        self.log.repair().map_err(in_dir)?;
         if open_transaction {
             self.abort_transaction(&mut point).map_err(in_dir)?;
         }
-        // Also makes the log durable, and lets it begin here one day.
+        // This syncs the log, and lets retention start it at the new snapshot later.
         self.log.roll().map_err(in_dir)?;
         let wal = WalStore::open(raft_log_dir, raft_node_id(config.node_id))?;
         let term = self.raise_vote(wal, &quorum_state, &point, config.node_id).await?;
-        let last_index = self.raft.entries.keys().next_back().copied();
-        let written = [self.raft.state.purged, self.written().and_then(|point| point.log_id)];
-        let last_index = written.into_iter().flatten().map(|log_id| log_id.index).chain(last_index).max().unwrap_or(0);
-        let id = log_id(term, last_index + 1);
+        let id = log_id(term, self.highest_raft_index() + 1);
         let voter = BTreeMap::from([(raft_node_id(config.node_id), Member::default())]);
         let membership = Membership::new(vec![voter.keys().copied().collect()], voter);
         (point.log_id, point.membership) = (Some(id), StoredMembership::new(Some(id), membership));
@@ -191,21 +210,34 @@ impl ForeignLog {
         Ok(())
     }
 
+    /// The highest index that Kedge has ever used here. The snapshot of a takeover gets the next one, so that it replaces the whole Raft
+    /// log. An entry that Apache Kafka never saw could otherwise be applied after Apache Kafka's records.
+    fn highest_raft_index(&self) -> u64 {
+        let last_index = self.raft.entries.keys().next_back().copied();
+        let stored = [self.raft.state.purged, self.written().and_then(|point| point.log_id)];
+        stored.into_iter().flatten().map(|log_id| log_id.index).chain(last_index).max().unwrap_or(0)
+    }
+
+    /// The checkpoint from which the log is replayed: the one that reaches furthest, whichever program wrote it. Both write snapshots only
+    /// of committed records, and Apache Kafka may have deleted the segments that an older one would need.
+    fn newest_checkpoint(&self) -> Option<(OffsetAndEpoch, &PathBuf)> {
+        let of_kedge = self.listed.snapshots.iter().map(|snapshot| &snapshot.checkpoint);
+        let checkpoints = of_kedge.chain(&self.listed.lone_checkpoints);
+        checkpoints.filter_map(|path| Some((snapshot::id_of(path)?, path))).max_by_key(|(id, _)| *id)
+    }
+
     pub(crate) fn refusal(&self, why: impl fmt::Display) -> StartError {
         StartError::Foreign { path: self.dir.clone(), problem: format!("{self}, which cannot be taken over: {why}") }
     }
 
-    /// The cluster at the log's end with where that is, and whether a transaction is open there.
+    /// The image at the end of the log, that position, and whether a transaction is open there.
     fn read_image(&self) -> io::Result<(Image, Point, bool)> {
         if self.log.is_damaged() {
             return Err(io::Error::other(
                 "a segment in the middle of the log is damaged; Apache Kafka repairs the log when it starts",
             ));
         }
-        let checkpoints = self.listed.snapshots.iter().map(|snapshot| &snapshot.checkpoint);
-        let named =
-            checkpoints.chain(&self.listed.lone_checkpoints).filter_map(|path| Some((snapshot::id_of(path)?, path)));
-        let (base, image) = match named.max_by_key(|(id, _)| *id) {
+        let (base, image) = match self.newest_checkpoint() {
             Some((id, path)) => (id, snapshot::read_checkpoint(&fs::read(path)?.into(), &[]).map_err(invalid)?),
             None => {
                 (OffsetAndEpoch::default(), Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::LATEST)))
@@ -231,7 +263,7 @@ impl ForeignLog {
         Ok((with_sidecar(image, self.known_sidecar()?)?, point, transaction.is_in_transaction()))
     }
 
-    /// Kedge's own facts, as it last knew them.
+    /// The sidecar as Kedge last knew it.
     fn known_sidecar(&self) -> io::Result<Vec<SidecarRecord>> {
         let mut known = match (&self.applied, self.listed.snapshots.last()) {
             (Some(file), _) if self.written() == Some(&file.point) => file.sidecar.clone(),
@@ -254,7 +286,7 @@ impl ForeignLog {
         self.log.append(&header, &batch)
     }
 
-    /// Makes sure that leader epochs go on where Apache's ended, and returns the highest that was ever seen here.
+    /// Makes sure that leader epochs continue after Apache Kafka's, and returns the highest that this voter has ever seen.
     async fn raise_vote(
         &self,
         mut wal: WalStore,

@@ -30,12 +30,12 @@ impl KafkaVoter for RaftNode {
     async fn answer(&self, from: i32, request: KafkaRequest) -> KafkaResponse {
         let log = self.metadata_log();
         let request = match request {
-            KafkaRequest::Fetch(ask) => {
+            KafkaRequest::Fetch(request) => {
                 let unreadable =
                     |_| (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), log.fetch_state());
-                let fetch = || log.fetch(from, ask, CHUNK_SIZE_BYTES).unwrap_or_else(unreadable);
+                let fetch = || log.fetch(from, request, CHUNK_SIZE_BYTES).unwrap_or_else(unreadable);
                 if matches!(fetch(), (FetchVerdict::Records, records, _) if records.is_empty()) {
-                    log.wait_for_growth(ask.fetch_offset, Duration::from_millis(ask.max_wait_ms as u64)).await;
+                    log.wait_for_growth(request.fetch_offset, Duration::from_millis(request.max_wait_ms as u64)).await;
                 }
                 let (verdict, records, state) = fetch();
                 let body = match verdict {
@@ -68,16 +68,16 @@ impl KafkaVoter for RaftNode {
 const CHUNK_SIZE_BYTES: usize = 2_000;
 
 #[derive(Clone)]
-enum Plugged {
+enum ConnectedVoter {
     Kedge(RaftNode),
     ApacheKafka(Arc<dyn KafkaVoter>),
 }
 
-impl Plugged {
+impl ConnectedVoter {
     fn as_kafka_voter(&self) -> &dyn KafkaVoter {
         match self {
-            Plugged::Kedge(node) => node,
-            Plugged::ApacheKafka(voter) => &**voter,
+            ConnectedVoter::Kedge(node) => node,
+            ConnectedVoter::ApacheKafka(voter) => &**voter,
         }
     }
 }
@@ -90,7 +90,7 @@ pub struct InProcessNetwork {
 
 #[derive(Default)]
 struct State {
-    nodes: BTreeMap<i32, Plugged>,
+    nodes: BTreeMap<i32, ConnectedVoter>,
     cut: BTreeSet<(i32, i32)>,
     blocked_listeners: BTreeSet<i32>,
     delay_ms_max: u64,
@@ -123,12 +123,12 @@ impl InProcessNetwork {
 
     /// Makes a node reachable at a port that differs from its node ID. Faults then refer to it by that port.
     pub fn plug_at(&self, port: i32, node: &RaftNode) {
-        self.state().nodes.insert(port, Plugged::Kedge(node.clone()));
+        self.state().nodes.insert(port, ConnectedVoter::Kedge(node.clone()));
     }
 
     /// The same for a model of Apache Kafka.
     pub fn plug_apache_kafka(&self, node_id: i32, voter: Arc<dyn KafkaVoter>) {
-        self.state().nodes.insert(node_id, Plugged::ApacheKafka(voter));
+        self.state().nodes.insert(node_id, ConnectedVoter::ApacheKafka(voter));
     }
 
     /// Makes a node unreachable for good.
@@ -162,7 +162,7 @@ impl InProcessNetwork {
         self.state().blocked_listeners.insert(node_id);
     }
 
-    /// Mends every link.
+    /// Restores every link.
     pub fn heal(&self) {
         self.state().cut.clear();
         self.state().blocked_listeners.clear();
@@ -185,7 +185,7 @@ impl InProcessNetwork {
         bytes_per_second.map_or(Duration::ZERO, |rate| Duration::from_secs(1) * size_bytes as u32 / rate)
     }
 
-    fn route(&self, from: i32, to: i32) -> Option<(Plugged, u64, bool)> {
+    fn route(&self, from: i32, to: i32) -> Option<(ConnectedVoter, u64, bool)> {
         let mut state = self.state();
         if state.cut.contains(&(from, to)) {
             return None;
@@ -201,7 +201,7 @@ impl InProcessNetwork {
         target: i32,
         size_bytes: usize,
         timeout: Duration,
-        answer: impl FnOnce(Plugged) -> F,
+        answer: impl FnOnce(ConnectedVoter) -> F,
     ) -> Result<T, TransportError> {
         let unreachable = |problem: &str| TransportError::Unreachable { target, problem: problem.to_owned() };
         if self.state().blocked_listeners.contains(&target) {
@@ -243,9 +243,9 @@ impl RaftTransport for InProcessTransport {
         let port = peer.address.as_ref().and_then(|address| address.rsplit_once(':')?.1.parse().ok());
         let target = port.unwrap_or(peer.node_id);
         let size_bytes = request.len();
-        let answer = async move |node: Plugged| match node {
-            Plugged::Kedge(node) => Ok(node.handle_rpc(rpc, request).await),
-            Plugged::ApacheKafka(_) => Err(TransportError::ApacheKafka { target }),
+        let answer = async move |node: ConnectedVoter| match node {
+            ConnectedVoter::Kedge(node) => Ok(node.handle_rpc(rpc, request).await),
+            ConnectedVoter::ApacheKafka(_) => Err(TransportError::ApacheKafka { target }),
         };
         self.network.carry(self.node_id, target, size_bytes, timeout, answer).await?
     }
@@ -257,13 +257,13 @@ impl RaftTransport for InProcessTransport {
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError> {
         let from = self.node_id;
-        let answer = async move |node: Plugged| node.as_kafka_voter().answer(from, request).await;
+        let answer = async move |node: ConnectedVoter| node.as_kafka_voter().answer(from, request).await;
         self.network.carry(from, target, 0, timeout, answer).await
     }
 
     async fn lacks_log(&self, target: i32, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
         let id = Some(id.clone());
-        let answer = async move |node: Plugged| matches!(node, Plugged::Kedge(node) if node.metadata_log().id() != id);
+        let answer = async move |node: ConnectedVoter| matches!(node, ConnectedVoter::Kedge(node) if node.metadata_log().id() != id);
         self.network.carry(self.node_id, target, 0, timeout, answer).await
     }
 }

@@ -44,7 +44,7 @@ pub fn create(config: &RaftNodeConfig, snapshot: &[u8], leader_epoch: i32) -> io
     DirBuilder::new().mode(files::OWNER_ONLY).create(&dir)?;
     files::replace(&snapshot::checkpoint_path(&dir, id), snapshot)?;
     let mut log = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, id)?;
-    log.mend()?;
+    log.repair()?;
     log.start_at(id)?;
     QuorumState::write(config, Election { epoch: leader_epoch, leader_id: None, voted_id: None }, Access::Any)?;
     files::sync_dir(&config.metadata_log_dir)

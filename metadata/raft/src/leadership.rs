@@ -10,6 +10,21 @@
 //!
 //! openraft appends a blank entry when a Raft term is won. Once that entry has been applied, all entries of earlier Raft terms have been
 //! applied too, and only this node's own proposals can advance the next offset.
+//!
+//! # Why the steps have this order
+//!
+//! A new Raft leader has every committed entry, but it has not applied them all, and does not know which of its last entries are committed.
+//! If it became the active controller at that point, it would decide on an image that lacks acknowledged changes. Waiting for the blank
+//! entry closes that gap. The LeaderChange record then puts the new epoch into the metadata log, before any other record of that epoch and
+//! before an observer can hear of it ([`crate::openraft_log`]). Once it is committed, a majority has a *batch* of this epoch, which a
+//! handover needs: Kafka's protocol does not see blank entries ([`kedge_metadata_store::handover`]).
+//!
+//! An interrupted change of the voters is ended before the LeaderChange, and a missing VotersRecord goes into the same batch. Otherwise a
+//! broker could learn of a leader that its last VotersRecord does not list, and would have no address for it.
+//!
+//! The end of a controller term is noticed in the background ([`Housekeeping`]), so a deposed controller can believe for a while that it is
+//! active. Nothing relies on that being prompt. Its commits are fenced ([`crate::openraft_store`]), and what must not act on an old belief
+//! asks a majority with [`crate::RaftNode::confirm_leadership`].
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +58,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 
 type Metrics = watch::Receiver<RaftMetrics<u64, Member>>;
 
-/// Who leads, who is the active controller, and who was heard from.
+/// What this voter knows about the leadership of the quorum.
 pub(crate) struct Leadership {
     pub(crate) node_id: i32,
     pub(crate) config: RaftNodeConfig,
@@ -53,7 +68,7 @@ pub(crate) struct Leadership {
     pub(crate) established: watch::Sender<Option<i32>>,
     /// The leader epoch in which this process is the active controller, if it is.
     pub(crate) controller_term: Mutex<Option<i32>>,
-    /// Held by a proposal until its outcome is known; never released while an entry of ours may still apply unnoticed.
+    /// Held by a proposal until its outcome is certain, even if its caller has given up. See [`crate::openraft_store`].
     pub(crate) proposing: Arc<tokio::sync::Mutex<()>>,
     /// Held during a change of the membership, until its outcome is known or the Raft term has ended. Taken before `proposing`.
     pub(crate) reconfiguring: Arc<tokio::sync::Mutex<()>>,
@@ -134,7 +149,7 @@ impl Leadership {
         }
     }
 
-    /// openraft holds this node for the leader of that epoch, and it has not lost its majority.
+    /// Whether openraft regards this node as the leader of that epoch, and it has not lost its majority.
     pub(crate) fn raft_leads(&self, leader_epoch: i32) -> bool {
         let metrics = self.metrics.borrow();
         metrics.state == ServerState::Leader
@@ -190,7 +205,7 @@ pub(crate) async fn establish(leadership: Arc<Leadership>, raft: Raft, shared: A
             },
         };
         if !is_done {
-            // Not leading any more, or refused behind an entry that was under way: look again soon.
+            // The node no longer leads, or an entry that was in flight has taken the offset. Try again soon.
             tokio::time::sleep(Duration::from_millis(20)).await;
             continue;
         }
@@ -244,11 +259,11 @@ async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, t
     }
 }
 
-/// Completes a change of the voters that the previous leader left half done. If that change would remove this node, it is taken back
-/// instead, because a leader is always a voter. False if the caller must try again.
+/// Ends a change of the voters that the previous leader left half done. False if the caller must try again.
 async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Shared) -> bool {
     let members = shared.core().members();
-    // A leader that restarts keeps its term, and may have a membership of that term that is not applied yet.
+    // Raft uses a membership as soon as it is appended. Wait until the latest one is applied, so that the decision below is about the
+    // membership in force.
     let latest = leadership.members();
     if latest.is_dynamic() && latest != members {
         return false;
@@ -257,14 +272,22 @@ async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Sha
         return true;
     }
     let voter_sets = members.voter_sets(&leadership.config);
-    let Some(voter_ids) = voter_sets.iter().rfind(|set| set.contains(&leadership.node_id)) else { return false };
+    let Some(voter_ids) = voters_after_joint_membership(&voter_sets, leadership.node_id) else { return false };
     tracing::info!(?voter_ids, "ending a change of the voters that the previous leader began");
     let change = ChangeMembers::ReplaceAllVoters(voter_ids.iter().copied().map(raft_node_id).collect());
     raft.change_membership(change, false).await.is_ok()
 }
 
-/// Notes the term, from which a single Apache Kafka voter would count on. A running voter writes the form that Apache Kafka
-/// refuses, because its metadata log can lack changes that it has acknowledged.
+/// The voters with which a new leader ends a joint membership, given the old set and then the new one.
+///
+/// Either set is safe, because a joint membership commits only with a majority of both. The new one completes what the operator asked for.
+/// If it would remove this leader, the change is taken back instead, because a leader must be a voter ([`crate::reconfiguration`]).
+fn voters_after_joint_membership(voter_sets: &[BTreeSet<i32>], leader_id: i32) -> Option<&BTreeSet<i32>> {
+    voter_sets.iter().rfind(|voter_ids| voter_ids.contains(&leader_id))
+}
+
+/// Stores the term in `quorum-state`, from which Apache Kafka would continue on a single voter. A running voter writes the form that Apache
+/// Kafka refuses, because its metadata log can lack changes that it has acknowledged.
 pub(crate) fn write_quorum_state(
     config: &RaftNodeConfig,
     members: &Members,
@@ -276,7 +299,8 @@ pub(crate) fn write_quorum_state(
     QuorumState::write_with_voters(config, &members.voter_ids(config).into_iter().collect(), election, access)
 }
 
-/// What is done on the side: depositions are told, `quorum-state` is kept, snapshots are cut, a resigned leader comes back.
+/// The background task that reports the end of a controller term, updates `quorum-state`, requests snapshots, and ends the pause after a
+/// resignation.
 pub(crate) struct Housekeeping {
     pub(crate) config: RaftNodeConfig,
     pub(crate) leadership: Arc<Leadership>,
@@ -301,13 +325,14 @@ impl Housekeeping {
                 (metrics.current_term, metrics.current_leader, leads, metrics.running_state.is_err())
             };
             if leads {
-                self.newcomer.settle();
+                self.newcomer.mark_caught_up();
             }
             self.depose(term);
             let standing_back = self.return_from_standing_back(term);
             let membership_id = *metrics.borrow().membership_config.log_id();
             if written != Some((term, current_leader, membership_id)) {
-                // Only a hint for tools and for Apache's own start; losing it costs nothing.
+                // The Raft log has the vote that counts. This copy is for tools and for Apache Kafka, and is a fallback if the last record
+                // of that log is damaged, so an error does not stop the voter.
                 if let Err(error) = self.leadership.write_quorum_state(Access::KedgeOnly) {
                     tracing::warn!(%error, "cannot write the quorum-state file");
                 }
@@ -344,7 +369,7 @@ impl Housekeeping {
             controller_epoch,
             "this node is no longer the active controller: it lost the quorum leadership"
         );
-        self.shared.core().tell(Observed::Deposed { controller_epoch });
+        self.shared.core().notify(Observed::Deposed { controller_epoch });
     }
 
     /// Asks for the snapshot that replaces damaged files.
@@ -361,7 +386,7 @@ impl Housekeeping {
         }
     }
 
-    /// Ends the pause after a resignation when somebody else has won, or nobody did in time. True while it lasts.
+    /// Ends the pause after a resignation when another voter has won, or none did in time. True while the pause lasts.
     fn return_from_standing_back(&self, term: u64) -> bool {
         let mut standing_back = self.leadership.standing_back.lock();
         let Some((resigned_epoch, until)) = *standing_back else { return false };

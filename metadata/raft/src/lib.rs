@@ -20,9 +20,10 @@
 //! - [`crash_points`]: the places where tests stop a node.
 //!
 //! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
-//! files of a snapshot), `foreign` (a metadata log written by Apache Kafka), `leadership` (from winning a Raft term to starting a
-//! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
-//! and `rpc` connect these to openraft, and `validation` checks what reaches it from other voters and from the disk.
+//! files of a snapshot), `foreign` (a metadata log written by Apache Kafka), `elections` (when a voter becomes a candidate), `leadership`
+//! (from winning a Raft term to starting a controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader
+//! resigns). `state_machine`, `network` and `rpc` connect these to openraft, and `validation` checks what reaches it from other voters and
+//! from the disk.
 //!
 //! `other_logs` keeps the controllers of another metadata log out. `scrub` checks a running voter's files, and repairs them.
 //!
@@ -34,9 +35,26 @@
 //! commit ─▶ EntryBuilder ─▶ openraft ─▶ wal (fsync, quorum) ─▶ core.apply ─▶ derived log ─▶ observers
 //!                                                                       └──▶ image, Observed ─▶ controller, local broker
 //! ```
+//!
+//! # The safety arguments
+//!
+//! Each stands at the top of a module. `README.md` describes the tests that check them.
+//!
+//! | Why | Module |
+//! |---|---|
+//! | A vote and an acknowledged entry survive a crash | [`wal`] |
+//! | All voters have the same metadata log, also after a crash | `core`, then `derived`, `snapshot` and `state_machine` |
+//! | A term has one leader, which has every committed entry | `elections`, then `newcomer`, `other_logs` and `check_quorum` |
+//! | A former controller commits nothing, and an unknown outcome is resolved | `openraft_store`, then `leadership` |
+//! | Observers see only committed records | `openraft_log`, then [`epochs`] and [`verdict`] |
+//! | The voters can change | `reconfiguration` |
+//! | Damaged files can be repaired | `scrub` |
+//! | Apache Kafka can take the quorum over, and give it back | [`kedge_metadata_store::handover`], then `handover`, `passive` and `foreign` |
+//! | A lost quorum can be recovered | `kedge_recovery::choice`, then [`recovery`] |
 
 mod blocking;
 mod check_quorum;
+mod checksummed;
 mod codec;
 pub mod config;
 mod control;
@@ -73,9 +91,10 @@ mod passive;
 mod quorum_state;
 mod reconfiguration;
 pub mod recovery;
+mod replay;
 mod rpc;
+mod scratch;
 mod scrub;
-mod sealed;
 mod snapshot;
 mod state_machine;
 pub mod store;

@@ -6,7 +6,7 @@ pub const ENTRY_RECORDS_MAX: usize = 10_000;
 pub const ENTRY_SIZE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Size of one RPC between voters.
 pub const RPC_SIZE_BYTES_MAX: usize = 8 * 1024 * 1024 + 64 * 1024;
-/// Entries that travel together, unless one alone is larger: a voter that is behind gets somewhere with each.
+/// The size of the entries in one append request, unless one alone is larger. A voter behind a slow link makes progress with each request.
 pub const APPEND_SIZE_BYTES: usize = 1024 * 1024;
 /// The slowest link that a voter may be behind: a megabit a second.
 pub const APPEND_BYTES_PER_SECOND_MIN: u32 = 128 * 1024;
@@ -18,9 +18,9 @@ pub const SNAPSHOT_SIZE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 pub const FETCH_SIZE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Records per data batch of a snapshot file.
 pub const SNAPSHOT_BATCH_RECORDS_MAX: usize = 1_024;
-/// The applied state is written down after this many bytes of the derived log.
+/// The applied state is stored after this many bytes of the derived log.
 pub const APPLIED_INTERVAL_BYTES: u64 = 1024 * 1024;
-/// The applied state is written down after this many entries.
+/// The applied state is stored after this many entries.
 pub const APPLIED_INTERVAL_ENTRIES: u64 = 1_000;
 /// A sparse index entry of the derived log is made every so many bytes (`log.index.interval.bytes`).
 pub const INDEX_INTERVAL_BYTES: u64 = 4_096;

@@ -88,7 +88,7 @@ impl MetadataLog {
         self.openraft().map_or_else(Vec::new, |voter| voter.log.leader_epochs())
     }
 
-    /// What the committed log stands for on this node, transactions as a whole.
+    /// The image of the committed log on this node. It shows a transaction as a whole or not at all.
     pub fn image(&self) -> Arc<Image> {
         self.mode().image()
     }
@@ -145,30 +145,30 @@ impl MetadataLog {
     pub fn fetch(
         &self,
         replica_id: i32,
-        ask: FetchAsk,
+        request: FetchAsk,
         size_bytes_max: usize,
     ) -> io::Result<(FetchVerdict, Bytes, FetchState)> {
         if let Mode::Passive(voter) = self.mode()
-            && let Some(answer) = voter.serve_fetch(replica_id, ask, size_bytes_max)
+            && let Some(answer) = voter.serve_fetch(replica_id, request, size_bytes_max)
         {
             return answer;
         }
-        let (verdict, state) = self.fetch_verdict(ask);
+        let (verdict, state) = self.fetch_verdict(request);
         if verdict != FetchVerdict::Records {
             return Ok((verdict, Bytes::new(), state));
         }
         if replica_id >= 0 {
-            self.on_observer_fetch(replica_id, ask.fetch_offset);
+            self.on_observer_fetch(replica_id, request.fetch_offset);
         }
-        Ok((verdict, self.read(ask.fetch_offset, size_bytes_max)?, state))
+        Ok((verdict, self.read(request.fetch_offset, size_bytes_max)?, state))
     }
 
     /// The answer to a Fetch request for the log that openraft has committed. Read the records with [`MetadataLog::read`].
-    pub fn fetch_verdict(&self, ask: FetchAsk) -> (FetchVerdict, FetchState) {
+    pub fn fetch_verdict(&self, request: FetchAsk) -> (FetchVerdict, FetchState) {
         if let Some(voter) = self.openraft() {
-            return voter.log.fetch_verdict(ask);
+            return voter.log.fetch_verdict(request);
         }
-        let (error, state) = self.not_leader(ask.current_leader_epoch);
+        let (error, state) = self.not_leader(request.current_leader_epoch);
         (FetchVerdict::Error(error), state)
     }
 

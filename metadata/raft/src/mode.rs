@@ -1,4 +1,9 @@
 //! The two modes of a voter, and what they have in common.
+//!
+//! A `Mode` is a handle, and a request that took one just before a change still holds the voter of the old mode. That is safe because the
+//! [supervisor](crate::handover::supervisor) stops the old voter before it changes the directory, and a stopped voter of either kind grants
+//! no vote, acknowledges nothing and writes no file. A caller that needs several values to fit together takes one `Mode` and reads all of
+//! them from it.
 
 use std::sync::Arc;
 

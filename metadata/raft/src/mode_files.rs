@@ -1,4 +1,11 @@
 //! The files that say in which mode a voter is: `kedge-passive` and `kedge-generation`.
+//!
+//! Creating and deleting `kedge-passive` are the atomic steps of a change of mode, and [`crate::handover::directory`] says what has to come
+//! before them. [`enter_generation`] writes the generation first. In the other order, a crash would leave a converted log in generation 0,
+//! and the voter would exchange entries with voters whose logs are numbered differently.
+//!
+//! Both files have a checksum, and a voter does not start if the one that it needs is damaged. No guess would be safe. Taking a passive
+//! directory for one of openraft would cut its log, and the opposite would delete a Raft log.
 
 use std::{fs, io, path::Path};
 
@@ -6,7 +13,11 @@ use kedge_files::names::{GENERATION, PASSIVE};
 use kedge_metadata_state::SidecarRecord;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{codec::CodecError, core::invalid, files, sealed};
+use crate::{
+    checksummed,
+    codec::{CodecError, invalid},
+    files,
+};
 
 const FORMAT: u32 = 1;
 
@@ -28,7 +39,7 @@ struct Versioned<T> {
 
 fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Option<T>> {
     let Some(bytes) = files::read_optional(&dir.join(name))? else { return Ok(None) };
-    let Versioned { format, content } = sealed::open(name, &bytes).map_err(invalid)?;
+    let Versioned { format, content } = checksummed::decode(name, &bytes).map_err(invalid)?;
     if format != FORMAT {
         return Err(invalid(CodecError::new(name, format!("unknown format {format}"))));
     }
@@ -36,7 +47,7 @@ fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Optio
 }
 
 fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
-    files::replace(&dir.join(name), &sealed::seal(&Versioned { format: FORMAT, content }))
+    files::replace(&dir.join(name), &checksummed::encode(&Versioned { format: FORMAT, content }))
 }
 
 /// The generation of a voter that runs openraft. Only a handover writes the file.

@@ -201,7 +201,8 @@ impl Network {
         }
     }
 
-    /// Whether it is news that a voter answered, or did not: a dead one is called several times a second.
+    /// Whether a voter has become reachable or unreachable with this call. Only that is logged, because a dead one is called several times
+    /// a second.
     fn is_news(&self, target: i32, has_answered: bool) -> bool {
         let mut lost = self.lost.lock();
         if has_answered { lost.remove(&target) } else { lost.insert(target) }
@@ -218,7 +219,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// The way to one voter.
+/// The connection to one voter.
 pub(crate) struct Connection {
     network: Network,
     node_id: i32,
@@ -274,7 +275,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Lets the voter hear its leader for as long as something else is on its way to it. Never ends.
+    /// Sends heartbeats on a separate connection while a long request is in flight, so that the voter starts no election. Never ends.
     async fn pulse<T>(&self, vote: Vote) -> T {
         let heartbeat = self.network.timeouts.heartbeat;
         loop {
@@ -302,7 +303,7 @@ impl RaftNetwork<TypeConfig> for Connection {
         self.check_not_muted(request.vote)?;
         let bytes = rpc::append_request(&self.address(), &request);
         if bytes.len() > RPC_SIZE_BYTES_MAX && request.entries.len() > 1 {
-            // openraft counts entries, we count bytes: half as many is at most log2 more attempts.
+            // openraft limits a request by entries, and Kedge by bytes. Halving finds a size that fits in a few attempts.
             return Err(PayloadTooLarge::new_entries_hint(request.entries.len() as u64 / 2).into());
         }
         let time_limit = time_limit(&self.network.timeouts, bytes.len());

@@ -1,19 +1,43 @@
-//! A voter that starts with an empty directory. Either the quorum is new, or this voter has lost its disk, and with it
-//! entries that it once helped to commit and votes that it gave: a vote from it could then make a leader that never had those
-//! entries. Kafka tells the two apart by directory ids, but in dynamic quorums only (KIP-853). Static voters have none, and a
-//! directory can be formatted again with its old ID, so a newcomer holds back in either kind of quorum:
+//! A *newcomer*: a voter that has started with an empty directory, and has not caught up with a leader yet.
 //!
-//! ```text
-//! empty directory ──▶ newcomer ──has what a leader has committed──▶ voter like any other
-//!                       │        ──sees the quorum's first entries, or wins──▶
-//!                       │ votes only for a log as empty as its own; does not stand for election once it has entries
-//! ```
+//! # The danger
 //!
-//! If the quorum is known to exist, a newcomer neither votes nor stands at all. It knows that from
-//! [`RaftNodeConfig::may_form_quorum`], or from a request that names a metadata log. It does vote for a log that was just recovered,
-//! in which it cannot have acknowledged anything.
+//! Either the quorum is new, or this voter has lost its disk, and with it votes that it gave and entries that it acknowledged. Suppose that
+//! A and B have committed an entry that C lacks. B loses its disk, and A is down. If B voted as usual, it would elect C, and A would
+//! truncate the committed entry when it returns.
 //!
-//! A file remembers both across restarts. Not covered: a deposed leader that the newcomer hears and the present one does not.
+//! Kafka tells a new disk from the old one by its directory ID, but only in a dynamic quorum (KIP-853). Static voters have no such IDs, and
+//! a directory can be formatted again with its old one, so the rules here apply to both kinds of quorum.
+//!
+//! # The rules
+//!
+//! A newcomer votes only for a candidate whose log is as empty as its own, and does not become a candidate once it has entries. That is
+//! enough to form a new quorum, and it leaves C in the example without a majority until A returns.
+//!
+//! If the quorum is known to exist, a newcomer neither votes nor becomes a candidate at all, because an empty candidate has lost its disk
+//! too. It knows that from [`RaftNodeConfig::may_form_quorum`], or from a request that names a metadata log. It does vote for a log that
+//! was just recovered, in which it cannot have acknowledged anything.
+//!
+//! It becomes an ordinary voter in one of three ways:
+//!
+//! - It has accepted all that a leader has committed, including an entry of that leader's own term ([`completes_the_log`]). Whatever was
+//!   committed with its lost acknowledgements is among those entries.
+//! - It gets the very first entries of a quorum, before any is committed ([`is_first_of_quorum`]).
+//! - It wins an election, which it can do only among empty logs.
+//!
+//! # What depends on the order
+//!
+//! The file `kedge-newcomer` is written before the Raft log is created ([`Newcomer::open`]). In the other order, a crash between the two
+//! would leave a voter with an empty log that takes itself for complete. The file is deleted only after the entries have been synced, and
+//! the voter begins to vote only after the deletion has been synced.
+//!
+//! # What it does not guarantee
+//!
+//! A deposed leader that has not noticed yet can declare the newcomer complete, if the newcomer hears it and not the current leader. Empty
+//! voters that are a majority, and reach no voter with the log, form a new quorum. The other voters and the brokers refuse that one by its
+//! ID ([`crate::other_logs`]).
+//!
+//! `tests/it/lost_disk.rs` has the example above.
 
 use std::{
     io,
@@ -30,7 +54,8 @@ use crate::{
     types::{LogId, Raft, TypeConfig},
 };
 
-/// Index of the entry with the voters, the same on each when a quorum is formed. A log that ends there says nothing.
+/// The index of the entry with the first voters, which each voter writes by itself when a quorum is formed. A log that ends there counts as
+/// empty.
 const FORMING_INDEX: u64 = 0;
 
 /// What a newcomer knows about its quorum. Its file stores this.
@@ -84,7 +109,7 @@ impl State {
 /// Whether this voter holds back, and the file that remembers it.
 pub(crate) struct Newcomer {
     path: PathBuf,
-    holds_back: AtomicBool,
+    is_newcomer: AtomicBool,
     /// See [`State::Joining`].
     is_joining: AtomicBool,
     /// It does not stand for election either.
@@ -93,7 +118,8 @@ pub(crate) struct Newcomer {
     is_closed: Mutex<bool>,
 }
 
-pub(crate) fn says_something(last_log_id: Option<LogId>) -> bool {
+/// Whether a log that ends here has more than the entry with the first voters.
+pub(crate) fn has_real_entries(last_log_id: Option<LogId>) -> bool {
     last_log_id.is_some_and(|log_id| log_id.index > FORMING_INDEX)
 }
 
@@ -124,9 +150,9 @@ impl Newcomer {
             mark(&dir)?;
         }
         let state = State::load(&path, config.may_form_quorum)?;
-        let holds_back = state.is_some();
+        let is_newcomer = state.is_some();
         let is_joining = state == Some(State::Joining) || !config.may_form_quorum;
-        if holds_back {
+        if is_newcomer {
             tracing::info!(
                 file = %path.display(),
                 "this voter started with an empty log. Until it has caught up with a leader, it does not vote for a voter \
@@ -136,16 +162,16 @@ impl Newcomer {
         }
         Ok(Newcomer {
             path,
-            holds_back: AtomicBool::new(holds_back),
+            is_newcomer: AtomicBool::new(is_newcomer),
             is_joining: AtomicBool::new(is_joining),
-            is_restrained: AtomicBool::new(holds_back && is_joining),
+            is_restrained: AtomicBool::new(is_newcomer && is_joining),
             is_closed: Mutex::default(),
         })
     }
 
-    /// Whether it does not vote and stand like the others.
-    pub(crate) fn holds_back(&self) -> bool {
-        self.holds_back.load(Ordering::Acquire)
+    /// Whether the voter is a newcomer, whose part in elections is limited.
+    pub(crate) fn is_newcomer(&self) -> bool {
+        self.is_newcomer.load(Ordering::Acquire)
     }
 
     /// Whether it must not form a quorum.
@@ -156,18 +182,18 @@ impl Newcomer {
     /// Another voter has committed metadata.
     pub(crate) fn note_existing_quorum(&self) -> io::Result<()> {
         let is_closed = self.is_closed.lock();
-        if *is_closed || !self.holds_back() || self.is_joining.swap(true, Ordering::AcqRel) {
+        if *is_closed || !self.is_newcomer() || self.is_joining.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
         self.restrain();
         State::Joining.write(&self.path)
     }
 
-    /// Before it takes entries: the first ones of a new quorum end the holding back, since nothing was ever committed; with
-    /// any others it does not stand for election.
+    /// Called before the voter appends entries. The first entries of a new quorum make it an ordinary voter, because nothing was committed
+    /// before them. After any others it no longer becomes a candidate.
     pub(crate) fn before_append(&self, request: &AppendEntriesRequest<TypeConfig>) {
         if is_first_of_quorum(request) {
-            self.settle();
+            self.mark_caught_up();
         } else if last_sent(request).is_some() {
             self.restrain();
         }
@@ -175,7 +201,7 @@ impl Newcomer {
 
     /// Keeps a newcomer with entries from standing for election.
     pub(crate) fn restrain(&self) {
-        if self.holds_back() {
+        if self.is_newcomer() {
             self.is_restrained.store(true, Ordering::Release);
         }
     }
@@ -185,16 +211,16 @@ impl Newcomer {
         self.is_restrained.load(Ordering::Acquire)
     }
 
-    /// The same at the start: with a log that says nothing it may stand, since only its like will vote for it.
+    /// The same at startup. With an empty log it may become a candidate, because only other empty voters will vote for it.
     pub(crate) fn restrain_at_start(&self, raft: &Raft) {
         if raft.metrics().borrow().last_log_index.is_some_and(|index| index > FORMING_INDEX) {
             self.restrain();
         }
     }
 
-    /// Why a candidate gets no vote; none if openraft shall decide.
+    /// Why a candidate gets no vote. None if openraft is to decide.
     pub(crate) fn refuses(&self, request: &VoteRequest<u64>) -> Option<String> {
-        let refuses = self.holds_back() && (self.is_joining() || says_something(request.last_log_id));
+        let refuses = self.is_newcomer() && (self.is_joining() || has_real_entries(request.last_log_id));
         refuses.then(|| {
             "this voter started with an empty directory and has not caught up with a leader yet. If the other voters can \
              never elect a leader, see docs/recovery.md"
@@ -207,9 +233,9 @@ impl Newcomer {
         *self.is_closed.lock() = true;
     }
 
-    /// From now on it is a voter like any other. Also of who wins an election: a newcomer wins only among empty logs.
-    pub(crate) fn settle(&self) {
-        if !self.holds_back() {
+    /// Makes it an ordinary voter. This is also called for the winner of an election, because a newcomer wins only among empty logs.
+    pub(crate) fn mark_caught_up(&self) {
+        if !self.is_newcomer() {
             return;
         }
         let is_closed = self.is_closed.lock();
@@ -221,19 +247,20 @@ impl Newcomer {
             tracing::warn!(file = %self.path.display(), %error, "cannot delete the file; this voter still does not take part in elections");
             return;
         }
-        self.holds_back.store(false, Ordering::Release);
+        self.is_newcomer.store(false, Ordering::Release);
         self.is_restrained.store(false, Ordering::Release);
         tracing::info!("this voter has caught up with the leader and takes part in elections");
     }
 }
 
-/// Entries of the leader that a quorum had first, sent before any of them was committed: they are of its own term.
+/// Whether a request has the entries of a quorum's first leader, and none of them is committed: they begin the log, and are all of the
+/// sender's term.
 fn is_first_of_quorum(request: &AppendEntriesRequest<TypeConfig>) -> bool {
     let own_term = request.vote.leader_id().term;
-    let mut entries = request.entries.iter().filter(|entry| says_something(Some(entry.log_id))).peekable();
+    let mut entries = request.entries.iter().filter(|entry| has_real_entries(Some(entry.log_id))).peekable();
     entries.peek().is_some()
-        && !says_something(request.prev_log_id)
-        && !says_something(request.leader_commit)
+        && !has_real_entries(request.prev_log_id)
+        && !has_real_entries(request.leader_commit)
         && entries.all(|entry| entry.log_id.leader_id.term == own_term)
 }
 
@@ -244,7 +271,7 @@ pub(crate) fn completes_the_log(request: &AppendEntriesRequest<TypeConfig>) -> b
     is_current && last_sent(request) >= request.leader_commit
 }
 
-/// The last entry that a leader's request vouches for.
+/// The last entry that a voter shares with the leader once it has accepted this request.
 fn last_sent(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
     request.entries.last().map_or(request.prev_log_id, |entry| Some(entry.log_id))
 }
@@ -278,14 +305,14 @@ mod tests {
             files::create_dir(&config.dir()).unwrap();
             std::fs::write(path(&config.dir()), found).unwrap();
             let newcomer = Newcomer::open(&config, false).unwrap();
-            assert_eq!((newcomer.holds_back(), newcomer.is_joining()), (true, left == joining), "{found}");
+            assert_eq!((newcomer.is_newcomer(), newcomer.is_joining()), (true, left == joining), "{found}");
             assert_eq!(std::fs::read_to_string(path(&config.dir())).unwrap(), left);
         }
     }
 
     /// The entries between that commit and the leader's term may have been committed with this voter's lost acknowledgement.
     #[test]
-    fn a_commit_of_an_earlier_term_does_not_end_the_holding_back() {
+    fn a_commit_of_an_earlier_term_does_not_complete_the_log() {
         let request = |commit_term| AppendEntriesRequest {
             vote: Vote::new_committed(5, 1),
             prev_log_id: Some(log_id(commit_term, 10)),

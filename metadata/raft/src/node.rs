@@ -34,7 +34,7 @@ use crate::{
     metrics::VoterMetrics,
     mode::Mode,
     openraft_voter::OpenraftVoter,
-    other_logs::{OtherLogs, SendersLog},
+    other_logs::{OtherLogs, SendersLog, supersedes, was_formatted_after},
     rpc::{self, Address, HandoverRpc},
     scrub::Scrubs,
     store::RaftStore,
@@ -169,8 +169,8 @@ impl RaftNode {
         self.openraft()?.established_epoch()
     }
 
-    /// Asks a majority whether this process still leads in this epoch. The question is put after the call; a yes means that no
-    /// later leader had been elected when it was put. False without an answer in time.
+    /// Asks a majority whether this process still leads in this epoch. True means that no later leader had been elected when the call
+    /// began. False without an answer in time.
     pub async fn confirm_leadership(&self, leader_epoch: i32) -> bool {
         let Some(voter) = self.openraft().filter(|voter| voter.established_epoch() == Some(leader_epoch)) else {
             return false;
@@ -179,7 +179,7 @@ impl RaftNode {
         matches!(confirmed, Ok(Ok(_))) && voter.established_epoch() == Some(leader_epoch)
     }
 
-    /// What this voter is in the present epoch, in Kafka's words, that epoch, and whom it voted for in it, if anybody.
+    /// This voter's state in Kafka's terms, its epoch, and the candidate for which it has voted in that epoch.
     pub fn vote(&self) -> (&'static str, u64, Option<i32>) {
         match self.mode() {
             Mode::Openraft(voter) => voter.vote(),
@@ -210,7 +210,7 @@ impl RaftNode {
         failure.or_else(|| self.mode().failure())
     }
 
-    /// Done with the reason when the node has stopped without having been told to: its storage failed, and it will not work again in
+    /// Completes with the reason when the node has stopped by itself, for example because its storage has failed. It will not work again in
     /// this process.
     pub async fn failed(&self) -> String {
         let failure = self.inner.failure.clone().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
@@ -220,17 +220,17 @@ impl RaftNode {
         failure.unwrap_or_else(|| "the task that supervises the voter has stopped".to_owned())
     }
 
-    /// Cuts a snapshot now, unless nothing has changed since the last one. Returns when it has been asked for.
+    /// Requests a snapshot, unless nothing has changed since the last one. Does not wait for it.
     pub async fn trigger_snapshot(&self) -> Result<(), NotRunning> {
         self.openraft().ok_or(NotRunning)?.raft.trigger().snapshot().await.map_err(|_| NotRunning)
     }
 
-    /// Lets go of Raft entries that a snapshot covers, up to this index; a voter that still needs them gets the snapshot.
+    /// Purges the Raft entries that a snapshot covers, up to this index. A voter that still needs them gets the snapshot.
     pub async fn purge_raft_log(&self, upto_index: u64) -> Result<(), NotRunning> {
         self.openraft().ok_or(NotRunning)?.raft.trigger().purge_log(upto_index).await.map_err(|_| NotRunning)
     }
 
-    /// Index of the last Raft entry that has been let go of.
+    /// The index of the last Raft entry that has been purged.
     pub fn purged_index(&self) -> Option<u64> {
         self.openraft()?.leadership.metrics.borrow().purged.map(|log_id| log_id.index)
     }
@@ -430,17 +430,16 @@ impl RaftNode {
     async fn answer(&self, rpc: RaftRpc, request: Bytes) -> Result<Bytes, String> {
         let text = |error: CodecError| error.to_string();
         let (address, body) = self.read_address(request)?;
-        let is_newcomer = self.openraft().is_some_and(|voter| voter.newcomer.holds_back());
+        let is_newcomer = self.openraft().is_some_and(|voter| voter.newcomer.is_newcomer());
         let own_log_id = self.inner.log.id();
         if let Err(problem) =
             self.inner.other_logs.check(own_log_id.as_ref(), address.from, &address.senders_log, is_newcomer)
         {
             let (own, other) = own_log_id.as_ref().zip(address.senders_log.id()).expect("they are known to differ");
-            if own.origin() == other.origin() && own > other && !own.is_just_recovered(self.inner.log.high_watermark())
-            {
+            if supersedes(own, self.inner.log.high_watermark(), other) {
                 return Ok(rpc::superseded());
             }
-            if own.recovery().is_none() && other.origin() < own.origin() {
+            if was_formatted_after(own, other) {
                 self.stop_if_second_quorum(rpc, body, &problem).await;
             }
             return Ok(rpc::refused("the receiver has another metadata log"));
@@ -504,8 +503,8 @@ impl RaftNode {
         let _ = stopped.await;
     }
 
-    /// Stops the node and writes down what it has applied, so that the next start has nothing to do again.
-    /// Nothing writes to its directory after this returns.
+    /// Stops the node and stores what it has applied, so that the next start has nothing to replay. Nothing writes to its directory after
+    /// this returns.
     pub async fn shutdown(&self) {
         self.stop(Command::Shutdown).await;
     }

@@ -10,11 +10,11 @@ use crate::limits::{OBSERVER_SESSION_MS, OBSERVERS_MAX};
 /// Progress of the observers, as far as their fetches tell the leader.
 #[derive(Clone, Debug, Default)]
 pub struct Observers {
-    by_id: BTreeMap<i32, Seen>,
+    by_id: BTreeMap<i32, ObserverState>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct ObserverState {
     progress: ReplicaProgress,
     fetched_at: MonotonicTime,
     /// Log end and time at its last fetch: reaching that end later means it was caught up then.
@@ -38,7 +38,7 @@ impl Observers {
         if self.by_id.len() >= OBSERVERS_MAX && !self.by_id.contains_key(&replica_id) {
             return;
         }
-        let seen = self.by_id.entry(replica_id).or_insert(Seen {
+        let seen = self.by_id.entry(replica_id).or_insert(ObserverState {
             progress: ReplicaProgress {
                 replica_id,
                 directory_id: Uuid::ZERO,
@@ -70,7 +70,7 @@ impl Observers {
     pub fn list(&mut self, now: MonotonicTime) -> Vec<ReplicaProgress> {
         self.expire(now);
         let with_age =
-            |seen: &Seen| ReplicaProgress { last_fetch_age_ms: Some(now - seen.fetched_at), ..seen.progress };
+            |seen: &ObserverState| ReplicaProgress { last_fetch_age_ms: Some(now - seen.fetched_at), ..seen.progress };
         self.by_id.values().map(with_age).collect()
     }
 }

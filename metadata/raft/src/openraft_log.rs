@@ -1,4 +1,23 @@
 //! [`crate::MetadataLog`] while the voter runs openraft. That type documents the methods.
+//!
+//! # What it guarantees
+//!
+//! An observer gets only committed records, and the high watermark that it sees never decreases, even across a failover. Brokers apply what
+//! they fetch and cannot take it back, and an Apache Kafka observer exits on a response that contradicts what it knows.
+//!
+//! The first part holds because the log has only applied entries ([`crate::core`]). The one exception is the moment at which a voter
+//! becomes passive and appends its uncommitted tail, and [`OpenraftLog::read`] returns nothing then.
+//!
+//! For the second part, only an established leader reports a high watermark or evaluates a fetch ([`OpenraftLog::leads`]). It has applied
+//! its own LeaderChange record, and so everything that any earlier leader had committed. A follower, or a leader that has only won its
+//! election, may have applied less than the observer has seen, and would tell it to truncate. The epoch in every response is that of the
+//! last applied record, and not the Raft term, so an observer learns of an epoch only after its LeaderChange is committed.
+//! [`OpenraftLog::with_view`] takes the epoch, the offsets and the snapshots under one lock, and [`crate::verdict`] decides on them.
+//!
+//! A deposed leader that has not noticed yet can still serve an observer in its old epoch. Its records are committed, but may not be the
+//! latest. [`crate::check_quorum`] bounds that time.
+//!
+//! `observers_follow_the_leader_and_nobody_else` in `tests/it/cluster.rs` checks this.
 
 use std::{
     fs::File,
@@ -60,7 +79,8 @@ impl OpenraftLog {
     }
 
     fn leader_of(&self, leader_epoch: i32) -> LeaderAndEpoch {
-        // The borrow is a read lock and must end here: a second one below would wait behind openraft's waiting write.
+        // The borrow is a read lock, and must end here. A second one below would wait behind a write that openraft is waiting to make,
+        // which is a deadlock.
         let (current_term, current_leader) = {
             let metrics = self.leadership.metrics.borrow();
             (metrics.current_term, metrics.current_leader)
@@ -72,6 +92,7 @@ impl OpenraftLog {
         LeaderAndEpoch { leader_id, leader_epoch }
     }
 
+    /// Whether this node may answer as the leader of that epoch: it is established, has its majority, and has not resigned.
     fn leads(&self, leader_epoch: i32) -> bool {
         let established = *self.leadership.established.borrow();
         established == Some(leader_epoch) && self.leadership.raft_leads(leader_epoch) && !self.leadership.stands_back()
@@ -111,8 +132,8 @@ impl OpenraftLog {
         self.with_view(|_| ()).1
     }
 
-    pub(crate) fn fetch_verdict(&self, ask: FetchAsk) -> (FetchVerdict, FetchState) {
-        self.with_view(|view| verdict::fetch_verdict(ask, view))
+    pub(crate) fn fetch_verdict(&self, request: FetchAsk) -> (FetchVerdict, FetchState) {
+        self.with_view(|view| verdict::fetch_verdict(request, view))
     }
 
     pub(crate) fn read(&self, offset: i64, size_bytes_max: usize) -> io::Result<Bytes> {

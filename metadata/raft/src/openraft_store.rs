@@ -1,4 +1,38 @@
-//! The [`MetadataStore`] contract on one run of openraft.
+//! The [`MetadataStore`] contract on one run of openraft. [`kedge_metadata_store::contract`] says what a controller may rely on, and this
+//! module says why the quorum provides it.
+//!
+//! # Fencing
+//!
+//! A controller decides on its image, so its records are valid only at the end of the log that this image stands for. Each entry therefore
+//! names the leader epoch in which it was decided, and the offset at which it must begin. [`OpenraftStore::begin_commit`] rejects a
+//! controller term that is known to have ended, but that knowledge can be out of date at once. The check that counts is made when the
+//! committed entry is applied: every voter refuses an entry whose epoch is not the term of its log ID, or whose offset is not the next one
+//! ([`MetadataEntry::effect`]). Without it, a process that loses term 5 and wins term 7 before its proposal reaches openraft would commit a
+//! decision that ignores all of term 6.
+//!
+//! The proposer knows the offset because it holds `Leadership::proposing`, as every proposer of a batch does, and because the entries of
+//! earlier terms were applied before it became the active controller ([`crate::leadership`]).
+//!
+//! # Unknown outcomes
+//!
+//! An entry whose commit has timed out, or whose leader has lost its majority, may still be committed, also by the next leader. The caller
+//! gets [`CommitError::Unknown`], but the task in [`OpenraftStore::propose`] keeps the lock until the outcome is certain. That is so once
+//! the entry has been applied, or an entry of a later term has: terms never decrease within a log, so nothing of the earlier term can
+//! follow. `load`, `campaign` and the next commit all wait for that lock. If it were released at the timeout, `load` could return an image
+//! without the entry, and the controller would decide again on metadata that is about to change.
+//!
+//! [`CommitError::Fenced`] is returned only if nothing of the commit was applied or ever will be. If a received snapshot has replaced the
+//! entries, this voter cannot tell, and the outcome stays unknown. `load` then shows it.
+//!
+//! # What it does not guarantee
+//!
+//! A unit is atomic, because it is in one entry. A commit is not: a large one takes several entries, and a failover can keep only the first
+//! of them. What must be atomic beyond that needs a metadata transaction, which the next active controller aborts if it is still open.
+//! `load` returns what this voter has applied, which on a follower or a deposed leader can be behind the quorum. `resign` does not wait for
+//! an open commit beyond the commit timeout, or without a majority, so that commit may still be applied.
+//!
+//! In `tests/it/cluster.rs`, `outcomes_are_truthful_across_leader_changes` cuts leaders off during their commits, and
+//! `a_refused_entry_leaves_no_byte` proposes for a wrong offset. `tests/it/contract.rs` runs the contract suite.
 
 use std::{
     sync::{
@@ -18,21 +52,17 @@ use tokio::sync::OwnedMutexGuard;
 
 use crate::{
     config::Timeouts,
-    core::Scratch,
     entry::{Applied, EncodedUnit, EntryBuilder, MetadataEntry},
     leadership::Leadership,
     openraft_voter::OpenraftVoter,
+    scratch::Scratch,
     state_machine::Shared,
     types::Raft,
 };
 
 /// See the module.
 ///
-/// - One entry per commit, or as many as its size needs; one in flight per process. The proposer knows every offset.
-/// - A commit that gets no answer is *unknown*. Until its fate is known (applied, or another Raft term has begun) this process
-///   commits nothing else, and `load` waits for it.
-/// - There is no leadership transfer: a resigned leader stops its heartbeats for a while, so that another voter wins if one is
-///   there.
+/// openraft has no leadership transfer. A leader that resigns stops its heartbeats for a while, so that another voter wins if there is one.
 pub(crate) struct OpenraftStore {
     raft: Raft,
     shared: Arc<Shared>,
@@ -73,11 +103,11 @@ struct Proposal {
 }
 
 /// How far a commit's proposals got.
-enum Proposed {
+enum ProposalOutcome {
     All,
     /// This one was refused where it would have been applied.
     RefusedAt(usize),
-    /// Nobody knows about this one.
+    /// The outcome of this one is unknown.
     UnknownAt(usize, String),
 }
 
@@ -93,7 +123,7 @@ impl OpenraftStore {
         }
     }
 
-    /// Waits until nothing of this process can apply unnoticed any more.
+    /// Waits until the outcome of every proposal of this process is certain, and returns the lock that keeps new ones out.
     async fn settled(&self) -> Result<OwnedMutexGuard<()>, String> {
         let proposing = self.leadership.proposing.clone().lock_owned();
         tokio::time::timeout(self.timeouts.commit, proposing)
@@ -101,7 +131,7 @@ impl OpenraftStore {
             .map_err(|_| "the outcome of an earlier commit is not known yet".to_owned())
     }
 
-    /// Waits for its turn, and checks the fence. Returns the leader epoch, and the right to propose.
+    /// Waits for earlier proposals, and checks the fence. Returns the leader epoch, and the lock for proposing.
     async fn begin_commit(&self, fence: Fence<'_>) -> Result<(i32, OwnedMutexGuard<()>), CommitError> {
         let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
             return Err(CommitError::Unavailable(
@@ -119,7 +149,7 @@ impl OpenraftStore {
         Ok((leader_epoch, proposing))
     }
 
-    /// Encodes units into entries; units that cannot go get their outcome at once.
+    /// Encodes units into entries. A unit that cannot be committed gets its outcome at once, and is left out.
     fn plan(&self, leader_epoch: i32, units: &[Unit], outcomes: &mut [Option<Outcome>]) -> Vec<Proposal> {
         let mut scratch = self.shared.core().scratch();
         let mut base_offset = scratch.next_offset;
@@ -145,9 +175,14 @@ impl OpenraftStore {
         proposals
     }
 
-    /// Proposes entries one after the other, in a task of its own: whoever waits may give up, the lock stays taken until the
-    /// outcome is known.
-    async fn propose(&self, proposals: Vec<MetadataEntry>, proposing: OwnedMutexGuard<()>, term: u64) -> Proposed {
+    /// Proposes entries one after the other. That happens in a task of its own, so that the lock is held until the outcome is certain, even
+    /// if the caller gives up.
+    async fn propose(
+        &self,
+        proposals: Vec<MetadataEntry>,
+        proposing: OwnedMutexGuard<()>,
+        term: u64,
+    ) -> ProposalOutcome {
         let done = Arc::new(AtomicUsize::new(0));
         let count = proposals.len();
         let (raft, shared, leadership) = (self.raft.clone(), self.shared.clone(), self.leadership.clone());
@@ -165,41 +200,43 @@ impl OpenraftStore {
                 };
                 match written.map(|written| written.data) {
                     Ok(Applied::Accepted { .. }) => progress.store(index + 1, Ordering::SeqCst),
-                    Ok(_) => return Proposed::RefusedAt(index),
+                    Ok(_) => return ProposalOutcome::RefusedAt(index),
                     Err(error) => {
                         let settled = wait_for_later_term(&shared, &leadership, term).await;
                         let core = shared.core();
                         if !settled || core.installs != installs {
-                            return Proposed::UnknownAt(index, error);
+                            return ProposalOutcome::UnknownAt(index, error);
                         }
-                        // A later leader has carried the entry on, or has dropped it for good.
+                        // An entry of a later term has been applied, and no snapshot has skipped any entry. So this one has either been
+                        // applied here, because a later leader had it, or it is lost for good.
                         let applied = core.own_end_offset(term).is_some_and(|own| own >= end_offset);
                         return match (applied, index + 1 == count) {
-                            (true, true) => Proposed::All,
-                            (true, false) => Proposed::RefusedAt(index + 1),
-                            (false, _) => Proposed::RefusedAt(index),
+                            (true, true) => ProposalOutcome::All,
+                            (true, false) => ProposalOutcome::RefusedAt(index + 1),
+                            (false, _) => ProposalOutcome::RefusedAt(index),
                         };
                     }
                 }
             }
-            Proposed::All
+            ProposalOutcome::All
         });
         let ended = tokio::select! {
             biased;
             ended = tokio::time::timeout(self.timeouts.commit * count.max(1) as u32, task) => ended,
             // The controller answers no heartbeat while it waits here, and brokers must learn soon that it is not active.
             () = self.leadership.majority_lost(term) => {
-                return Proposed::UnknownAt(done.load(Ordering::SeqCst), "the leader lost its majority".to_owned());
+                return ProposalOutcome::UnknownAt(done.load(Ordering::SeqCst), "the leader lost its majority".to_owned());
             }
         };
         match ended {
             Ok(Ok(proposed)) => proposed,
-            Ok(Err(error)) => Proposed::UnknownAt(done.load(Ordering::SeqCst), error.to_string()),
-            Err(_) => Proposed::UnknownAt(done.load(Ordering::SeqCst), "the commit timed out".to_owned()),
+            Ok(Err(error)) => ProposalOutcome::UnknownAt(done.load(Ordering::SeqCst), error.to_string()),
+            Err(_) => ProposalOutcome::UnknownAt(done.load(Ordering::SeqCst), "the commit timed out".to_owned()),
         }
     }
 
-    /// An AbortTransactionRecord, if a controller before us left a transaction open: nobody else will end it.
+    /// Aborts a transaction that an earlier controller has left open. All later records would otherwise become part of it, and stay
+    /// invisible.
     async fn abort_open_transaction(&self, controller_term: &ControllerTerm, at: i64) -> Result<(), CampaignError> {
         if !self.shared.core().is_in_transaction() {
             return Ok(());
@@ -241,7 +278,7 @@ impl OpenraftStore {
     }
 }
 
-/// Whether a record can be written, and the unit's place in the scratch image.
+/// Encodes a unit and applies it to the scratch image, or returns the outcome for a unit that cannot be committed.
 fn admit(scratch: &mut Scratch, leader_epoch: i32, unit: &Unit) -> Result<EncodedUnit, Outcome> {
     let metadata_version = scratch.metadata_version();
     for record in &unit.records {
@@ -304,7 +341,8 @@ impl MetadataStore for OpenraftStore {
         held(record, metadata_version)
     }
 
-    /// On the leader, only after its LeaderChange was applied; after an unknown commit, only once its fate is known.
+    /// On the leader, this waits until its LeaderChange is applied. After a commit with an unknown outcome, it waits until that outcome is
+    /// certain.
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {
         let leader_is_ready = tokio::time::timeout(self.timeouts.commit, self.leader_is_ready());
         leader_is_ready.await.map_err(|_| {
@@ -319,7 +357,7 @@ impl MetadataStore for OpenraftStore {
         Ok((image, position, observations))
     }
 
-    /// Voters only, and who wins cannot be commanded: the call waits until this node leads.
+    /// Waits until this node leads. Raft decides which voter that is.
     async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         if candidate.node_id != self.leadership.node_id {
             let problem =
@@ -370,17 +408,17 @@ impl MetadataStore for OpenraftStore {
         let proposed = self.propose(entries, proposing, leader_epoch as u64).await;
         let first_unit = |entry: usize| members[entry].first().map_or(0, |(unit, _)| *unit);
         match proposed {
-            Proposed::All => {}
-            Proposed::RefusedAt(0) => {
+            ProposalOutcome::All => {}
+            ProposalOutcome::RefusedAt(0) => {
                 self.leadership.end_term(leader_epoch);
                 return Err(CommitError::Fenced);
             }
-            Proposed::RefusedAt(entry) => {
+            ProposalOutcome::RefusedAt(entry) => {
                 self.leadership.end_term(leader_epoch);
                 let cause = "the remaining changes were rejected because their offsets were already in use".to_owned();
                 return Err(CommitError::Unknown { from_unit: first_unit(entry), cause });
             }
-            Proposed::UnknownAt(entry, cause) => {
+            ProposalOutcome::UnknownAt(entry, cause) => {
                 return Err(CommitError::Unknown { from_unit: first_unit(entry), cause });
             }
         }
@@ -403,12 +441,12 @@ impl MetadataStore for OpenraftStore {
         };
         let position = Position(entry.end_offset() - 1);
         match self.propose(vec![entry], proposing, leader_epoch as u64).await {
-            Proposed::All => Ok(Some(position)),
-            Proposed::RefusedAt(_) => {
+            ProposalOutcome::All => Ok(Some(position)),
+            ProposalOutcome::RefusedAt(_) => {
                 self.leadership.end_term(leader_epoch);
                 Err(CommitError::Fenced)
             }
-            Proposed::UnknownAt(_, cause) => Err(CommitError::Unknown { from_unit: 0, cause }),
+            ProposalOutcome::UnknownAt(_, cause) => Err(CommitError::Unknown { from_unit: 0, cause }),
         }
     }
 

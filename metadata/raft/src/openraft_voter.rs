@@ -72,8 +72,9 @@ pub(crate) struct OpenraftVoter {
 async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, StartError> {
     let own_id = raft_node_id(config.node_id);
     let held = shared.core().written_from_log();
-    let mut wal = WalStore::open_behind(&config.raft_log_dir(), own_id, held, config.write_thread)?;
-    // The last vote may be damaged, and look like a torn one that was never given.
+    let mut wal = WalStore::open_with_applied(&config.raft_log_dir(), own_id, held, config.write_thread)?;
+    // A damaged last record of the Raft log looks like a torn write and is cut, although it may be a vote that was granted. `quorum-state`
+    // has a second copy of the term, so the voter gives up its vote in that term.
     if let Some(state) = QuorumState::read(&config.dir()).ok().filter(|_| wal.has_voted()) {
         wal.raise_vote(term_of(state.election.epoch), own_id)
             .await
@@ -82,7 +83,7 @@ async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, 
     let members = shared.core().members();
     let term = wal.reader().vote().leader_id().term;
     write_quorum_state(config, &members, term, None, Access::KedgeOnly).map_err(StartError::io(&config.dir()))?;
-    Ok(wal.purge_behind(shared.durable()))
+    Ok(wal.purge_after(shared.durable()))
 }
 
 fn new_elections(
@@ -212,12 +213,12 @@ impl OpenraftVoter {
             leader_id: self.log.leader_and_epoch().leader_id,
             last_epoch: epoch_of(if vote.is_committed() { vote.leader_id().term } else { last_term }),
             log_end_offset: self.log.high_watermark(),
-            is_newcomer: self.newcomer.holds_back(),
+            is_newcomer: self.newcomer.is_newcomer(),
         }
     }
 
     pub(crate) fn has_empty_log(&self) -> bool {
-        self.newcomer.holds_back() && !newcomer::says_something(self.wal.last_log_id())
+        self.newcomer.is_newcomer() && !newcomer::has_real_entries(self.wal.last_log_id())
     }
 
     /// Whether this node belongs to a dynamic quorum, or waits to join one.
@@ -285,7 +286,9 @@ impl OpenraftVoter {
                     return Ok(rpc::answered(&()));
                 }
                 validation::append_request(&request, address.from).map_err(text)?;
-                // Empty voters vote for a log that was just recovered, so no other voter may lead while this leader could still claim that.
+                // Newcomers vote for a log that was just recovered, without comparing it. As long as this leader's stored state says that,
+                // it would get their votes again after a restart. No other voter may lead and commit before then, so this one stays a
+                // newcomer.
                 let has_caught_up = newcomer::completes_the_log(&request) && !address.senders_log.is_just_recovered();
                 elections.heard_leader(raft, request.vote.leader_id().term);
                 let sent = request.entries.iter().map(|entry| entry.log_id);
@@ -293,7 +296,7 @@ impl OpenraftVoter {
                 newcomer.before_append(&request);
                 let answer = raft.append_entries(request).await.map_err(|error| error.to_string())?;
                 if has_caught_up && matches!(answer, AppendEntriesResponse::Success) {
-                    newcomer.settle();
+                    newcomer.mark_caught_up();
                 }
                 Ok(rpc::answered(&answer))
             }
@@ -340,7 +343,8 @@ impl OpenraftVoter {
 
     /// Refuses a leader whose log contradicts what this voter has committed. The log of a deposed one may, and openraft rejects its vote.
     fn check_history(&self, leader: &Vote, of_leader: impl IntoIterator<Item = LogId>) -> Result<(), String> {
-        // In this order, because a later leader may commit entries in between.
+        // The applied entry is read before the vote. In the other order, a later leader could be accepted and commit entries in between,
+        // and the deposed sender would be reported as having a different history.
         let committed = self.shared.core().applied.log_id;
         let own = self.wal.vote();
         if leader.leader_id().term < own.leader_id().term {
@@ -367,8 +371,8 @@ impl OpenraftVoter {
         !is_reached && self.established_epoch().is_some() && !leadership.stands_back()
     }
 
-    /// Stops the voter and writes down what it has applied, so that the next start has nothing to do again.
-    /// Nothing writes to its directory after this returns.
+    /// Stops the voter and stores what it has applied, so that the next start has nothing to replay. Nothing writes to its directory after
+    /// this returns.
     pub(crate) async fn shutdown(&self) {
         self.stop().await;
         self.snapshot_after_undo().await;
@@ -396,7 +400,7 @@ impl OpenraftVoter {
         self.stop().await;
         self.snapshot_after_undo().await;
         let controller_epoch = self.status().epoch;
-        self.shared.core().tell(Observed::Deposed { controller_epoch });
+        self.shared.core().notify(Observed::Deposed { controller_epoch });
         self.close_files().await;
     }
 
@@ -426,7 +430,7 @@ impl OpenraftVoter {
     async fn close_files(&self) {
         self.newcomer.close();
         self.shared.close();
-        // A snapshot under way writes files that a next start in this process would meet half done.
+        // Wait for a snapshot that is being written. The next start in this process would otherwise find its files half done.
         let _built = self.shared.building.lock().await;
     }
 }
@@ -438,8 +442,9 @@ async fn stop_consensus(raft: &Raft) {
     }
 }
 
-/// openraft's clock stands still: [`crate::elections`] has ours. What is left of its times are bounds above those that
-/// [`crate::network`] sets, and the lease, which it calls the longest election time-out. Its `validate` would tie all of them together.
+/// openraft's timer is off, and [`crate::elections`] replaces it. Its remaining times are upper bounds for those that [`crate::network`]
+/// sets, and the lease, which openraft takes from the longest election timeout. Its `validate` is not called, because it would tie these
+/// together.
 fn openraft_config(config: &RaftNodeConfig) -> Config {
     let millis = |duration: Duration| duration.as_millis() as u64;
     let timeouts = &config.timeouts;
@@ -482,7 +487,7 @@ async fn join_quorum(
         if first_members.is_empty() || newcomer.is_joining() {
             return Ok(());
         }
-        // That is an election too.
+        // `initialize` makes this voter a candidate.
         elections.begins();
         return match raft.initialize(first_members).await {
             // Another voter was faster and has already written to us.
@@ -493,7 +498,7 @@ async fn join_quorum(
     let membership = raft.metrics().borrow().membership_config.clone();
     let stored: BTreeSet<i32> = membership.voter_ids().map(kafka_node_id).collect();
     // A controller that joins a dynamic quorum first copies the entries from before the upgrade.
-    let is_joining = config.voter_ids.is_empty() && newcomer.holds_back();
+    let is_joining = config.voter_ids.is_empty() && newcomer.is_newcomer();
     if stored.is_empty() || stored == config.voter_ids || Members::new(membership).is_dynamic() || is_joining {
         return Ok(());
     }

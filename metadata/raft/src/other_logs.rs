@@ -1,4 +1,10 @@
 //! What a voter does about requests from the controllers of another metadata log (`docs/decisions/0036-the-id-of-a-metadata-log.md`).
+//!
+//! Raft takes two entries with the same term and index for equal. That is false for the logs of two quorums, and a cluster gets a second
+//! quorum if its controllers are formatted again or recovered. A leader of one would then append to the other's log, or truncate it. Each
+//! request therefore names the ID of its sender's log, and [`OtherLogs::check`] refuses it before openraft sees it. The check needs an ID
+//! on both sides, so it does not cover a log that has none yet, or Apache Kafka. `tests/it/other_logs.rs` formats two of three voters
+//! again.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -47,6 +53,21 @@ impl SendersLog {
     pub(crate) fn is_just_recovered(&self) -> bool {
         matches!(self, SendersLog::JustRecovered(_))
     }
+}
+
+/// Whether this voter's log has replaced the sender's by a recovery, so that the sender has to stay out of elections.
+///
+/// Both logs then have the same origin, and the later ID is the recovered one. It counts only once it has committed something. Before that,
+/// the recovered voter is still checking that the old quorum has no leader, and a recovery that was run by mistake must not stop a quorum
+/// that works.
+pub(crate) fn supersedes(own: &MetadataLogId, own_end_offset: i64, of_sender: &MetadataLogId) -> bool {
+    own.origin() == of_sender.origin() && own > of_sender && !own.is_just_recovered(own_end_offset)
+}
+
+/// Whether this voter's log was begun by formatting, while the sender's log already existed. An ID begins with the time of its creation. Of
+/// two such logs, the earlier one is taken for the cluster's metadata.
+pub(crate) fn was_formatted_after(own: &MetadataLogId, of_sender: &MetadataLogId) -> bool {
+    own.recovery().is_none() && of_sender.origin() < own.origin()
 }
 
 /// The leaders from which this process has had requests.

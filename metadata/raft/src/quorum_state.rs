@@ -8,14 +8,14 @@ use std::{collections::BTreeSet, io, path::Path};
 use kedge_metadata_store::handover::Election;
 use serde_json::{Value, json};
 
-use crate::{config::RaftNodeConfig, core::invalid, files};
+use crate::{codec::invalid, config::RaftNodeConfig, files};
 
 const FILE: &str = "quorum-state";
 const REFUSAL: &str = "This voter is part of a quorum that Kedge runs, and Apache Kafka could lose metadata here. Start \
     Kedge on this directory, and run kedge handover release first. If it is the only voter, stop \
     Kedge with a clean shutdown instead (docs/apache-4.md).";
 
-/// Who can start on the directory.
+/// Which programs can start on the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     Any,

@@ -1,9 +1,26 @@
-//! Snapshots: two files each, `<end offset>-<leader epoch>.checkpoint` in Kafka's format (KIP-630) and `.kedge` beside it.
+//! Snapshots. Each has two files: `<end offset>-<leader epoch>.checkpoint` in Kafka's format (KIP-630), and its *companion* with the
+//! extension `.kedge`.
 //!
-//! The checkpoint is what observers fetch: a SnapshotHeader control batch, data batches, a SnapshotFooter control batch, offsets
-//! from 0. The `.kedge` file holds what Kafka has no place for: the Raft log id and membership that the snapshot stands for, the
-//! sidecar, and the previous ISRs. A snapshot exists once its `.kedge` file does. Both are cut at a stable batch end only,
-//! never inside a metadata transaction. They are the same on every node, except that a node may know less of the lineage.
+//! The checkpoint is what observers fetch: a SnapshotHeader control batch, data batches and a SnapshotFooter control batch, with offsets
+//! from 0. The companion has what Kafka has no place for: the Raft log ID and the membership that the snapshot stands for, the sidecar, and
+//! the previous ISRs. A snapshot is taken only at the end of a batch outside a metadata transaction. Its files are the same on every node,
+//! except that a node may know less of the lineage.
+//!
+//! # What it guarantees
+//!
+//! A snapshot replaces entries that the Raft log then purges, so it must be complete or not exist at all. Each file is synced under a
+//! temporary name and then renamed. The companion is written last, and has the size and the CRC32C of the checkpoint, so its rename is the
+//! moment at which the snapshot exists. [`load`], [`pack`] and [`unpack`] verify both files, so damage on one voter's disk does not spread
+//! to another.
+//!
+//! The order matters most beside Apache Kafka's files. A crash after the first file leaves a checkpoint that is valid by itself, which
+//! Apache Kafka can use and which Kedge deletes ([`SnapshotFiles::delete_incomplete`]). A companion that came first could be paired with a
+//! checkpoint that Apache Kafka wrote for the same offset, and the voter would fail on the checksum at every start. [`delete`] removes the
+//! companion first, so an interrupted deletion looks like an interrupted write.
+//!
+//! Startup does not fall back to an older snapshot if the newest is damaged, because the Raft log may no longer have the entries between
+//! them. [`crate::scrub`] looks for such damage while the image is still in memory. [`crate::core`] says when a snapshot may replace the
+//! log.
 
 use std::{
     fs, io,
@@ -20,18 +37,18 @@ use kedge_protocol::batch::{BatchBuilder, ControlType};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    codec::{CodecError, Reader, put_bytes},
+    checksummed,
+    codec::{CodecError, Reader, invalid, put_bytes},
     control,
     crash_points::CrashPoints,
     entry::{BatchContent, encode_frame, read_batch},
     files,
     limits::{ENTRY_SIZE_BYTES_MAX, SNAPSHOT_BATCH_RECORDS_MAX},
-    sealed,
     types::{LogId, SnapshotMeta, StoredMembership},
     validation,
 };
 
-/// What a node's state is at a stable batch end, besides the image.
+/// A node's state at the end of a batch outside a transaction, without the image.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Point {
     /// The last Raft entry it includes.
@@ -124,7 +141,7 @@ impl StoredSnapshot {
 }
 
 /// A snapshot's content.
-pub(crate) struct Loaded {
+pub(crate) struct LoadedSnapshot {
     pub(crate) point: Point,
     pub(crate) image: Image,
 }
@@ -235,10 +252,6 @@ fn image_of(mut records: Vec<Record>, sidecar: &[SidecarRecord]) -> Result<Image
         .map_err(|error| CodecError::new("snapshot", error))
 }
 
-fn io_error(error: CodecError) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
-}
-
 /// The sidecar's part of an image, as records.
 pub(crate) fn sidecar_records(image: &Image) -> Vec<SidecarRecord> {
     let sidecar_of = |record| match record {
@@ -252,7 +265,7 @@ pub(crate) fn sidecar_records(image: &Image) -> Vec<SidecarRecord> {
 
 /// Writes a snapshot's two files.
 pub(crate) fn write(dir: &Path, image: &Image, point: &Point, crash: &CrashPoints) -> io::Result<StoredSnapshot> {
-    let checkpoint = checkpoint_bytes(image, point).map_err(io_error)?;
+    let checkpoint = checkpoint_bytes(image, point).map_err(invalid)?;
     write_files(dir, point, image, &checkpoint, crash)
 }
 
@@ -275,31 +288,31 @@ fn write_files(
     let path = checkpoint_path(dir, point.snapshot_id());
     files::replace(&path, checkpoint)?;
     crash.hit("snapshot.checkpoint-written")?;
-    files::replace(&dir.join(format!("{stem}{SNAPSHOT_COMPANION}")), &sealed::seal(&companion))?;
+    files::replace(&dir.join(format!("{stem}{SNAPSHOT_COMPANION}")), &checksummed::encode(&companion))?;
     Ok(StoredSnapshot { point: point.clone(), checkpoint: path, checkpoint_size_bytes: checkpoint.len() as u64 })
 }
 
-/// What a directory holds of snapshots.
+/// The snapshot files in a directory.
 #[derive(Debug, Default)]
-pub(crate) struct Listed {
+pub(crate) struct SnapshotFiles {
     /// Whole ones, oldest first.
     pub(crate) snapshots: Vec<StoredSnapshot>,
     /// Checkpoints without a companion: half done by a crash, or written by Apache Kafka.
     pub(crate) lone_checkpoints: Vec<PathBuf>,
     /// Files that were being written, and companions of checkpoints that Apache Kafka has deleted.
-    rubbish: Vec<PathBuf>,
+    leftovers: Vec<PathBuf>,
 }
 
 /// The voters that the directory was formatted with: see [`crate::initial_voters`].
 pub(crate) fn read_initial_voters(dir: &Path) -> io::Result<Option<VoterSet>> {
     let Some(bytes) = files::read_optional(&checkpoint_path(dir, OffsetAndEpoch::default()))? else { return Ok(None) };
-    let (records, voters) = read_records(&bytes.into()).map_err(io_error)?;
+    let (records, voters) = read_records(&bytes.into()).map_err(invalid)?;
     Ok(voters.filter(|_| records.is_empty()))
 }
 
 /// Looks at a directory and changes nothing.
-pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
-    let mut listed = Listed::default();
+pub(crate) fn list(dir: &Path) -> io::Result<SnapshotFiles> {
+    let mut listed = SnapshotFiles::default();
     // It is no snapshot of the log, and must survive until the quorum has been formed.
     let initial = read_initial_voters(dir)?.map(|_| checkpoint_path(dir, OffsetAndEpoch::default()));
     for file in fs::read_dir(dir)? {
@@ -313,7 +326,7 @@ pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
                 let Companion { point, checkpoint_size_bytes, .. } = read_companion(&path)?;
                 listed.snapshots.push(StoredSnapshot { point, checkpoint, checkpoint_size_bytes });
             }
-            Some(SNAPSHOT_COMPANION_EXTENSION | "tmp") => listed.rubbish.push(path),
+            Some(SNAPSHOT_COMPANION_EXTENSION | "tmp") => listed.leftovers.push(path),
             _ => {}
         }
     }
@@ -321,10 +334,11 @@ pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
     Ok(listed)
 }
 
-impl Listed {
-    /// Deletes what is no snapshot of ours. Only for a directory that [`crate::foreign`] has cleared.
-    pub(crate) fn tidy(self) -> io::Result<Vec<StoredSnapshot>> {
-        self.lone_checkpoints.iter().chain(&self.rubbish).try_for_each(fs::remove_file)?;
+impl SnapshotFiles {
+    /// Deletes the files that belong to no complete snapshot, and returns the complete ones. [`crate::foreign`] must have found that they
+    /// are not Apache Kafka's.
+    pub(crate) fn delete_incomplete(self) -> io::Result<Vec<StoredSnapshot>> {
+        self.lone_checkpoints.iter().chain(&self.leftovers).try_for_each(fs::remove_file)?;
         Ok(self.snapshots)
     }
 }
@@ -334,13 +348,13 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
 }
 
 fn parse_companion(path: &Path, content: &[u8]) -> io::Result<Companion> {
-    let companion: Companion = sealed::open("snapshot companion", content)
-        .map_err(|error| io_error(CodecError::new("snapshot companion", format!("{}: {error}", path.display()))))?;
+    let companion: Companion = checksummed::decode("snapshot companion", content)
+        .map_err(|error| invalid(CodecError::new("snapshot companion", format!("{}: {error}", path.display()))))?;
     if !POINT_FORMATS.contains(&companion.format) {
         let problem = format!("{}: unknown format {}", path.display(), companion.format);
-        return Err(io_error(CodecError::new("snapshot companion", problem)));
+        return Err(invalid(CodecError::new("snapshot companion", problem)));
     }
-    companion.point.validate().map_err(io_error)?;
+    companion.point.validate().map_err(invalid)?;
     Ok(companion)
 }
 
@@ -358,7 +372,7 @@ pub(crate) fn read_sidecar(snapshot: &StoredSnapshot) -> io::Result<Vec<SidecarR
 fn read_verified(snapshot: &StoredSnapshot) -> io::Result<(Companion, Bytes)> {
     let companion = read_companion(&snapshot.checkpoint.with_extension(SNAPSHOT_COMPANION_EXTENSION))?;
     let checkpoint = Bytes::from(fs::read(&snapshot.checkpoint)?);
-    verify(&companion, &checkpoint).map_err(io_error)?;
+    verify(&companion, &checkpoint).map_err(invalid)?;
     Ok((companion, checkpoint))
 }
 
@@ -384,7 +398,7 @@ pub(crate) fn check_companion(path: &Path, content: &[u8]) -> io::Result<()> {
 /// Checks the content of a `.checkpoint` against its companion. If that is damaged, the snapshot has to be replaced anyway.
 pub(crate) fn check_checkpoint(path: &Path, content: &Bytes) -> io::Result<()> {
     match read_companion(&path.with_extension(SNAPSHOT_COMPANION_EXTENSION)) {
-        Ok(companion) => verify(&companion, content).map_err(io_error),
+        Ok(companion) => verify(&companion, content).map_err(invalid),
         Err(error) if is_damage(&error) => Ok(()),
         Err(error) => Err(error),
     }
@@ -398,10 +412,10 @@ pub(crate) fn is_damage(error: &io::Error) -> bool {
 }
 
 /// Loads a snapshot.
-pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<Loaded> {
+pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<LoadedSnapshot> {
     let (companion, checkpoint) = read_verified(snapshot)?;
-    let image = companion.image(&checkpoint).map_err(io_error)?;
-    Ok(Loaded { point: companion.point, image })
+    let image = companion.image(&checkpoint).map_err(invalid)?;
+    Ok(LoadedSnapshot { point: companion.point, image })
 }
 
 /// Deletes a snapshot, its `.kedge` file first.
@@ -410,35 +424,39 @@ pub(crate) fn delete(snapshot: &StoredSnapshot) -> io::Result<()> {
     files::remove_optional(&snapshot.checkpoint)
 }
 
-/// What travels to another voter: both files, each behind its length.
+/// What is sent to another voter: both files, each after its length.
 pub(crate) fn pack(snapshot: &StoredSnapshot) -> io::Result<Vec<u8>> {
     let (companion, checkpoint) = read_verified(snapshot)?;
     let mut packed = Vec::with_capacity(checkpoint.len() + 1024);
-    put_bytes(&mut packed, &sealed::seal(&companion));
+    put_bytes(&mut packed, &checksummed::encode(&companion));
     put_bytes(&mut packed, &checkpoint);
     Ok(packed)
 }
 
-/// Understands a received snapshot without writing anything.
-pub(crate) struct Received {
-    pub(crate) loaded: Loaded,
+/// A snapshot from another voter, verified and not yet written.
+pub(crate) struct ReceivedSnapshot {
+    pub(crate) loaded: LoadedSnapshot,
     checkpoint: Bytes,
 }
 
 /// Reads and verifies what [`pack`] made.
-pub(crate) fn unpack(packed: Bytes) -> Result<Received, CodecError> {
+pub(crate) fn unpack(packed: Bytes) -> Result<ReceivedSnapshot, CodecError> {
     let mut reader = Reader(packed);
-    let companion: Companion = sealed::open("snapshot companion", &reader.bytes("snapshot companion")?)?;
+    let companion: Companion = checksummed::decode("snapshot companion", &reader.bytes("snapshot companion")?)?;
     let checkpoint = reader.bytes("snapshot checkpoint")?;
     reader.end("snapshot")?;
     companion.point.validate()?;
     verify(&companion, &checkpoint)?;
     let image = companion.image(&checkpoint)?;
-    Ok(Received { loaded: Loaded { point: companion.point, image }, checkpoint })
+    Ok(ReceivedSnapshot { loaded: LoadedSnapshot { point: companion.point, image }, checkpoint })
 }
 
 /// Writes a received snapshot's files.
-pub(crate) fn write_received(dir: &Path, received: &Received, crash: &CrashPoints) -> io::Result<StoredSnapshot> {
+pub(crate) fn write_received(
+    dir: &Path,
+    received: &ReceivedSnapshot,
+    crash: &CrashPoints,
+) -> io::Result<StoredSnapshot> {
     write_files(dir, &received.loaded.point, &received.loaded.image, &received.checkpoint, crash)
 }
 

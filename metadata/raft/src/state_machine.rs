@@ -1,4 +1,18 @@
-//! openraft's view of [`crate::core::Core`], and what the rest of the crate shares of it.
+//! openraft's view of [`Core`], and the handle that the rest of the crate shares. [`crate::core`] has the argument for the state itself.
+//! This module adds three rules about order.
+//!
+//! Progress is published after the change that it describes (`Shared::after`). Parked fetches therefore wake to records that they can read,
+//! and the Raft log purges only entries whose effect is on disk. A change that fails closes the core for good, because the log, the image
+//! and the files may then disagree. A restart restores them from the last stored state.
+//!
+//! A snapshot's content is fixed in `get_snapshot_builder`, which openraft calls between two entries. The files are written afterwards on
+//! another thread, from an image that no longer changes. The snapshot states its own last log ID, which is before an open transaction, so
+//! openraft keeps that transaction's entries.
+//!
+//! openraft does not wait for these tasks when it shuts down. The builder therefore takes `Shared::building` and then checks that the core
+//! is open, while whoever stops the voter closes the core and then takes that lock. Either the snapshot is complete before the voter has
+//! stopped, or it is never begun. Otherwise it could be written into a directory that a passive voter or Apache Kafka already uses. The
+//! test at the end of this file checks that.
 
 use std::{io::Cursor, sync::Arc};
 
@@ -15,10 +29,10 @@ use crate::{
     entry::Applied,
     snapshot::{self, StoredSnapshot},
     types::{Entry, LogId, SnapshotMeta, StorageError, StorageIoError, StoredMembership, TypeConfig},
-    wal::Durable,
+    wal::DurableState,
 };
 
-/// How far the derived log has come; observers wait on changes of it.
+/// How far the derived log has grown. Observers wait for changes of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// End of the derived log.
@@ -33,7 +47,7 @@ pub struct Progress {
 pub(crate) struct Shared {
     core: Mutex<Core>,
     progress: watch::Sender<Progress>,
-    durable: watch::Sender<Durable>,
+    durable: watch::Sender<DurableState>,
     dir: std::path::PathBuf,
     crash: CrashPoints,
     /// Held while a snapshot is being written; whoever stops the node waits for it.
@@ -77,11 +91,11 @@ impl Shared {
     }
 
     /// How far the Raft log may be purged.
-    pub(crate) fn durable(&self) -> watch::Receiver<Durable> {
+    pub(crate) fn durable(&self) -> watch::Receiver<DurableState> {
         self.durable.subscribe()
     }
 
-    /// Takes no entry any more, and lets no one wait for the state machine.
+    /// From here on no entry is applied, and a purge that waits for the state machine fails.
     pub(crate) fn close(&self) {
         self.core().close();
         self.durable.send_modify(|durable| durable.stopped = true);
@@ -132,7 +146,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        // The log is rolled here, where nothing can be applied in between.
+        // Nothing can be applied during this call, so the new segment begins exactly where the snapshot ends.
         let begun = self.shared.core().begin_snapshot();
         let begun = self.shared.after(begun);
         SnapshotBuilder { shared: self.shared.clone(), begun: Some(begun) }
@@ -162,7 +176,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let latest = self.shared.core().snapshots.last().cloned();
         let opened = latest.as_ref().map(open_snapshot).transpose();
         match opened {
-            // Any error would stop the node, and it could not start again from a damaged snapshot.
+            // An error would stop the node, which could not start again from a damaged snapshot. The image in memory is intact, so a new
+            // snapshot is written from it.
             Err(error) if snapshot::is_damage(&error) => {
                 self.shared.core().note_damage(&error);
                 self.get_snapshot_builder().await.build_snapshot().await.map(Some)

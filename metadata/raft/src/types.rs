@@ -1,4 +1,4 @@
-//! What openraft is made of here, and the conversions to Kafka's numbers.
+//! The types with which openraft is instantiated, and the conversions between its numbers and Kafka's.
 
 use std::io::Cursor;
 

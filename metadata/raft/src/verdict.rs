@@ -40,46 +40,46 @@ pub(crate) fn oldest_snapshot(
     snapshots.into_iter().find(|id| id.end_offset > 0 && id.end_offset >= log_start_offset)
 }
 
-/// The answer to a Fetch whose shape, topic id and cluster id were found right.
-pub fn fetch_verdict(ask: FetchAsk, view: &QuorumView<'_>) -> FetchVerdict {
-    if ask.max_wait_ms < 0
-        || ask.fetch_offset < 0
-        || ask.last_fetched_epoch < 0
-        || ask.current_leader_epoch < 0
-        || ask.last_fetched_epoch > ask.current_leader_epoch
+/// The answer to a Fetch whose format, topic ID and cluster ID have been checked.
+pub fn fetch_verdict(request: FetchAsk, view: &QuorumView<'_>) -> FetchVerdict {
+    if request.max_wait_ms < 0
+        || request.fetch_offset < 0
+        || request.last_fetched_epoch < 0
+        || request.current_leader_epoch < 0
+        || request.last_fetched_epoch > request.current_leader_epoch
     {
         return FetchVerdict::Error(ErrorCode::INVALID_REQUEST);
     }
-    if let Err(error) = check_epoch(ask.current_leader_epoch, view) {
+    if let Err(error) = check_epoch(request.current_leader_epoch, view) {
         return FetchVerdict::Error(error);
     }
-    if ask.fetch_offset == 0
+    if request.fetch_offset == 0
         && let Some(latest) = view.latest_snapshot
     {
         return FetchVerdict::Snapshot(latest);
     }
     // An observer with an empty log follows from the very beginning.
-    if ask.fetch_offset == 0 && ask.last_fetched_epoch == 0 && view.log_start_offset == 0 {
+    if request.fetch_offset == 0 && request.last_fetched_epoch == 0 && view.log_start_offset == 0 {
         return FetchVerdict::Records;
     }
     if let (Some(oldest), Some(latest)) = (view.oldest_snapshot, view.latest_snapshot)
-        && needs_snapshot(ask, view.log_start_offset, oldest)
+        && needs_snapshot(request, view.log_start_offset, oldest)
     {
         return FetchVerdict::Snapshot(latest);
     }
-    let end = end_offset_for(ask.last_fetched_epoch, view);
-    if end.leader_epoch != ask.last_fetched_epoch || end.end_offset < ask.fetch_offset {
+    let end = end_offset_for(request.last_fetched_epoch, view);
+    if end.leader_epoch != request.last_fetched_epoch || end.end_offset < request.fetch_offset {
         return FetchVerdict::Diverging(end);
     }
     FetchVerdict::Records
 }
 
-fn needs_snapshot(ask: FetchAsk, log_start_offset: i64, oldest: OffsetAndEpoch) -> bool {
-    ask.fetch_offset < log_start_offset
-        || (ask.fetch_offset == log_start_offset
+fn needs_snapshot(request: FetchAsk, log_start_offset: i64, oldest: OffsetAndEpoch) -> bool {
+    request.fetch_offset < log_start_offset
+        || (request.fetch_offset == log_start_offset
             && log_start_offset == oldest.end_offset
-            && ask.last_fetched_epoch != oldest.leader_epoch)
-        || ask.last_fetched_epoch < oldest.leader_epoch
+            && request.last_fetched_epoch != oldest.leader_epoch)
+        || request.last_fetched_epoch < oldest.leader_epoch
 }
 
 /// Where an epoch ends here. At a snapshot's end with nothing after it, the snapshot itself is the answer; an epoch nobody
@@ -129,7 +129,7 @@ pub fn fetch_snapshot_error(
         return Some(ErrorCode::SNAPSHOT_NOT_FOUND);
     };
     let inside = u64::try_from(position).is_ok_and(|position| position < size_bytes);
-    // 98 rather than 99: an observer takes any other error that names no snapshot for a broken leader, and stops.
+    // Not POSITION_OUT_OF_RANGE: an observer stops on any other error that names no snapshot, because it takes the leader for broken.
     (!inside).then_some(ErrorCode::SNAPSHOT_NOT_FOUND)
 }
 
@@ -165,15 +165,15 @@ mod tests {
         }
     }
 
-    fn render(view: &QuorumView<'_>, asks: &[(i32, i64, i32)]) -> String {
-        let lines = asks.iter().map(|(current_leader_epoch, fetch_offset, last_fetched_epoch)| {
-            let ask = FetchAsk {
+    fn render(view: &QuorumView<'_>, requests: &[(i32, i64, i32)]) -> String {
+        let lines = requests.iter().map(|(current_leader_epoch, fetch_offset, last_fetched_epoch)| {
+            let request = FetchAsk {
                 current_leader_epoch: *current_leader_epoch,
                 fetch_offset: *fetch_offset,
                 last_fetched_epoch: *last_fetched_epoch,
                 max_wait_ms: 500,
             };
-            let verdict = fetch_verdict(ask, view);
+            let verdict = fetch_verdict(request, view);
             format!("epoch {current_leader_epoch}, offset {fetch_offset} after epoch {last_fetched_epoch}: {verdict:?}")
         });
         lines.collect::<Vec<_>>().join("\n")
@@ -241,8 +241,8 @@ mod tests {
     fn an_epoch_between_the_snapshot_and_the_first_batch_diverges_at_the_snapshot() {
         let epochs = table(&[(5, 15)]);
         let view = leader(&epochs, 15, &[at(15, 3)]);
-        let ask = FetchAsk { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
-        assert_eq!(fetch_verdict(ask, &view), FetchVerdict::Diverging(at(15, 3)));
+        let request = FetchAsk { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
+        assert_eq!(fetch_verdict(request, &view), FetchVerdict::Diverging(at(15, 3)));
     }
 
     /// Every log of this length, as the epoch of each record.
@@ -267,8 +267,8 @@ mod tests {
         }
         let fetch_offset = fetcher.len() as i64;
         let last_fetched_epoch = fetcher[fetcher.len() - 1];
-        let ask = FetchAsk { current_leader_epoch: 7, fetch_offset, last_fetched_epoch, max_wait_ms: 0 };
-        let verdict = fetch_verdict(ask, view);
+        let request = FetchAsk { current_leader_epoch: 7, fetch_offset, last_fetched_epoch, max_wait_ms: 0 };
+        let verdict = fetch_verdict(request, view);
         let is_right = match verdict {
             FetchVerdict::Records => shared == fetcher.len() && fetch_offset >= view.log_start_offset,
             FetchVerdict::Diverging(end) => {
@@ -309,8 +309,8 @@ mod tests {
         let epochs = table(&[(7, 0)]);
         let follower = QuorumView { is_leader: false, ..leader(&epochs, 0, &[]) };
         let leaving = QuorumView { shutting_down: true, ..leader(&epochs, 0, &[]) };
-        let asks = [(7, 0, 0), (6, 0, 0), (8, 0, 0), (7, 99, 7)];
-        insta::assert_snapshot!(format!("{}\n{}", render(&follower, &asks), render(&leaving, &asks)));
+        let requests = [(7, 0, 0), (6, 0, 0), (8, 0, 0), (7, 99, 7)];
+        insta::assert_snapshot!(format!("{}\n{}", render(&follower, &requests), render(&leaving, &requests)));
     }
 
     #[test]

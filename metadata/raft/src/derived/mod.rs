@@ -1,10 +1,29 @@
-//! The derived metadata log: `__cluster_metadata-0` in Kafka's own format, written when entries are applied.
+//! The files of the metadata log: `__cluster_metadata-0` in Kafka's own format.
 //!
-//! Only committed data is ever in it, so every node holds the same bytes at the same offsets and the log end *is* the high
-//! watermark. It is not the source of truth: after a crash its tail is cut and written again from the Raft log. Segments are
-//! rolled where a snapshot is cut, so that the log can be started at a snapshot's end.
+//! Under openraft, batches are appended when their entries are applied. The log then has only committed data, and its end is the high
+//! watermark. It is not the source of truth: after a crash, its tail is cut and written again from the Raft log. [`crate::core`] has that
+//! argument. A [passive voter](crate::passive) uses the same files as its only log, with an uncommitted tail, and syncs them itself.
 //!
-//! A [passive voter](crate::passive) uses the same files as its only log, with an uncommitted tail.
+//! # What it guarantees
+//!
+//! What [`DerivedLog::open`] returns has no gap, and no batch that is known to be damaged is returned by a read. A batch's CRC covers
+//! neither its base offset nor its leader epoch, so both are checked separately: at startup against the batch before it
+//! ([`continues_log`]), and at each read against the table of epochs in memory. A broker that got a changed epoch would later be told to
+//! truncate committed records.
+//!
+//! Opening changes no file, because the log may be Apache Kafka's, and may then have to stay as it is. A caller that owns the directory
+//! calls [`DerivedLog::repair`] before it writes.
+//!
+//! # What depends on the order
+//!
+//! A segment is synced before the next one is created, so [`DerivedLog::sync`] has to sync only the last. [`DerivedLog::truncate_to`] and
+//! [`DerivedLog::start_at`] delete segments from the newest to the oldest, and sync the directory after each. A power loss in between then
+//! leaves a prefix of the log. In any other order it could leave a gap, and a passive voter, which has no Raft log to fill it from, could
+//! not start.
+//!
+//! A segment is rolled where a snapshot is taken, so that retention can make the log start exactly at the end of a snapshot.
+//!
+//! `tests/it/damage.rs` changes fields of a stored batch inside and outside its CRC, and checks that the batch is not served.
 
 mod segment;
 
@@ -40,7 +59,7 @@ pub(crate) struct DerivedLog {
     end_offset: i64,
     epochs: EpochTable,
     unsynced_bytes: u64,
-    /// Segments behind a torn one or a gap, until [`DerivedLog::mend`].
+    /// The segments after a torn one or a gap, until [`DerivedLog::repair`] deletes them.
     leftovers: Vec<PathBuf>,
 }
 
@@ -98,6 +117,15 @@ impl SegmentOutline {
     }
 }
 
+/// Whether a batch with a valid CRC belongs at the end of the log that has been read so far. The log ends before the first one that does
+/// not.
+///
+/// The CRC covers neither of the two fields. Offsets have no gaps and leader epochs never decrease, so most damage to them shows here. An
+/// epoch that was changed to a higher one in the last batch does not, and [`DerivedLog::reaches`] finds that.
+fn continues_log(header: &BatchHeader, end_offset: i64, epochs: &EpochTable) -> bool {
+    header.base_offset == end_offset && epochs.last_epoch().is_none_or(|last| header.partition_leader_epoch >= last)
+}
+
 fn check_batch(batch: &BatchView<'_>, base_offset: i64, epochs: &EpochTable) -> Result<BatchHeader, BatchError> {
     batch.validate_crc()?;
     // The CRC covers neither of these.
@@ -113,7 +141,7 @@ fn check_batch(batch: &BatchView<'_>, base_offset: i64, epochs: &EpochTable) -> 
 }
 
 impl DerivedLog {
-    /// Opens the directory and walks every segment, and changes nothing: whoever is to write calls [`DerivedLog::mend`] first.
+    /// Opens the directory and walks every segment, and changes nothing: whoever is to write calls [`DerivedLog::repair`] first.
     /// `start` is the end of the snapshot that the log may begin at: the first offset of a log that has no segment yet.
     pub(crate) fn open(dir: &Path, segment_size_bytes_max: u64, start: OffsetAndEpoch) -> io::Result<DerivedLog> {
         let mut log = DerivedLog {
@@ -138,9 +166,7 @@ impl DerivedLog {
             }
             let path = segment::segment_path(dir, base_offset);
             let segment = Segment::open(&path, base_offset, |header| {
-                // Offset and epoch lie outside the CRC.
-                let fits = header.base_offset == end_offset
-                    && epochs.last_epoch().is_none_or(|last| header.partition_leader_epoch >= last);
+                let fits = continues_log(header, end_offset, epochs);
                 if fits {
                     epochs.assign(header.partition_leader_epoch, header.base_offset);
                     end_offset = header.next_offset();
@@ -158,8 +184,8 @@ impl DerivedLog {
         !self.leftovers.is_empty()
     }
 
-    /// Makes the files what was read of them: what follows a torn batch, or a gap, is written again from the Raft log.
-    pub(crate) fn mend(&mut self) -> io::Result<()> {
+    /// Deletes what [`DerivedLog::open`] could not use: a torn or damaged batch, and everything after it or after a gap.
+    pub(crate) fn repair(&mut self) -> io::Result<()> {
         self.write_partition_metadata()?;
         self.segments.iter().try_for_each(Segment::cut_tail)?;
         self.leftovers.drain(..).try_for_each(fs::remove_file)
@@ -179,7 +205,7 @@ impl DerivedLog {
         self.start_offset
     }
 
-    /// One past the last offset: the high watermark.
+    /// The offset after the last record. Under openraft, that is the high watermark.
     pub(crate) fn end_offset(&self) -> i64 {
         self.end_offset
     }
@@ -289,7 +315,8 @@ impl DerivedLog {
 
     /// Forgets everything and starts at a snapshot's end.
     pub(crate) fn start_at(&mut self, snapshot: OffsetAndEpoch) -> io::Result<()> {
-        // A crash leaves a log that still starts at or before the snapshot's end.
+        // Newest first, so that a crash leaves a prefix of the old log. The next start sees that it does not reach the snapshot, and
+        // repeats this.
         while let Some(segment) = self.segments.pop() {
             files::remove_optional(&segment.path)?;
             files::sync_dir(&self.dir)?;

@@ -1,7 +1,32 @@
-//! The changes of a voter's directory between the two modes. A crash at any point leaves a directory in one mode or the other.
+//! The changes of a voter's directory between the two modes.
 //!
-//! The file `kedge-passive` decides. While it exists, the metadata log and `quorum-state` are the voter's whole state, and any files of
-//! openraft are leftovers. Apache Kafka ignores the file, so it also survives a period in which Apache Kafka runs.
+//! # What it guarantees
+//!
+//! A crash at any point leaves the directory in one mode or the other, with the voter's epoch and with everything that it has acknowledged.
+//! Apache Kafka can start on it only while its metadata log and `quorum-state` are the voter's whole state.
+//!
+//! # Why that holds
+//!
+//! The file `kedge-passive` decides the mode. While it exists, any files of openraft are leftovers. Each change first writes all that the
+//! new mode needs, without harming the old one, and then creates or deletes that file. Apache Kafka ignores the file, so it also survives a
+//! period in which Apache Kafka runs.
+//!
+//! [`leave_openraft`] appends the unapplied entries to the metadata log and syncs it, stores the epoch in `quorum-state`, and then creates
+//! the file. After an earlier crash, openraft starts again and cuts the appended batches, which its Raft log still has. If the file came
+//! first, a crash would leave a passive voter without entries that it has acknowledged, and it could elect a leader that lacks them. Apache
+//! Kafka is admitted last, when the passive voter starts, after the Raft log has been deleted.
+//!
+//! [`take`] first rewrites `quorum-state` in the form that Apache Kafka refuses ([`lock_out_apache_kafka`]). It then writes the Raft log,
+//! the snapshot and the generation, and deletes the file last. After an earlier crash, the voter is passive again with its log intact, and
+//! has used no vote of the new generation. If the lockout came last, a crash could let Apache Kafka vote and append in a directory that
+//! Kedge takes for one of openraft, and whose Raft log knows nothing of that.
+//!
+//! A rejoin moves the log away, which cannot be done atomically, and half a log must never vote. [`begin_rejoin`] therefore records the
+//! intention in the file, and from then on every start repeats [`finish_rejoin`] before it does anything else. That marks the voter as a
+//! [newcomer](crate::newcomer) before it moves the first file. The former log stays in `kedge-replaced` until the next rejoin.
+//!
+//! `a_voter_stops_at_each_point_of_a_change_of_mode` in `tests/it/handover/scenarios.rs` stops a voter between these steps. It does not
+//! drop unsynced data. The real-process test `voters_lose_power_in_each_mode` does.
 
 use std::{collections::BTreeMap, fs, io};
 
@@ -18,7 +43,7 @@ use crate::{
     mode_files::{PassiveFile, enter_generation},
     newcomer,
     openraft_voter::OpenraftVoter,
-    passive::log::{Committed, PassiveLog},
+    passive::log::{CommittedImage, PassiveLog},
     quorum_state::{Access, QuorumState},
     snapshot::{self, Point},
     types::{Entry, LogId, Member, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
@@ -33,7 +58,7 @@ fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
 
 /// Makes the directory of a stopped openraft voter a passive one. Apache Kafka can start on it once the passive voter has started.
 /// Returns the metadata that was applied, unless a transaction is open.
-pub(crate) fn leave_openraft(voter: &OpenraftVoter, is_sealed: bool) -> io::Result<Option<Committed>> {
+pub(crate) fn leave_openraft(voter: &OpenraftVoter, is_sealed: bool) -> io::Result<Option<CommittedImage>> {
     let config = &voter.config;
     let mut core = voter.shared.core();
     let unapplied = voter.wal.entries_after(core.applied.log_id);
@@ -50,7 +75,7 @@ pub(crate) fn leave_openraft(voter: &OpenraftVoter, is_sealed: bool) -> io::Resu
     let sealed_generation = (is_sealed || core.is_sealed).then_some(voter.generation);
     PassiveFile { sidecar: lasting_sidecar(&core.image), sealed_generation, rejoins: None }.write(&config.dir())?;
     config.crash_points.hit("leave.committed")?;
-    Ok((!core.is_in_transaction()).then(|| Committed { image: core.image.clone(), point: core.applied.clone() }))
+    Ok((!core.is_in_transaction()).then(|| CommittedImage { image: core.image.clone(), point: core.applied.clone() }))
 }
 
 /// Deletes what openraft has left in a passive directory.
@@ -65,7 +90,7 @@ pub(crate) fn remove_openraft_files(config: &RaftNodeConfig) -> io::Result<()> {
 }
 
 /// Keeps Apache Kafka off a passive directory, and returns the voter's epoch.
-fn guard(config: &RaftNodeConfig) -> io::Result<i32> {
+fn lock_out_apache_kafka(config: &RaftNodeConfig) -> io::Result<i32> {
     let election = QuorumState::read(&config.dir())?.election;
     QuorumState::write(config, election, Access::KedgeOnly)?;
     Ok(election.epoch)
@@ -83,16 +108,16 @@ fn converted_id(leader_epoch: i32, end_offset: i64) -> LogId {
 }
 
 /// Converts the log of a stopped passive voter: a snapshot of what is known to be committed, and a Raft log with the rest.
-pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation: i32) -> io::Result<()> {
+pub(crate) fn take(config: &RaftNodeConfig, known: Option<CommittedImage>, generation: i32) -> io::Result<()> {
     let dir = config.dir();
     let mut log = PassiveLog::read(config, known, &PassiveFile::read_existing(&dir)?.sidecar)?;
     log.image_at_end()?;
-    let epoch = guard(config)?;
+    let epoch = lock_out_apache_kafka(config)?;
     config.crash_points.hit("take.guarded")?;
     remove_openraft_files(config)?;
     log.repair()?;
 
-    let Committed { image, point } = log.committed();
+    let CommittedImage { image, point } = log.committed();
     let voters: BTreeMap<u64, Member> =
         config.voter_ids.iter().map(|id| (raft_node_id(*id), Member::default())).collect();
     let membership = Membership::new(vec![voters.keys().copied().collect()], voters);
@@ -105,6 +130,7 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation
     log.segments.for_each_batch(point.end_offset..log.end().end_offset, |header, batch| {
         let leader_epoch = header.partition_leader_epoch;
         let blank = |end_offset| Entry { log_id: converted_id(leader_epoch, end_offset), payload: EntryPayload::Blank };
+        // An entry's index is the offset after its batch, and indexes have no gaps, so blank entries fill the rest of a batch's offsets.
         entries.extend((header.base_offset + 1..header.next_offset()).map(blank));
         let entry = MetadataEntry {
             leader_epoch,
@@ -135,7 +161,7 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation
 /// Decides that a stopped passive voter joins this generation as a newcomer. [`finish_rejoin`] does the rest.
 pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
     let dir = config.dir();
-    guard(config)?;
+    lock_out_apache_kafka(config)?;
     files::remove_optional_dir(&dir.join(names::REJOIN_DIR))?;
     config.crash_points.hit("rejoin.guarded")?;
     PassiveFile { rejoins: Some(generation), ..PassiveFile::read_existing(&dir)? }.write(&dir)?;
@@ -154,7 +180,7 @@ pub(crate) fn finish_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Res
         config.crash_points.hit("rejoin.file-moved")?;
     }
     files::sync_dir(&replaced)?;
-    wal::create(&config.raft_log_dir(), used_vote(config, guard(config)?), None, [])?;
+    wal::create(&config.raft_log_dir(), used_vote(config, lock_out_apache_kafka(config)?), None, [])?;
     config.crash_points.hit("rejoin.raft-log-written")?;
     tracing::info!(former_log = %replaced.display(), "rejoining the quorum that Kedge leads, and copying its metadata");
     enter_generation(&dir, generation)

@@ -1,10 +1,32 @@
-//! The handover of the quorum to Apache Kafka, and back. [`kedge_metadata_store::handover`] has the rules.
-//!
-//! This file has the leader's part: the seal, and the barrier that a release waits for.
+//! The handover of the quorum to Apache Kafka, and back. [`kedge_metadata_store::handover`] has the rules and the argument for them, so
+//! read that first.
 //!
 //! - [`supervisor`]: the task that changes a voter's mode.
 //! - [`directory`]: what a change does to the voter's files.
 //! - [`take_back`]: the task that takes the quorum back when Apache Kafka does not lead it.
+//!
+//! This file has the leader's part: the barrier that a release waits for, and the seal.
+//!
+//! # The barrier
+//!
+//! A follower that is to be released stops first, and then asks the leader to commit an entry that changes nothing. Only voters that still
+//! run openraft can acknowledge it, so its commit proves that they are a majority. The released voters are then a minority, and Apache
+//! Kafka cannot be elected before the seal. If the follower asked first and stopped afterwards, two releases at the same time could each
+//! count the other, and leave Kedge without a majority.
+//!
+//! # The seal
+//!
+//! The leader takes the lock for proposals, waits until an Apache Kafka voter has fetched the whole log, and only then commits the seal.
+//! That voter can therefore win the next election at once. Without the lock, a change could be committed after the check, and the passive
+//! voters would have to refuse the successor. If the seal came first, a successor that cannot catch up would cost an outage, and not just a
+//! refused command.
+//!
+//! The seal is an entry, and not a message, so that it survives the leader. Each voter that applies it refuses all later entries and
+//! becomes passive, whoever leads by then. If the leader loses its majority before the seal is committed, the caller gets
+//! [`HandoverError::Unknown`]. The next leader either commits the seal or drops it, and all voters agree on which.
+//!
+//! `only_a_minority_is_released_even_at_the_same_time`, `under_a_stream_of_writes_all_logs_end_at_the_seal` and
+//! `a_voter_dies_at_any_moment_of_the_seal` in `tests/it/handover/scenarios.rs` check this.
 
 pub(crate) mod directory;
 pub(crate) mod supervisor;

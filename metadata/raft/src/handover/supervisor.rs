@@ -1,7 +1,17 @@
 //! The task that owns a voter's mode. It carries out one change at a time, and a change goes on if its caller gives up.
 //!
-//! Every change has the same steps: stop the voter, check the rule again on its final state, change the directory, and start whichever
-//! mode the directory is in then.
+//! The [argument for a handover](kedge_metadata_store::handover) assumes that a voter takes part in one protocol at a time, and that each
+//! rule is applied to its true state. Every change therefore has the same steps: stop the voter, check the rule again on its final state,
+//! change the directory, and start whichever mode the directory is in then.
+//!
+//! The first check, on the running voter, only avoids a needless stop. Until it has stopped, the voter can still grant a vote or
+//! acknowledge a record. A take that was right a moment earlier could then convert a batch that does not fit its generation, and a rejoin
+//! could set aside a log that has just been acknowledged to a later leader. If the second check fails, the voter starts again in its old
+//! mode. If the directory cannot be changed, the voter stays stopped, and the next process finds it in one mode or the other
+//! ([`directory`]).
+//!
+//! [`open`] chooses the mode at startup. It examines the directory before either mode may write to it, because Apache Kafka may have used
+//! it since Kedge last ran ([`crate::foreign`]).
 
 use std::sync::Arc;
 
@@ -18,7 +28,7 @@ use crate::{
     openraft_voter::OpenraftVoter,
     passive::{
         self, PassiveVoter,
-        log::{Committed, PassiveLog},
+        log::{CommittedImage, PassiveLog},
     },
     quorum_state::{Access, QuorumState},
     recovery,
@@ -71,10 +81,10 @@ pub(crate) enum Command {
     Kill(oneshot::Sender<()>),
 }
 
-/// What the next mode is told by the one before it.
+/// What a mode passes on to the next one.
 #[derive(Default)]
-struct Previous {
-    committed: Option<Committed>,
+struct PreviousMode {
+    committed: Option<CommittedImage>,
     is_released: bool,
     is_take: bool,
 }
@@ -101,7 +111,7 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
             found.take_over(&config.raft_log_dir(), config).await?;
         }
     }
-    start(environment, Previous::default()).await
+    start(environment, PreviousMode::default()).await
 }
 
 /// Checks that a passive voter can use the directory, without changing it. Returns the metadata at the end of the log.
@@ -118,7 +128,7 @@ fn check_followable(config: &RaftNodeConfig) -> Result<kedge_metadata_state::Ima
     Ok(image)
 }
 
-async fn start(environment: &Environment, previous: Previous) -> Result<Mode, StartError> {
+async fn start(environment: &Environment, previous: PreviousMode) -> Result<Mode, StartError> {
     let config = &environment.config;
     let dir = config.dir();
     let in_dir = StartError::io(&dir);
@@ -159,7 +169,7 @@ impl Supervisor {
     pub(crate) async fn run(self, mut commands: mpsc::Receiver<Command>) {
         loop {
             let mode = self.mode();
-            let works = self.failure.borrow().is_none();
+            let is_running = self.failure.borrow().is_none();
             let sealed = async {
                 let Mode::Openraft(voter) = &mode else { return std::future::pending().await };
                 voter.sealed().await;
@@ -167,9 +177,9 @@ impl Supervisor {
             };
             tokio::select! {
                 biased;
-                problem = mode.failed(), if works => drop(self.failure.send_replace(Some(problem))),
+                problem = mode.failed(), if is_running => drop(self.failure.send_replace(Some(problem))),
                 // It is never refused, and a failure is recorded.
-                change = sealed, if works => drop(self.change(change).await),
+                change = sealed, if is_running => drop(self.change(change).await),
                 command = commands.recv() => match command {
                     // The caller may have given up.
                     Some(Command::Change(change, done)) => drop(done.send(self.change(change).await)),
@@ -267,6 +277,6 @@ impl Supervisor {
         let was_released = matches!(mode.status().mode, VoterMode::Passive { is_released: true, .. });
         let is_released = was_released || change == Some(Change::Release);
         let is_take = matches!(change, Some(Change::Take { .. }));
-        start(&self.environment, Previous { committed, is_released, is_take }).await
+        start(&self.environment, PreviousMode { committed, is_released, is_take }).await
     }
 }

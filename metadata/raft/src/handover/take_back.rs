@@ -1,5 +1,9 @@
-//! The task by which a passive voter takes the quorum back when no leader is elected. [`kedge_metadata_store::take_back`] has the rule,
-//! and says why it is safe.
+//! The task by which a passive voter takes the quorum back when no leader is elected. [`kedge_metadata_store::take_back`] has the rule, and
+//! says why it is safe at any moment.
+//!
+//! This task only measures the time, collects the reports, and asks the [supervisor](super::supervisor) for a change. It never touches the
+//! directory itself. The supervisor stops the voter and checks the change again, so a decision that is out of date is either refused or
+//! harmless. `tests/it/handover/take_back.rs` lets the old leader return at each moment around a take.
 
 use std::{
     collections::BTreeMap,

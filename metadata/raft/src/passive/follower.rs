@@ -6,10 +6,10 @@ use bytes::{Bytes, BytesMut};
 use kedge_metadata_store::{FetchAsk, OffsetAndEpoch};
 use tokio::time::Instant;
 
-use super::{Committed, PassiveVoter, State};
+use super::{CommittedImage, PassiveVoter, State};
 use crate::{
     blocking,
-    core::invalid,
+    codec::invalid,
     handover_calls::announce_seal,
     limits::SNAPSHOT_SIZE_BYTES_MAX,
     snapshot,
@@ -67,13 +67,13 @@ impl PassiveVoter {
     async fn fetch_from(&self, target: i32, epoch: i32) -> bool {
         // A fetch acknowledges the log, which after a failed write has records that are not on disk.
         let Some(end) = self.update(|state| Ok(state.log.end())) else { return false };
-        let ask = FetchAsk {
+        let request = FetchAsk {
             current_leader_epoch: epoch,
             fetch_offset: end.end_offset,
             last_fetched_epoch: end.leader_epoch,
             max_wait_ms: self.environment.config.timeouts.heartbeat.as_millis() as i32,
         };
-        let Some(response) = self.call(target, KafkaRequest::Fetch(ask)).await else { return false };
+        let Some(response) = self.call(target, KafkaRequest::Fetch(request)).await else { return false };
         match self.update(|state| self.on_fetch(state, target, epoch, response)) {
             Some(Next::Fetch) => true,
             Some(Next::FetchSnapshot(snapshot_id)) => self.fetch_snapshot(target, epoch, snapshot_id).await.is_some(),
@@ -103,8 +103,10 @@ impl PassiveVoter {
                     return Ok(Next::FindLeader);
                 }
                 state.log.commit(high_watermark)?;
+                // A leader reports -1 until it has committed a record of its own epoch. Any other high watermark covers all that was ever
+                // committed.
                 if (0..=state.log.end().end_offset).contains(&high_watermark) {
-                    self.settle(state)?;
+                    self.mark_caught_up(state)?;
                 }
             }
             KafkaBody::Diverging(on_leader) => state.log.truncate(on_leader)?,
@@ -139,7 +141,7 @@ impl PassiveVoter {
     }
 
     fn install(&self, epoch: i32, snapshot_id: OffsetAndEpoch, checkpoint: &Bytes) -> Option<()> {
-        let snapshot = Committed::of_checkpoint(snapshot_id, checkpoint, &self.sidecar);
+        let snapshot = CommittedImage::of_checkpoint(snapshot_id, checkpoint, &self.sidecar);
         self.update(|state| match state.election.epoch == epoch {
             true => state.log.install(snapshot?, checkpoint),
             false => Ok(()),
@@ -153,7 +155,7 @@ impl PassiveVoter {
             let is_due = |size_bytes: &u64| config.is_snapshot_due(*size_bytes, last_snapshot.elapsed());
             self.until(|| self.state().log.bytes_since_snapshot().filter(is_due)).await;
             last_snapshot = Instant::now();
-            let Committed { image, point } = self.committed();
+            let CommittedImage { image, point } = self.committed();
             let snapshot_id = point.snapshot_id();
             let encoded = blocking::spawn(move || snapshot::checkpoint_bytes(&image, &point)).await;
             let add = |state: &mut State| state.log.add_snapshot(snapshot_id, &encoded?.map_err(invalid)?);

@@ -1,6 +1,9 @@
 //! A passive voter as a temporary leader. It serves its log until a lagging candidate has all of it, and then resigns in its favour.
 //!
-//! It appends nothing and reports no high watermark, so it commits nothing. The end of its log does not change while it leads.
+//! It appends nothing and reports no high watermark, so it commits nothing. The end of its log does not change while it leads. It was
+//! elected by the usual rules, so its log has every committed record, and the candidate may truncate its own to match. To the others, its
+//! epoch is one whose leader failed before its first write, which Raft allows at any time. `tests/it/handover/temporary_leader.rs` kills it
+//! at each moment.
 
 use std::{
     fs::File,
@@ -17,7 +20,7 @@ use tokio::{task::JoinSet, time::Instant};
 use super::{PassiveVoter, State};
 use crate::{
     SnapshotChunk,
-    core::invalid,
+    codec::invalid,
     limits::FETCH_SIZE_BYTES_MAX,
     snapshot,
     transport::KafkaRequest,
@@ -64,12 +67,12 @@ impl PassiveVoter {
             "this passive voter is the temporary leader, because it has records of the metadata log that a candidate lacks"
         );
         // A voter that misses this learns of the leader from the response to its next Vote request.
-        let announcements = self.tell_voters(KafkaRequest::BeginEpoch { epoch });
+        let announcements = self.send_to_voters(KafkaRequest::BeginEpoch { epoch });
         self.wait_for_successor().await;
         drop(announcements);
         if self.update(|state| Ok(state.successor.take())).flatten().is_some() {
             tracing::info!(epoch, successor_id, "this passive voter resigns as the temporary leader");
-            self.tell_voters(KafkaRequest::EndEpoch { epoch, successor_id }).join_all().await;
+            self.send_to_voters(KafkaRequest::EndEpoch { epoch, successor_id }).join_all().await;
         }
     }
 
@@ -90,7 +93,7 @@ impl PassiveVoter {
     }
 
     /// Dropping the result cancels the requests.
-    fn tell_voters(self: &Arc<Self>, request: KafkaRequest) -> JoinSet<()> {
+    fn send_to_voters(self: &Arc<Self>, request: KafkaRequest) -> JoinSet<()> {
         let mut calls = JoinSet::new();
         for target in self.environment.config.other_voters() {
             let voter = self.clone();
@@ -118,24 +121,24 @@ impl PassiveVoter {
     pub(crate) fn serve_fetch(
         &self,
         replica_id: i32,
-        ask: FetchAsk,
+        request: FetchAsk,
         size_bytes_max: usize,
     ) -> Option<io::Result<(FetchVerdict, Bytes, FetchState)>> {
         let mut state = Some(self.state()).filter(|state| state.leads())?;
         let view = self.view(&state);
-        let verdict = verdict::fetch_verdict(ask, &view);
+        let verdict = verdict::fetch_verdict(request, &view);
         let fetch_state = fetch_state(&view);
         if verdict != FetchVerdict::Records {
             return Some(Ok((verdict, Bytes::new(), fetch_state)));
         }
         let successor = state.successor.as_mut().filter(|successor| successor.id == replica_id);
         let is_successor = successor.is_some();
-        if let Some(successor) = successor.filter(|successor| successor.fetch_offset < Some(ask.fetch_offset)) {
-            successor.fetch_offset = Some(ask.fetch_offset);
+        if let Some(successor) = successor.filter(|successor| successor.fetch_offset < Some(request.fetch_offset)) {
+            successor.fetch_offset = Some(request.fetch_offset);
             successor.advanced_at = Instant::now();
             self.changes.send_replace(());
         }
-        let records = state.log.read_batches(ask.fetch_offset, size_bytes_max);
+        let records = state.log.read_batches(request.fetch_offset, size_bytes_max);
         drop(state);
         Some(self.stop_on_damage(is_successor, records).map(|records| (verdict, records, fetch_state)))
     }

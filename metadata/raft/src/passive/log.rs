@@ -1,5 +1,15 @@
 //! A passive voter's log and snapshots. They are those of an Apache Kafka follower: the log ends with records that may not be
 //! committed, and a snapshot is a `.checkpoint` file alone.
+//!
+//! There is no Raft log behind these files, so nothing in them can be written again. [`PassiveLog::read`] therefore refuses a log with a
+//! gap, where an openraft voter would cut it. The image shows only what a leader has reported as committed, snapshots are taken only of
+//! that, and [`PassiveLog::truncate`] fails rather than cut it.
+//!
+//! A snapshot from the leader is on disk before the log is deleted, so a crash leaves either the old log or the snapshot. If it leaves
+//! both, [`PassiveLog::repair`] completes the installation.
+//!
+//! Damage within the last segment is taken for a torn write, and is cut at startup with everything after it, as in Apache Kafka. The voter
+//! can then have lost records that it has acknowledged, and does not know that. It fetches them again as long as a leader has them.
 
 use std::{collections::BTreeMap, fs, io, path::PathBuf, sync::Arc};
 
@@ -14,13 +24,15 @@ use kedge_metadata_store::{OffsetAndEpoch, truncation_offset};
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
 
 use crate::{
+    codec::invalid,
     config::RaftNodeConfig,
     control::require_static,
-    core::{Retention, invalid, replay_batch, with_sidecar},
+    core::Retention,
     crash_points::{CrashPoints, PASSIVE_APPENDED},
     derived::DerivedLog,
     files,
     limits::FETCH_SIZE_BYTES_MAX,
+    replay::{replay_batch, with_sidecar},
     snapshot::{self, Point},
 };
 
@@ -29,21 +41,25 @@ const APACHE_INDEX_EXTENSIONS: [&str; 4] = ["index", "timeindex", "txnindex", "s
 
 /// The metadata at a committed offset outside any transaction.
 #[derive(Clone)]
-pub(crate) struct Committed {
+pub(crate) struct CommittedImage {
     pub(crate) image: Arc<Image>,
     pub(crate) point: Point,
 }
 
-impl Committed {
+impl CommittedImage {
     /// Reads a snapshot, whoever wrote it.
-    pub(crate) fn of_checkpoint(id: OffsetAndEpoch, bytes: &Bytes, sidecar: &[SidecarRecord]) -> io::Result<Committed> {
+    pub(crate) fn of_checkpoint(
+        id: OffsetAndEpoch,
+        bytes: &Bytes,
+        sidecar: &[SidecarRecord],
+    ) -> io::Result<CommittedImage> {
         let image = snapshot::read_checkpoint(bytes, sidecar).map_err(invalid)?;
         check_features(&image)?;
         let timestamp_ms = BatchHeader::parse(bytes).map_err(invalid)?.max_timestamp;
         let point =
             Point { end_offset: id.end_offset, leader_epoch: id.leader_epoch, timestamp_ms, ..Point::default() };
         point.validate().map_err(invalid)?;
-        Ok(Committed { image: Arc::new(image), point })
+        Ok(CommittedImage { image: Arc::new(image), point })
     }
 }
 
@@ -51,7 +67,7 @@ impl Committed {
 #[derive(Clone)]
 struct Replay {
     /// The last batch end outside a transaction.
-    stable: Committed,
+    stable: CommittedImage,
     image: Image,
     transaction: TransactionBuffer,
     size_bytes: u64,
@@ -60,7 +76,7 @@ struct Replay {
 }
 
 impl Replay {
-    fn from(stable: Committed) -> Replay {
+    fn from(stable: CommittedImage) -> Replay {
         let transaction = TransactionBuffer::new(stable.point.end_offset);
         Replay { image: Image::clone(&stable.image), transaction, stable, size_bytes: 0, has_seen_undo: false }
     }
@@ -78,7 +94,7 @@ impl Replay {
                     timestamp_ms: header.max_timestamp,
                     ..Point::default()
                 };
-                self.stable = Committed { image: Arc::new(self.image.clone()), point };
+                self.stable = CommittedImage { image: Arc::new(self.image.clone()), point };
             }
             Ok(())
         })?;
@@ -98,11 +114,6 @@ pub(crate) fn check_features(image: &Image) -> io::Result<()> {
     }
 }
 
-/// Kafka's order of log positions.
-fn rank(end: OffsetAndEpoch) -> (i32, i64) {
-    (end.leader_epoch, end.end_offset)
-}
-
 /// See the module.
 pub(crate) struct PassiveLog {
     dir: PathBuf,
@@ -118,7 +129,7 @@ impl PassiveLog {
     /// Reads the directory and changes nothing: call [`PassiveLog::repair`] before any write. `known` saves the replay up to that point.
     pub(crate) fn read(
         config: &RaftNodeConfig,
-        known: Option<Committed>,
+        known: Option<CommittedImage>,
         sidecar: &[SidecarRecord],
     ) -> io::Result<PassiveLog> {
         let dir = config.dir();
@@ -133,9 +144,9 @@ impl PassiveLog {
         let base = match (known, newest) {
             (Some(known), _) => known,
             (None, Some(id)) => {
-                Committed::of_checkpoint(id, &fs::read(snapshot::checkpoint_path(&dir, id))?.into(), &[])?
+                CommittedImage::of_checkpoint(id, &fs::read(snapshot::checkpoint_path(&dir, id))?.into(), &[])?
             }
-            (None, None) => Committed {
+            (None, None) => CommittedImage {
                 image: Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST))),
                 point: Point::default(),
             },
@@ -151,7 +162,7 @@ impl PassiveLog {
                 "the log starts at offset {start_offset}, but no snapshot reaches it"
             )));
         }
-        let replay = Replay::from(Committed { image, ..base });
+        let replay = Replay::from(CommittedImage { image, ..base });
         Ok(PassiveLog {
             dir,
             retention: config.retention,
@@ -162,10 +173,11 @@ impl PassiveLog {
         })
     }
 
-    /// Kedge or Apache Kafka stopped between the download of a snapshot and the deletion of the segments that it replaces.
+    /// Whether the newest snapshot replaces the whole log, because Kedge or Apache Kafka has stopped between its download and the deletion
+    /// of the segments. The snapshot is committed, so a log that ends before it, or that contradicts it, has nothing to add.
     fn is_behind_snapshot(&self) -> bool {
         let snapshot_id = self.committed().point.snapshot_id();
-        rank(self.end()) < rank(snapshot_id) || self.diverges_from(snapshot_id)
+        self.end().election_order() < snapshot_id.election_order() || self.diverges_from(snapshot_id)
     }
 
     /// The metadata if the whole log were committed. It fails on anything that Kedge does not support.
@@ -180,14 +192,14 @@ impl PassiveLog {
     /// Completes what a crash interrupted, and syncs the log, because the first fetch acknowledges all of it.
     pub(crate) fn repair(&mut self) -> io::Result<()> {
         files::with_extensions(&self.dir, &APACHE_INDEX_EXTENSIONS)?.iter().try_for_each(fs::remove_file)?;
-        self.segments.mend()?;
+        self.segments.repair()?;
         if self.is_behind_snapshot() {
             self.segments.start_at(self.replay.stable.point.snapshot_id())?;
         }
         self.segments.sync_all()
     }
 
-    pub(crate) fn committed(&self) -> &Committed {
+    pub(crate) fn committed(&self) -> &CommittedImage {
         &self.replay.stable
     }
 
@@ -246,7 +258,7 @@ impl PassiveLog {
     /// Applies the log up to the leader's high watermark.
     pub(crate) fn commit(&mut self, high_watermark: i64) -> io::Result<()> {
         self.replay.advance(&self.segments, high_watermark)?;
-        let Committed { image, point } = self.committed();
+        let CommittedImage { image, point } = self.committed();
         // Apache Kafka starts from the latest snapshot, and its controller exits when it replays the records of an undo.
         if self.replay.has_seen_undo && undo::zookeeper_connect(image).is_none() {
             self.add_snapshot(point.snapshot_id(), &snapshot::checkpoint_bytes(image, point).map_err(invalid)?)?;
@@ -266,16 +278,18 @@ impl PassiveLog {
         self.segments.sync()
     }
 
-    /// Whether the last record is of a later epoch than a snapshot that covers its offset. That record can never be committed.
+    /// Whether the last record is of a later epoch than a snapshot that covers its offset. The snapshot is committed and epochs never
+    /// decrease within a log, so the committed log has another record there, and this one can be cut.
     pub(crate) fn diverges_from(&self, snapshot_id: OffsetAndEpoch) -> bool {
         let end = self.end();
         end.end_offset <= snapshot_id.end_offset && end.leader_epoch > snapshot_id.leader_epoch
     }
 
-    /// Replaces the log with a snapshot from the leader, unless the log has got as far.
-    pub(crate) fn install(&mut self, snapshot: Committed, checkpoint: &[u8]) -> io::Result<()> {
+    /// Replaces the log with a snapshot from the leader. A log that is at least as up to date stays, because the voter may have
+    /// acknowledged its records.
+    pub(crate) fn install(&mut self, snapshot: CommittedImage, checkpoint: &[u8]) -> io::Result<()> {
         let id = snapshot.point.snapshot_id();
-        if rank(id) <= rank(self.end()) {
+        if id.election_order() <= self.end().election_order() {
             return Ok(());
         }
         files::replace(&snapshot::checkpoint_path(&self.dir, id), checkpoint)?;

@@ -1,11 +1,37 @@
-//! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and writes no record of its own.
-//!
-//! Every vote and every acknowledged record is in Kafka's own files before another voter hears of it. Apache Kafka can therefore start on
-//! its directory at any moment, unless the voter is a newcomer. The rules for votes are in [`kedge_metadata_store::handover`].
+//! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and writes no record of its own. The rules for
+//! its votes are in [`kedge_metadata_store::handover`], with the argument for a handover as a whole.
 //!
 //! - [`log`]: its log and snapshots.
 //! - `follower`: its tasks as a follower.
 //! - `candidate` and `leader`: how it passes its log on to a candidate that is behind.
+//!
+//! # What it guarantees
+//!
+//! Every vote that it grants and every record that it acknowledges is in Kafka's own files, and synced, before another voter hears of it.
+//! Apache Kafka can therefore start on its directory after any crash, and keeps the same promises. The exception is a
+//! [newcomer](crate::newcomer), which may have lost such promises. It grants no vote, and locks Apache Kafka out until it has reached a
+//! leader's high watermark.
+//!
+//! # Why that holds
+//!
+//! The epoch, the vote and the log are changed only in [`PassiveVoter::update`], under one lock. [`PassiveVoter::store`] writes
+//! `quorum-state` before the new state is visible, and so before a response is built.
+//!
+//! In Kafka's protocol, the offset of a fetch acknowledges everything before it. [`PassiveLog::append`] therefore syncs before it returns,
+//! and [`PassiveLog::repair`] syncs at startup, because the previous process may have been killed between a write and its sync. A failed
+//! write or sync stops the voter for good. If it went on, its next fetch would acknowledge records that may not be on disk.
+//!
+//! A response changes the log only if it is from the leader of the voter's current epoch, and that is checked under the same lock as the
+//! change. Otherwise a delayed response of a deposed leader could arrive after this voter has elected a successor, and truncate records
+//! that it has acknowledged to that successor.
+//!
+//! # What it assumes
+//!
+//! Kafka's requests have no place for the ID of the metadata log. The voter asks another Kedge voter for its ID before each request, but it
+//! has to trust Apache Kafka. If the log has a feature level or a record that Kedge does not support, the voter stops.
+//!
+//! `a_passive_voter_acknowledges_nothing_that_it_could_not_sync` and `a_passive_voter_cuts_a_diverging_tail` are in
+//! `tests/it/handover/scenarios.rs`. The simulation beside them checks that no voter votes twice in an epoch.
 
 mod candidate;
 mod follower;
@@ -25,7 +51,7 @@ use tokio::{sync::watch, time::Instant};
 
 use self::{
     leader::Successor,
-    log::{Committed, PassiveLog},
+    log::{CommittedImage, PassiveLog},
 };
 use crate::{
     config::Environment,
@@ -173,8 +199,8 @@ impl PassiveVoter {
         Ok(())
     }
 
-    /// The voter has everything that is committed.
-    fn settle(&self, state: &mut State) -> io::Result<()> {
+    /// Called when the voter has everything that is committed. A newcomer then becomes an ordinary voter.
+    fn mark_caught_up(&self, state: &mut State) -> io::Result<()> {
         if std::mem::take(&mut state.is_newcomer) {
             let config = &self.environment.config;
             files::remove_optional(&newcomer::path(&config.dir()))?;
@@ -227,7 +253,7 @@ impl PassiveVoter {
         self.state().leads()
     }
 
-    pub(crate) fn committed(&self) -> Committed {
+    pub(crate) fn committed(&self) -> CommittedImage {
         self.state().log.committed().clone()
     }
 

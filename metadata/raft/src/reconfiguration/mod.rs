@@ -13,6 +13,33 @@
 //! - [`voters`]: the operator's changes: add a voter, remove one, and upgrade a static quorum.
 //! - [`observers`]: how a controller that is not a voter gets the log.
 //! - [`endpoints`]: how a member that starts with another endpoint has it recorded.
+//!
+//! # What it guarantees
+//!
+//! No committed entry is lost by a change, wherever a leader fails. The voters change through a joint membership, in which every election
+//! and every commit needs a majority of both the old and the new voters, so the two sets can never decide separately. Brokers see
+//! VotersRecords that differ by at most one voter each, and the last one always lists the leader.
+//!
+//! # What depends on the order
+//!
+//! [`Reconfiguration::begin`] takes one lock, and waits for the VotersRecord of the previous change. Two changes could otherwise be
+//! committed between two records. The lock stays with the task in [`Reconfiguration::commit`] if the caller gives up, so a second change
+//! cannot begin on a membership that is still undecided.
+//!
+//! A controller is an observer first, and becomes a voter only when it has caught up and is no [newcomer](crate::newcomer). Adding it at
+//! once would enlarge the majority by a voter that can neither acknowledge nor vote yet. With one voter, every commit would wait for it.
+//!
+//! A member is a node ID together with a directory ID. Before a new directory takes the place of an observer, the old one is removed,
+//! because openraft would credit the new one with the entries that the old one has acknowledged. A controller whose log belongs to another
+//! quorum is not admitted, because its entries could have the same terms and indexes with other contents.
+//!
+//! A voter must not have the entry that removes it before that entry is committed. openraft does not let it become a candidate then, and
+//! its longer log would make it refuse its vote to the others, so a failure of the leader could leave no voter electable. A follower
+//! therefore stops being a member with its removal, and is made an observer in a later step. A leader resigns, and asks its successor to
+//! remove it.
+//!
+//! A change that returns [`VoterChangeError::Unknown`] may still be completed, by this leader or the next. `tests/it/voters` has a scenario
+//! for these rules, and a simulation of random changes under faults.
 
 mod endpoints;
 mod observers;
@@ -52,7 +79,7 @@ pub(crate) struct Reconfiguration {
     pub(crate) newcomer: Arc<Newcomer>,
 }
 
-/// The exclusive right to change the membership in one leader epoch.
+/// The exclusive permission to change the membership in one leader epoch.
 struct Permit {
     leader_epoch: i32,
     deadline: Instant,
@@ -177,7 +204,7 @@ impl Reconfiguration {
             ReconfigurationRpc::Identify => rpc::answered(&Identity {
                 directory_id: *self.config().directory_id.as_bytes(),
                 generation: self.network.generation,
-                is_newcomer: self.newcomer.holds_back(),
+                is_newcomer: self.newcomer.is_newcomer(),
                 leader_id: self.heard_leader_id(),
                 voters: self.leadership.members().voters().iter().flat_map(VoterSet::iter).cloned().collect(),
                 endpoint: self.config().endpoint.clone(),

@@ -118,7 +118,7 @@ impl Reconfiguration {
         tracing::info!(controller_epoch, "resigning as the quorum leader in order to be removed from the voters");
         self.leadership.stand_back(controller_epoch);
         self.leadership.end_term(controller_epoch);
-        self.shared.core().tell(Observed::Deposed { controller_epoch });
+        self.shared.core().notify(Observed::Deposed { controller_epoch });
         // Wakes parked fetches and the housekeeping task.
         self.leadership.established.send_modify(|_| ());
     }

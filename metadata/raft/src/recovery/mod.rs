@@ -1,7 +1,24 @@
-//! What `kedge metadata-quorum recover` and `reset-controller` do in the directory of a stopped voter.
+//! What `kedge metadata-quorum recover` and `reset-controller` do in the directory of a stopped voter. `kedge_recovery::choice` decides
+//! which metadata survives, and has the argument for a recovery as a whole.
 //!
-//! Both begin with the file `kedge-replacing`, and end by renaming it. While it exists, the voter does not start. It holds the caller's
-//! backup of the former log, so that a repeated command finds the same metadata as the first one.
+//! # What it guarantees
+//!
+//! A voter never starts on a log that is half replaced, nothing of its former log is deleted, and an interrupted command can be repeated
+//! with the same sources.
+//!
+//! [`replace`] first creates the file `kedge-replacing`. While it exists, the voter does not start. It then moves every other file to a new
+//! directory `kedge-replaced-TIME`, writes the new log, and renames the file last. Without the file, a crash could leave a directory that
+//! looks empty, whose voter might help to form a new quorum, or one with only a part of its log, which it would vote with.
+//!
+//! The file holds the caller's backup of the former log. A repeated command can no longer read that log from the directory, and would
+//! otherwise lack what may be the newest copy of the metadata.
+//!
+//! A recovered log is what a follower has after it has installed a snapshot, so the ordinary startup and elections apply to it. A voter
+//! that is reset gets no log. It is marked as a newcomer that never forms a quorum, because it has lost its votes and acknowledgements as
+//! if it had lost its disk.
+//!
+//! The caller has to keep the voter stopped. `a_recovery_that_is_interrupted_at_each_step_can_be_repeated` in `tests/it/recovery.rs` stops
+//! the replacement at each crash point.
 
 mod read;
 
@@ -121,6 +138,6 @@ fn create(config: &RaftNodeConfig, recovered: RecoveredLog<'_>, timestamp_ms: Ti
         Point { log_id: last_entry, membership, end_offset, leader_epoch, timestamp_ms, voters, ..Point::default() };
     snapshot::write(&dir, image, &point, &config.crash_points)?;
     let mut log = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, start)?;
-    log.mend()?;
+    log.repair()?;
     log.start_at(start)
 }

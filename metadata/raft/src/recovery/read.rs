@@ -1,5 +1,14 @@
 //! Reads the metadata in a `__cluster_metadata-0`, and changes nothing. The directory can be that of a Kedge voter in either mode, or of
 //! any Apache Kafka node.
+//!
+//! A recovery needs every record that this voter may have helped to commit, and the voter cannot know which those are: a majority may have
+//! had an entry before the leader could say so. [`read`] therefore goes to the end of the metadata log, and continues with the entries of
+//! the Raft log, applied or not. That can include a change that was never committed. Its client was told no outcome, so keeping it is
+//! allowed. An open transaction is left out.
+//!
+//! Unlike a start, this reads whatever it can. It falls back to an older snapshot, and stops at the first damage in a log. The result is
+//! always a state at a known offset and epoch, so `kedge_recovery` can compare it with the other copies, and the damage that was noticed is
+//! reported to the operator.
 
 use std::{fs, io, path::Path};
 
@@ -12,14 +21,16 @@ use kedge_metadata_store::OffsetAndEpoch;
 use openraft::EntryPayload;
 
 use crate::{
+    codec::invalid,
     config::RaftNodeConfig,
-    core::{invalid, read_applied, replay_batch, with_sidecar},
+    core::read_applied,
     derived::DerivedLog,
     entry::{BatchContent, Effect, MetadataEntry, read_batch},
     epochs::EpochTable,
     files,
     mode_files::PassiveFile,
     passive::log::check_features,
+    replay::{replay_batch, with_sidecar},
     snapshot::{self, Point},
     wal::recover::recover,
 };
@@ -76,6 +87,12 @@ impl Replay {
         Replay { stable: (point, image.clone()), image, transaction, epochs: EpochTable::default() }
     }
 
+    /// Whether an entry of the Raft log comes next. Most are passed over, because the metadata log or a snapshot already has them. One of
+    /// an earlier epoch is a deposed leader's, and is at this offset only by chance.
+    fn is_continued_by(&self, entry: &MetadataEntry) -> bool {
+        entry.base_offset == self.transaction.next_offset() && entry.leader_epoch >= self.stable.0.leader_epoch
+    }
+
     fn apply(&mut self, batch: &Bytes) -> io::Result<()> {
         let (header, voters) = replay_batch(batch, &mut self.transaction, &mut self.image)?;
         self.epochs.assign(header.partition_leader_epoch, header.base_offset);
@@ -110,14 +127,11 @@ pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Opt
         log.for_each_batch(base.end_offset..log.end_offset(), |_, batch| replay.apply(&batch))?;
     }
 
-    // The metadata log is not synced after each entry.
+    // The metadata log is not synced after each entry, so the Raft log can have committed records that it lacks.
     let mut entries = raft_entries(config, damage);
-    // An idle leader often ends with one that was never committed. That must not make its log differ from the others.
-    while entries.last().is_some_and(is_no_op) {
-        entries.pop();
-    }
+    drop_trailing_no_ops(&mut entries);
     for entry in &entries {
-        if entry.base_offset == replay.transaction.next_offset() && entry.leader_epoch >= replay.stable.0.leader_epoch {
+        if replay.is_continued_by(entry) {
             replay.apply(&entry.batch)?;
         }
     }
@@ -134,11 +148,22 @@ pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Opt
     Ok(has_records.then_some(metadata))
 }
 
+/// Leaves out the NoOpRecords at the end of a Raft log.
+///
+/// The log of an idle leader often ends in one that was never committed. No other copy continues such a log, so a recovery would not know
+/// which is newer, and would ask the operator about a record that changes nothing.
+fn drop_trailing_no_ops(entries: &mut Vec<MetadataEntry>) {
+    while entries.last().is_some_and(is_no_op) {
+        entries.pop();
+    }
+}
+
 fn is_no_op(entry: &MetadataEntry) -> bool {
     let Ok((_, BatchContent::Data(records))) = read_batch(&entry.batch) else { return false };
     entry.sidecar.is_empty() && records.iter().all(|record| matches!(record, MetadataRecord::NoOp(_)))
 }
 
+/// Begins at the newest checkpoint that is intact, whichever program wrote it, or at the empty log. Its companion is not needed.
 fn from_newest_snapshot(dir: &Path, damage: &mut Vec<String>) -> io::Result<Replay> {
     let empty = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
     for path in files::with_extensions(dir, &["checkpoint"])?.iter().rev() {
@@ -177,6 +202,7 @@ fn raft_entries(config: &RaftNodeConfig, damage: &mut Vec<String>) -> Vec<Metada
     };
     for entry in recovered.entries.into_values() {
         let EntryPayload::Normal(metadata) = entry.payload else { continue };
+        // The entry's own offset is passed, so only its epoch is checked here. The caller checks the offset.
         match metadata.effect(entry.log_id.leader_id.term, metadata.base_offset) {
             Effect::Append => entries.push(metadata),
             Effect::Seal => break,
@@ -186,6 +212,10 @@ fn raft_entries(config: &RaftNodeConfig, damage: &mut Vec<String>) -> Vec<Metada
     entries
 }
 
+/// The sidecar that belongs to the metadata at `end_offset`.
+///
+/// The metadata log has no sidecar records. They come from the latest stored state that does not lie beyond that offset, and from the Raft
+/// entries after it. A later one could describe a step of the migration that the metadata does not have.
 fn sidecar_at(dir: &Path, end_offset: i64, entries: &[MetadataEntry]) -> io::Result<Vec<SidecarRecord>> {
     if let Some(file) = PassiveFile::read(dir)? {
         return Ok(file.sidecar);

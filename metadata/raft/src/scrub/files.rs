@@ -9,9 +9,11 @@ use bytes::Bytes;
 use kedge_files::{FileSystem as _, OsFileSystem, names::APPLIED};
 
 use crate::{
-    core::{AppliedFile, invalid},
+    checksummed,
+    codec::invalid,
+    core::AppliedFile,
     derived::SegmentOutline,
-    sealed, snapshot,
+    snapshot,
     wal::{frame, recover::SegmentFile},
 };
 
@@ -48,7 +50,7 @@ impl StoredFile {
                 snapshot::check_checkpoint(path, &written_part(&content, *size_bytes, false)?)?;
             }
             StoredFile::Companion(path) => snapshot::check_companion(path, &content)?,
-            StoredFile::Applied(_) => drop(sealed::open::<AppliedFile>(APPLIED, &content).map_err(invalid)?),
+            StoredFile::Applied(_) => drop(checksummed::decode::<AppliedFile>(APPLIED, &content).map_err(invalid)?),
         }
         Ok(content.len() as u64)
     }

@@ -6,6 +6,22 @@
 //! | A segment of the Raft log | One new segment with the vote and all entries |
 //! | A segment of the metadata log, or a snapshot | A new snapshot, before which everything is deleted |
 //! | `kedge-applied` | The same file again |
+//!
+//! # Why a repair is safe
+//!
+//! A repair asks no other voter, and changes nothing that the voter has promised. It writes again what is in memory: the vote and all
+//! entries that are not purged, or the image. Both were checked when they were read or received. It assumes that memory is intact.
+//!
+//! The replacement is on disk before a damaged file is deleted, so a crash during a repair leaves the voter no worse off than before. The
+//! new Raft segment is queued under the same lock as every other write (`WalRepairer::rewrite`). Without that, an entry could be
+//! acknowledged in the old segment after the copy was made, and be deleted with it. The metadata log is deleted only up to a snapshot that
+//! lies beyond the damage (`Core::drop_damaged_files`). Observers that are further behind get that snapshot.
+//!
+//! Only an error that says something about the file leads to a repair ([`is_damage`]). Files are read past the page cache, which would hide
+//! what is on the disk, and are read again afterwards. A file counts as repaired only if that second read no longer finds it damaged.
+//!
+//! Damage that arises after the last scrub is found only by a read, or at the next start. A passive voter runs no scrub.
+//! `tests/it/scrub.rs` damages each kind of file, and restarts the voter after the repair.
 
 mod files;
 mod status;

@@ -1,4 +1,4 @@
-//! Values that decode, but that no correct voter sends or stores. Each of them used to cause a panic, here or in openraft.
+//! Values that decode, but that no correct voter sends or stores. Unchecked, each of them would cause a panic, here or in openraft.
 
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 

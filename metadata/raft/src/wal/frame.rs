@@ -94,9 +94,10 @@ pub(crate) fn take(segment: &mut Bytes) -> Result<Option<WalRecord>, CodecError>
     Ok(Some(record))
 }
 
-/// Whether bytes that do not read hold a whole record all the same: one of a kind that is not known, or any behind the damage.
-pub(crate) fn holds_a_whole_one(bytes: &[u8]) -> bool {
-    is_whole(bytes) || (1..bytes.len()).any(|at| announces_itself(&bytes[at..]) && is_whole(&bytes[at..]))
+/// Whether bytes that cannot be read still contain a record with a valid checksum: one of an unknown kind at their start, or any after the
+/// damage.
+pub(crate) fn contains_whole_record(bytes: &[u8]) -> bool {
+    is_whole(bytes) || (1..bytes.len()).any(|at| has_consistent_sizes(&bytes[at..]) && is_whole(&bytes[at..]))
 }
 
 fn number_at(bytes: &[u8], at: usize) -> Option<usize> {
@@ -109,11 +110,13 @@ fn is_whole(bytes: &[u8]) -> bool {
     body.is_some_and(|body| !body.is_empty() && crc32c::crc32c(body) as usize == crc)
 }
 
-/// Whether a record's sizes agree: what most bytes fail, and cheaper than a checksum at each of them.
-fn announces_itself(bytes: &[u8]) -> bool {
+/// Whether the size of a record agrees with that of its last field. Most positions fail this test, which is cheaper than a checksum at each
+/// of them.
+fn has_consistent_sizes(bytes: &[u8]) -> bool {
     let number = |at| number_at(bytes, at);
     let (Some(size_bytes), Some(kind)) = (number(0), bytes.get(OVERHEAD_BYTES)) else { return false };
-    // Where a length-prefixed field ends the body: behind the kind, and in an entry behind term, index and its own kind too.
+    // The position of the length-prefixed field that ends the body. It follows the kind, and in an entry also the term, the index and the
+    // entry's kind.
     let last_field = match *kind {
         STATE => 1,
         ENTRY => 1 + 8 + 8 + 1,

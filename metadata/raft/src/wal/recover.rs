@@ -1,4 +1,4 @@
-//! Reads the segments of a stopped node.
+//! Reads the segments of a stopped voter. [The parent module](super) explains what may be cut, and what is an error.
 
 use std::{
     collections::BTreeMap,
@@ -19,15 +19,15 @@ use crate::{
 /// Why the Raft log cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum WalError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("{path}: {source}")]
     Io {
         /// File or directory.
         path: PathBuf,
-        /// What it said.
+        /// The error of the file system.
         source: io::Error,
     },
-    /// A record does not read that was there once: what this voter has answered for is damaged.
+    /// A record that was once complete cannot be read, so a vote or an acknowledged entry may be lost.
     #[error(
         "{path} at byte {position}: {problem}. The Raft log is damaged, so this voter cannot start. Nothing was changed. \
          If the other voters have a leader, run kedge metadata-quorum reset-controller. Otherwise run \
@@ -62,9 +62,9 @@ pub(crate) struct SegmentFile {
     pub(crate) size_bytes: u64,
 }
 
-/// What the segments say.
+/// The content of the segments.
 #[derive(Debug, Default)]
-pub(crate) struct Recovered {
+pub(crate) struct RecoveredWal {
     pub(crate) state: HardState,
     pub(crate) entries: BTreeMap<u64, Entry>,
     pub(crate) segments: Vec<SegmentFile>,
@@ -72,13 +72,14 @@ pub(crate) struct Recovered {
     pub(crate) torn_bytes: u64,
 }
 
-impl Recovered {
+impl RecoveredWal {
     /// Id of the last entry, or of the last that was purged.
     fn last_log_id(&self) -> Option<LogId> {
         self.entries.last_key_value().map(|(_, entry)| *entry.get_log_id()).or(self.state.purged)
     }
 
-    /// Refuses a log that ends before an entry which it once held.
+    /// Fails if the log ends before `held`, an entry that the state machine has applied from it. Entries are synced before they are
+    /// applied, so no crash explains that.
     pub(crate) fn check_holds(&self, held: Option<LogId>) -> Result<(), WalError> {
         let (Some(held), Some(last)) = (held.filter(|held| self.last_log_id() < Some(*held)), self.segments.last())
         else {
@@ -89,7 +90,7 @@ impl Recovered {
     }
 
     /// Cuts the torn tail off.
-    pub(crate) fn mend(&self) -> Result<(), WalError> {
+    pub(crate) fn repair(&self) -> Result<(), WalError> {
         let Some(last) = self.segments.last().filter(|_| self.torn_bytes > 0) else { return Ok(()) };
         tracing::warn!(path = %last.path.display(), bytes = self.torn_bytes, "truncating an incomplete write at the end of the Raft log");
         let file = fs::OpenOptions::new().write(true).open(&last.path).map_err(WalError::io(&last.path))?;
@@ -102,8 +103,8 @@ pub(crate) fn segment_path(dir: &Path, sequence: u64) -> PathBuf {
     dir.join(format!("{sequence:020}{RAFT_SEGMENT}"))
 }
 
-/// Reads every segment in order and changes nothing: whoever is to write calls [`Recovered::mend`] first.
-pub(crate) fn recover(dir: &Path) -> Result<Recovered, WalError> {
+/// Reads every segment in order and changes nothing: whoever is to write calls [`RecoveredWal::repair`] first.
+pub(crate) fn recover(dir: &Path) -> Result<RecoveredWal, WalError> {
     let mut sequences = Vec::new();
     for file in fs::read_dir(dir).map_err(WalError::io(dir))? {
         let file = file.map_err(WalError::io(dir))?;
@@ -116,7 +117,7 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, WalError> {
         sequences.push(sequence);
     }
     sequences.sort_unstable();
-    let mut recovered = Recovered::default();
+    let mut recovered = RecoveredWal::default();
     for (position, sequence) in sequences.iter().enumerate() {
         let is_last = position + 1 == sequences.len();
         replay_segment(dir, *sequence, is_last, &mut recovered)?;
@@ -129,7 +130,11 @@ pub(crate) fn recover(dir: &Path) -> Result<Recovered, WalError> {
     Ok(recovered)
 }
 
-/// Leaves what follows a purged entry. Entries of an older term do not: a snapshot took their place.
+/// Removes the entries up to `purged`, and the later ones too if they cannot follow it.
+///
+/// A snapshot from the leader can end in a later term than the entries that this voter has after its index. Terms never decrease within a
+/// log, so those entries are from a deposed leader. If they stayed, the voter would report a last log ID below that of its own snapshot,
+/// and could vote for a candidate that lacks committed entries.
 pub(crate) fn drop_purged(entries: &mut BTreeMap<u64, Entry>, purged: LogId) {
     *entries = entries.split_off(&(purged.index + 1));
     if entries.first_key_value().is_some_and(|(_, next)| *next.get_log_id() < purged) {
@@ -137,7 +142,16 @@ pub(crate) fn drop_purged(entries: &mut BTreeMap<u64, Entry>, purged: LogId) {
     }
 }
 
-fn replay_segment(dir: &Path, sequence: u64, is_last: bool, recovered: &mut Recovered) -> Result<(), WalError> {
+/// Whether the unreadable rest of a segment is a write that a crash has interrupted, and may therefore be cut.
+///
+/// Nobody is told of a write before it is synced, so cutting an interrupted one loses nothing. It can only be at the end of the last
+/// segment. If the rest contains a record with a valid checksum, then either a synced record before it was damaged later, or a newer
+/// version of Kedge has written a kind of record that this one does not know. A cut could then forget a vote or an acknowledged entry.
+fn is_torn_tail(is_last_segment: bool, rest: &[u8]) -> bool {
+    is_last_segment && !frame::contains_whole_record(rest)
+}
+
+fn replay_segment(dir: &Path, sequence: u64, is_last: bool, recovered: &mut RecoveredWal) -> Result<(), WalError> {
     let path = segment_path(dir, sequence);
     let content = Bytes::from(fs::read(&path).map_err(WalError::io(&path))?);
     let mut rest = content.clone();
@@ -150,15 +164,15 @@ fn replay_segment(dir: &Path, sequence: u64, is_last: bool, recovered: &mut Reco
             Ok(Some(WalRecord::Entry(entry))) => {
                 let index = entry.get_log_id().index;
                 last_index = last_index.max(Some(index));
-                // What followed an entry of that index went before this one came.
+                // An entry replaces an earlier one with its index, and all after that. This is how a rewritten segment overrides the older
+                // ones that a crash has left.
                 recovered.entries.split_off(&index);
                 recovered.entries.insert(index, entry);
             }
             Ok(Some(WalRecord::Truncate { since_index })) => {
                 recovered.entries.split_off(&since_index);
             }
-            // The last write was not acknowledged to anyone before it was synced: torn, it is no loss. Nothing can follow it.
-            Err(_) if is_last && !frame::holds_a_whole_one(&rest) => {
+            Err(_) if is_torn_tail(is_last, &rest) => {
                 recovered.torn_bytes = rest.len() as u64;
                 break;
             }

@@ -31,12 +31,12 @@ use crate::{
 pub struct WalStore {
     shared: Arc<Mutex<Shared>>,
     writer: Arc<Writer>,
-    durable: Option<watch::Receiver<Durable>>,
+    durable: Option<watch::Receiver<DurableState>>,
 }
 
 /// How much of the log the state machine can do without.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Durable {
+pub(crate) struct DurableState {
     /// Index of the last entry whose effect is on disk, in the derived log or in a snapshot.
     pub(crate) index: Option<u64>,
     /// The state machine has stopped and will not get any further.
@@ -96,6 +96,17 @@ pub(crate) fn create(
     files::replace(&segment_path(dir, 1), &frames)
 }
 
+/// Turns the stored vote of a term that this node had won into a plain vote for itself.
+///
+/// openraft would otherwise resume as the leader of that term without an election. Kedge needs each leader epoch to belong to one process:
+/// the epoch is the controller's fence, and a recovery takes two copies of one era for equal (see `kedge_metadata_state::Era`). The vote
+/// itself stays, so the node cannot elect another leader in that term.
+fn forget_own_leadership(vote: &mut Vote, node_id: u64) {
+    if vote.leader_id().voted_for() == Some(node_id) {
+        vote.committed = false;
+    }
+}
+
 /// A segment that has a whole log.
 fn frames_of(state: HardState, entries: impl IntoIterator<Item = Entry>) -> Vec<u8> {
     let mut frames = Vec::new();
@@ -107,16 +118,15 @@ fn frames_of(state: HardState, entries: impl IntoIterator<Item = Entry>) -> Vec<
 }
 
 impl WalStore {
-    /// Opens the directory, creating it if need be, and recovers what is in it.
+    /// Opens the directory, creating it if necessary, and recovers what is in it.
     ///
-    /// A vote that this node had won itself comes back as not won: the new process has to win a term of its own, so that
-    /// no two processes ever lead in the same term.
+    /// A term that this node had won comes back as not won (`forget_own_leadership`).
     pub fn open(dir: &Path, node_id: u64) -> Result<WalStore, WalError> {
-        WalStore::open_behind(dir, node_id, None, WriteThread::Dedicated)
+        WalStore::open_with_applied(dir, node_id, None, WriteThread::Dedicated)
     }
 
-    /// The same for a log that has held this entry: without it, it has lost more than a torn tail.
-    pub(crate) fn open_behind(
+    /// The same for a log from which the entry `held` has been applied. If the log lacks it, more than a torn tail is lost.
+    pub(crate) fn open_with_applied(
         dir: &Path,
         node_id: u64,
         held: Option<LogId>,
@@ -125,11 +135,9 @@ impl WalStore {
         files::create_dir(dir).map_err(WalError::io(dir))?;
         let mut recovered = recover(dir)?;
         recovered.check_holds(held)?;
-        recovered.mend()?;
-        if let Some(vote) = &mut recovered.state.vote
-            && vote.leader_id().voted_for() == Some(node_id)
-        {
-            vote.committed = false;
+        recovered.repair()?;
+        if let Some(vote) = &mut recovered.state.vote {
+            forget_own_leadership(vote, node_id);
         }
         let writer = Writer::start(dir, recovered.segments, recovered.state, write_thread)?;
         let shared = Shared { state: recovered.state, entries: recovered.entries };
@@ -149,7 +157,8 @@ impl WalStore {
         self.shared().state.vote.is_some()
     }
 
-    /// Sees to it that this voter gives no vote in a term up to this one any more. Returns the last term that it knows of.
+    /// Makes sure that this voter grants no further vote in this term or an earlier one, by storing a vote for itself. Returns the highest
+    /// term that it knows of.
     #[expect(clippy::result_large_err, reason = "the error type is openraft's")]
     pub(crate) async fn raise_vote(&mut self, term: u64, node_id: u64) -> Result<u64, StorageError> {
         let voted = self.read_vote().await?.map_or(0, |vote| vote.leader_id().term);
@@ -161,7 +170,7 @@ impl WalStore {
 
     /// Makes `purge` wait for the state machine: openraft purges what a snapshot covers while that snapshot is still being
     /// installed, and a crash between the two would leave neither.
-    pub(crate) fn purge_behind(mut self, durable: watch::Receiver<Durable>) -> WalStore {
+    pub(crate) fn purge_after(mut self, durable: watch::Receiver<DurableState>) -> WalStore {
         self.durable = Some(durable);
         self
     }
@@ -269,7 +278,7 @@ impl RaftLogReader<TypeConfig> for WalReader {
         Ok(read_range(&shared, range).map_err(|error| StorageIoError::read_logs(&error))?.cloned().collect())
     }
 
-    /// At least one entry, then as many as travel together.
+    /// At least one entry, and then as many as fit into one append request.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
         let shared = self.shared();
         let mut size_bytes = 0;
@@ -322,15 +331,14 @@ impl RaftLogStorage<TypeConfig> for WalStore {
         Ok(self.shared().state.vote)
     }
 
-    /// Not synced: it only saves work after a restart, and it rides on the next sync.
+    /// Not synced by itself, because it only saves work after a restart. The next sync includes it.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         self.change(false, None, change_state(|state| state.committed = committed))
             .map_err(|error| StorageIoError::write(&error).into())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        // What follows the last sync may be lost, the committed mark of entries that were synced before it may not be ahead
-        // of them: take no more than the log holds.
+        // openraft applies the entries up to this one at startup, so it must not lie beyond the end of the log.
         let shared = self.shared();
         let last = shared.entries.last_key_value().map(|(_, entry)| *entry.get_log_id()).or(shared.state.purged);
         Ok(shared.state.committed.min(last))
@@ -358,7 +366,8 @@ impl RaftLogStorage<TypeConfig> for WalStore {
         .map_err(|error| StorageIoError::write_logs(&error).into())
     }
 
-    /// Synced: a snapshot that comes next is on disk at once, and what it was to replace would come back behind it.
+    /// Synced, because a snapshot may be installed next. If a power loss undid the truncation, the entries would come back after that
+    /// snapshot.
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
         self.change_synced(|shared, frames| {
             shared.entries.split_off(&log_id.index);
@@ -371,7 +380,7 @@ impl RaftLogStorage<TypeConfig> for WalStore {
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
         if let Some(durable) = &mut self.durable {
-            let enough = |durable: &Durable| durable.stopped || durable.index >= Some(log_id.index);
+            let enough = |durable: &DurableState| durable.stopped || durable.index >= Some(log_id.index);
             let reached = durable.wait_for(enough).await.map(|durable| !durable.stopped).unwrap_or(false);
             if !reached {
                 let problem = openraft::AnyError::error("the state machine stopped before its state was on disk");

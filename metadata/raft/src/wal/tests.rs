@@ -1,4 +1,4 @@
-//! Recovery of the Raft log: what was acknowledged comes back, what was not may go, and nothing else.
+//! Recovery of the Raft log: what was acknowledged comes back, and only what was not may be lost.
 
 use std::{
     fs,
@@ -193,7 +193,7 @@ fn frames_read_back() {
 }
 
 /// Entries that were acknowledged, a vote and what came after it, all in the last segment.
-async fn answered_for(dir: &Path) -> (PathBuf, Vec<u8>) {
+async fn write_acknowledged(dir: &Path) -> (PathBuf, Vec<u8>) {
     let mut store = WalStore::open(dir, 1).unwrap();
     for index in 0..5 {
         append(&mut store, [entry(1, index, 40)]).await;
@@ -206,11 +206,11 @@ async fn answered_for(dir: &Path) -> (PathBuf, Vec<u8>) {
     (path, whole)
 }
 
-/// A flipped bit, or a sector that reads as nothing: with something whole behind it, that was no torn write.
+/// A flipped bit, or a sector of zeros. A whole record follows it, so it is no torn write.
 #[tokio::test]
 async fn damage_inside_the_last_segment_is_refused_and_nothing_is_cut() {
     let dir = TempDir::new().unwrap();
-    let (path, whole) = answered_for(dir.path()).await;
+    let (path, whole) = write_acknowledged(dir.path()).await;
     let mut records = Bytes::from(whole.clone());
     let mut last_begins = 0;
     while !records.is_empty() {
@@ -233,7 +233,7 @@ async fn damage_inside_the_last_segment_is_refused_and_nothing_is_cut() {
 #[tokio::test]
 async fn a_record_of_a_newer_version_is_not_torn() {
     let dir = TempDir::new().unwrap();
-    let (path, mut bytes) = answered_for(dir.path()).await;
+    let (path, mut bytes) = write_acknowledged(dir.path()).await;
     let body = [9, 1, 2, 3];
     bytes.extend(4_u32.to_be_bytes().into_iter().chain(crc32c::crc32c(&body).to_be_bytes()).chain(body));
     fs::write(&path, &bytes).unwrap();
@@ -241,13 +241,13 @@ async fn a_record_of_a_newer_version_is_not_torn() {
     assert!(refused.to_string().contains("unknown value 9"), "{refused}");
 }
 
-/// Nothing whole is behind the damage, but more is missing than a crash can take.
+/// No whole record follows the damage, but more is missing than a crash can explain.
 #[tokio::test]
 async fn a_log_that_ends_before_what_was_applied_is_refused() {
     let dir = TempDir::new().unwrap();
-    let (path, whole) = answered_for(dir.path()).await;
+    let (path, whole) = write_acknowledged(dir.path()).await;
     fs::write(&path, &whole[..whole.len() / 2]).unwrap();
-    let open = || WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4)), super::WriteThread::Dedicated);
+    let open = || WalStore::open_with_applied(dir.path(), 1, Some(log_id(1, 4)), super::WriteThread::Dedicated);
     let refused = open().err().expect("entry 4 was there");
     assert!(refused.to_string().contains("entry 4 was already applied"), "{refused}");
     assert_eq!(fs::read(&path).unwrap().len(), whole.len() / 2);

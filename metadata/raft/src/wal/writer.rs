@@ -16,7 +16,7 @@ use super::{
     frame::{self, HardState, WalRecord},
     recover::{SegmentFile, WalError, segment_path},
 };
-use crate::files;
+use crate::{files, types::LogId};
 
 /// A new segment is begun after this many bytes.
 pub(crate) const SEGMENT_SIZE_BYTES: u64 = 16 * 1024 * 1024;
@@ -130,7 +130,8 @@ impl Disk {
         let mut segments = VecDeque::from(segments);
         // A crash while a segment was begun leaves it without its first record: begin it again.
         if let Some(empty) = segments.pop_back_if(|last| last.size_bytes == 0) {
-            // Should it come back, the segment before it would not be the last, and no tail of it could be torn.
+            // The removal is synced. If the empty file came back after a power loss, the segment before it would not be the last, and
+            // recovery would take its torn tail for damage.
             fs::remove_file(&empty.path).and_then(|()| files::sync_dir(dir)).map_err(WalError::io(&empty.path))?;
         }
         let active = match segments.back() {
@@ -170,11 +171,12 @@ impl Disk {
         }
         let sequence = self.segments.back().expect("there is always an active segment").sequence + 1;
         let path = segment_path(&self.dir, sequence);
-        // Only the last segment may have a torn end.
+        // The active segment is about to become an earlier one, and only the last may have a torn tail.
         self.active.sync_data().inspect_err(|error| self.failed = Some(error.to_string()))?;
         let written = files::replace(&path, frames).and_then(|()| File::options().append(true).open(&path));
         self.active = written.inspect_err(|error| {
-            // The new segment would hide whatever is appended to the old one.
+            // If the new segment exists, recovery reads it last, and it overrides whatever is appended to the old one from here on. Such an
+            // append must not be acknowledged.
             if path.try_exists().unwrap_or(true) {
                 self.failed = Some(error.to_string());
             }
@@ -232,9 +234,9 @@ impl Disk {
     fn delete_purged(&mut self) -> io::Result<()> {
         let Some(purged) = self.state.purged else { return Ok(()) };
         let mut deleted = false;
-        while self.segments.len() > 1 && self.segments[0].last_index.is_none_or(|last| last <= purged.index) {
+        while self.segments.len() > 1 && has_only_purged_entries(&self.segments[0], purged) {
             if !deleted {
-                // The purge itself must be on disk before the entries it speaks of go.
+                // The record of the purge must be on disk before the entries are deleted.
                 self.active.sync_data()?;
                 deleted = true;
             }
@@ -243,6 +245,12 @@ impl Disk {
         }
         if deleted { files::sync_dir(&self.dir) } else { Ok(()) }
     }
+}
+
+/// Whether the oldest segment may be deleted. Its state is repeated at the start of the next segment, so only its entries matter. Segments
+/// are deleted oldest first, because a truncation in one of them applies to the entries of those before it.
+fn has_only_purged_entries(segment: &SegmentFile, purged: LogId) -> bool {
+    segment.last_index.is_none_or(|last| last <= purged.index)
 }
 
 fn begin_segment(

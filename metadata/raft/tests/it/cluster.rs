@@ -14,7 +14,7 @@ use crate::support::{Cluster, commit, eventually, image_of, large_unit, read_all
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_units_are_the_same_bytes_on_three_voters() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     let mut positions = Vec::new();
     for chunk in 0..100 {
         positions.extend(commit(&store, &term, (0..10).map(|n| topic_unit(chunk * 10 + n)).collect()).await);
@@ -45,10 +45,10 @@ async fn a_thousand_units_are_the_same_bytes_on_three_voters() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() {
     let cluster = Cluster::start(&[7]).await;
-    let (_, store, first) = cluster.crown().await;
+    let (_, store, first) = cluster.elect_controller().await;
     commit(&store, &first, vec![topic_unit(1)]).await;
     store.resign(first).await;
-    let (_, store, again) = cluster.crown().await;
+    let (_, store, again) = cluster.elect_controller().await;
     commit(&store, &again, vec![topic_unit(2)]).await;
     let mut epochs = vec![again.controller_epoch];
     for number in 3..6 {
@@ -58,7 +58,7 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
             cluster.shutdown(7).await
         }
         cluster.start_node(7).await;
-        let (_, store, term) = cluster.crown().await;
+        let (_, store, term) = cluster.elect_controller().await;
         commit(&store, &term, vec![topic_unit(number)]).await;
         epochs.push(term.controller_epoch);
     }
@@ -71,7 +71,7 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_may_ask_while_the_leader_commits() {
     let cluster = Cluster::start(&[1]).await;
-    let (node_id, store, term) = cluster.crown().await;
+    let (node_id, store, term) = cluster.elect_controller().await;
     let log = cluster.nodes.lock()[&node_id].metadata_log().clone();
     let stop = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     let askers: Vec<_> = (0..4)
@@ -111,7 +111,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
     let (mut committed, mut fenced, mut unknown) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let mut number = 0;
     for round in 0..4 {
-        let (node_id, store, term) = cluster.crown().await;
+        let (node_id, store, term) = cluster.elect_controller().await;
         for step in 0..30 {
             if step == 20 {
                 cluster.network.isolate(node_id);
@@ -144,7 +144,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
         store.resign(term).await;
     }
     cluster.network.disturb(0, 0);
-    let store = cluster.crown_and_commit(100_000).await;
+    let store = cluster.elect_and_commit(100_000).await;
     cluster.converge().await;
     let (image, _, _) = store.load().await.unwrap();
     let held = |number: &u64| image.topics.by_id.contains_key(&topic_id(*number));
@@ -166,7 +166,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_that_was_away_gets_the_snapshot() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let away = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
     commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.converge().await;
@@ -214,7 +214,7 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
         config.retention.retention_size_bytes_max = 150_000;
     })
     .await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     for number in 0..600 {
         commit(&store, &term, vec![topic_unit(number)]).await;
     }
@@ -224,7 +224,7 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
     assert!(latest.end_offset > log.log_start_offset() || latest.end_offset == log.log_start_offset());
     let end = log.high_watermark();
     cluster.restart(1).await;
-    let (_, store, _) = cluster.crown().await;
+    let (_, store, _) = cluster.elect_controller().await;
     let (image, position, _) = store.load().await.unwrap();
     assert_eq!(image.topics.by_id.len(), 600);
     assert_eq!(position.0, end, "everything and the new LeaderChange");
@@ -234,7 +234,7 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_is_seen_at_its_end_or_never() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let begin = || unit(vec![MetadataRecord::BeginTransaction(Default::default()).into()]);
     let end = || unit(vec![MetadataRecord::EndTransaction(Default::default()).into()]);
     let (_, _, mut observed) = store.load().await.unwrap();
@@ -254,7 +254,7 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
 
     commit(&store, &term, vec![begin(), topic_unit(4)]).await;
     cluster.restart(leader).await;
-    let store = cluster.crown_and_commit(5).await;
+    let store = cluster.elect_and_commit(5).await;
     let (image, _, _) = store.load().await.unwrap();
     let numbers: Vec<bool> = (1..=5).map(|n| image.topics.by_id.contains_key(&topic_id(n))).collect();
     assert_eq!(numbers, [true, true, true, false, true]);
@@ -265,14 +265,14 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refused_entry_leaves_no_byte() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(1)]).await;
     let end = cluster.converge().await;
     store.faults().refuse_commit.store(true, std::sync::atomic::Ordering::SeqCst);
     assert_eq!(store.commit(Fence::ControllerTerm(&term), vec![topic_unit(2)]).await, Err(CommitError::Fenced));
     assert_eq!(cluster.node(leader).refused_entries(), 1);
     assert_eq!(cluster.converge().await, end);
-    let store = cluster.crown_and_commit(3).await;
+    let store = cluster.elect_and_commit(3).await;
     assert_eq!(image_of(&store).await.topics.by_id.len(), 2);
     cluster.converge().await;
     cluster.shared_bytes();
@@ -281,7 +281,7 @@ async fn a_refused_entry_leaves_no_byte() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn units_that_cannot_go_leave_their_neighbours_alone() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     let gone = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: topic_id(9) });
     let clear_elr = MetadataRecord::ClearElr(Default::default());
     let units = vec![
@@ -306,13 +306,13 @@ async fn units_that_cannot_go_leave_their_neighbours_alone() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resignation_lets_another_voter_win() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (first, store, term) = cluster.crown().await;
+    let (first, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(1)]).await;
     let epoch = term.controller_epoch;
     store.resign(term).await;
     let next = cluster.leader_but(&[first]).await;
     assert!(next.established_epoch() > Some(epoch));
-    cluster.crown_and_commit(2).await;
+    cluster.elect_and_commit(2).await;
     cluster.converge().await;
     cluster.shared_bytes();
 }
@@ -321,11 +321,11 @@ async fn a_resignation_lets_another_voter_win() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_follow_the_leader_and_nobody_else() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.converge().await;
     let epoch = term.controller_epoch;
-    let ask = |current_leader_epoch, fetch_offset, last_fetched_epoch| FetchAsk {
+    let request = |current_leader_epoch, fetch_offset, last_fetched_epoch| FetchAsk {
         current_leader_epoch,
         fetch_offset,
         last_fetched_epoch,
@@ -333,11 +333,11 @@ async fn observers_follow_the_leader_and_nobody_else() {
     };
     for node in cluster.running() {
         let log = node.metadata_log();
-        let (verdict, state) = log.fetch_verdict(ask(epoch, 0, 0));
+        let (verdict, state) = log.fetch_verdict(request(epoch, 0, 0));
         assert_eq!(state.leader.leader_epoch, epoch);
         if node.node_id() == leader {
             assert_eq!((verdict, state.high_watermark), (FetchVerdict::Records, 3));
-            assert_eq!(log.fetch_verdict(ask(epoch, 3, epoch)).0, FetchVerdict::Records);
+            assert_eq!(log.fetch_verdict(request(epoch, 3, epoch)).0, FetchVerdict::Records);
         } else {
             assert!(matches!(verdict, FetchVerdict::Error(_)) && state.high_watermark == -1, "{verdict:?}");
         }
@@ -373,7 +373,7 @@ async fn observers_follow_the_leader_and_nobody_else() {
     let new = cluster.leader_but(&[leader]).await;
     let new_epoch = new.established_epoch().unwrap();
     assert!(new_epoch > epoch);
-    let (verdict, state) = new.metadata_log().fetch_verdict(ask(epoch, 5, epoch));
+    let (verdict, state) = new.metadata_log().fetch_verdict(request(epoch, 5, epoch));
     assert_eq!(verdict, FetchVerdict::Error(ErrorCode::FENCED_LEADER_EPOCH), "{state:?}");
     cluster.network.heal();
     cluster.converge().await;
@@ -384,11 +384,11 @@ async fn observers_follow_the_leader_and_nobody_else() {
     .await;
 }
 
-/// A snapshot is served in pieces, and a stale or wrong ask gets the error that an observer survives.
+/// A snapshot is served in pieces, and an outdated or wrong request gets an error that an observer survives.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_fetch_snapshots_in_pieces() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     for number in 0..50 {
         commit(&store, &term, vec![topic_unit(number)]).await;
     }
@@ -424,14 +424,14 @@ async fn observers_fetch_snapshots_in_pieces() {
         let (refused, _) = log.read_snapshot(-1, epoch + epoch_off, id, position, 1_000).unwrap();
         assert!(refused.is_err(), "{position} {epoch_off} {id:?}");
     }
-    let ask = FetchAsk { current_leader_epoch: epoch, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };
-    assert_eq!(log.fetch_verdict(ask).0, FetchVerdict::Snapshot(id));
+    let request = FetchAsk { current_leader_epoch: epoch, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };
+    assert_eq!(log.fetch_verdict(request).0, FetchVerdict::Snapshot(id));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn voters_are_static_and_strangers_are_refused() {
     let cluster = Cluster::start(&[1]).await;
-    cluster.crown().await;
+    cluster.elect_controller().await;
     let node = cluster.node(1);
     let refusal = node.handle_rpc(kedge_raft::RaftRpc::Append, bytes::Bytes::from_static(b"\x01\0\0\0\x03abc")).await;
     assert_eq!(refusal[0], 1, "refused, with a reason");

@@ -11,7 +11,7 @@ use crate::support::{Cluster, commit, eventually, topic_unit};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
     let cluster = Cluster::start_with(&[1, 2, 3], |config| config.snapshot_interval_bytes = 4_000).await;
-    let (mut leader, mut store, mut term) = cluster.crown().await;
+    let (mut leader, mut store, mut term) = cluster.elect_controller().await;
     let mut number = 0;
     for name in NAMES.into_iter().filter(|name| !name.starts_with("install.")) {
         let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
@@ -20,10 +20,10 @@ async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
             eventually(name, async || {
                 number += 1;
                 if store.commit(Fence::ControllerTerm(&term), vec![topic_unit(number)]).await.is_err() {
-                    (leader, store, term) = cluster.crown().await;
+                    (leader, store, term) = cluster.elect_controller().await;
                     assert_ne!(leader, victim);
                 }
-                // The state is written down at snapshots and now and then; ask for one to get there soon.
+                // The applied state is stored at each snapshot, and otherwise rarely. Request a snapshot to get there soon.
                 let _ = cluster.node(victim).trigger_snapshot().await;
                 cluster.crash_points[&victim].crashed().then_some(())
             })
@@ -40,7 +40,7 @@ async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
     let mut number = 0;
     for name in ["install.files-written", "install.log-started", "snapshot.checkpoint-written", "applied.written"] {
@@ -65,7 +65,7 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diverged_log() {
     let cluster = Cluster::start_with(&[1], |config| config.retention.retention_size_bytes_max = 0).await;
-    cluster.crown_and_commit(0).await;
+    cluster.elect_and_commit(0).await;
     let older = cluster.take_snapshot(1).await;
     cluster.kill(1).await;
     let stem = format!("{:020}-{:010}", older.end_offset, older.leader_epoch);
@@ -73,7 +73,7 @@ async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diver
     let older_files = ["checkpoint", "kedge"].map(|extension| path.with_extension(extension));
     let older_contents = older_files.clone().map(|path| fs::read(path).unwrap());
     cluster.start_node(1).await;
-    cluster.crown_and_commit(1).await;
+    cluster.elect_and_commit(1).await;
     let newer = cluster.take_snapshot(1).await;
     cluster.kill(1).await;
 
@@ -83,7 +83,7 @@ async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diver
         fs::write(path, content).unwrap();
     }
     cluster.start_node(1).await;
-    let (_, _, term) = cluster.crown().await;
+    let (_, _, term) = cluster.elect_controller().await;
     let node = cluster.node(1);
     let log = node.metadata_log();
     assert_eq!(log.log_start_offset(), newer.end_offset);
@@ -100,7 +100,7 @@ async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diver
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_to_what_is_derived_heals() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
     let mut random = kedge_protocol::split_mix::Random::new(11);
     let mut draw = |bound: usize| random.below(bound);

@@ -39,7 +39,7 @@ async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
     // The base offset, the length, the leader epoch, the magic, the last offset delta and a record. The CRC covers only the last two.
     for (batch_number, field) in [1, 3].into_iter().flat_map(|batch| [7, 10, 15, 16, 26, 70].map(|at| (batch, at))) {
         let cluster = Cluster::start(&[1]).await;
-        let (_, store, term) = cluster.crown().await;
+        let (_, store, term) = cluster.elect_controller().await;
         for number in 0..3 {
             commit(&store, &term, vec![topic_unit(number)]).await;
         }
@@ -73,7 +73,7 @@ async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_snapshot_is_not_served_and_is_written_again() {
     let cluster = Cluster::start(&[1]).await;
-    cluster.crown_and_commit(0).await;
+    cluster.elect_and_commit(0).await;
     let node = cluster.node(1);
     let id = cluster.take_snapshot(1).await;
     let intact = read_snapshot(&node, id).unwrap();
@@ -86,7 +86,7 @@ async fn a_damaged_snapshot_is_not_served_and_is_written_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_that_needs_a_damaged_snapshot_gets_a_new_one() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader_id, store, term) = cluster.crown().await;
+    let (leader_id, store, term) = cluster.elect_controller().await;
     cluster.converge().await;
     let lagging = leader_id % 3 + 1;
     cluster.kill(lagging).await;
@@ -103,11 +103,11 @@ async fn a_voter_that_needs_a_damaged_snapshot_gets_a_new_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_leader_epoch_in_the_last_batch_does_not_survive_a_restart() {
     let cluster = Cluster::start(&[1]).await;
-    cluster.crown_and_commit(0).await;
+    cluster.elect_and_commit(0).await;
     let intact = read_all(&cluster.node(1), 0);
     cluster.shutdown(1).await;
     flip_bit(&file(&cluster, 1, "log"), BatchIter::new(&intact).last().unwrap().unwrap().position + 13);
     let node = cluster.start_node(1).await;
-    cluster.crown().await;
+    cluster.elect_controller().await;
     assert!(read_all(&node, 0).starts_with(&intact));
 }

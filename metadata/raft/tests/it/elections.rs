@@ -6,7 +6,7 @@ use kedge_raft::Timeouts;
 
 use crate::support::{Cluster, commit, topic_unit, until};
 
-/// Our clock lets an election take three at most (its simulation is in `src/elections`); the rest is for a busy machine.
+/// An election takes at most three seconds, by the simulation in `src/elections.rs`. The rest is for a busy machine.
 const WITHOUT_LEADER_MAX: Duration = Duration::from_secs(6);
 const ROUNDS: usize = 10;
 const CLUSTERS_AT_ONCE: usize = 5;
@@ -39,7 +39,7 @@ async fn fifty_dead_leaders_are_replaced_soon_each_time() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_behind_a_slow_link_catches_up_and_deposes_nobody() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let away = (1..=3).find(|node_id| *node_id != leader).expect("there are three");
     cluster.converge().await;
     cluster.kill(away).await;

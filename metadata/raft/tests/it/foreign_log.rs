@@ -138,7 +138,7 @@ async fn a_single_voter_goes_on_with_apaches_log_and_apache_with_its_own() {
     assert!(fs::read(partition.join(FIRST_SEGMENT)).unwrap() == apaches, "as Apache left it");
 
     let node = cluster.start_node(1).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     assert!(term.controller_epoch > 7, "{term:?}");
     let epoch = format!("\"leaderEpoch\":{},", term.controller_epoch);
     let is_noted = || fs::read_to_string(partition.join("quorum-state")).ok()?.contains(&epoch).then_some(());
@@ -148,7 +148,7 @@ async fn a_single_voter_goes_on_with_apaches_log_and_apache_with_its_own() {
     assert!(image.topics.get("orders").is_some(), "{:?}", image.topics);
     commit(&store, &term, vec![topic_unit(1)]).await;
 
-    // Killed, so that the last state was not written down; then Apache's turn, which ends inside a transaction.
+    // Killed, so that the last state was not stored. Apache Kafka runs next, and ends inside a transaction.
     cluster.kill(1).await;
     let topic = |name: &str, number| -> Record {
         MetadataRecord::Topic(TopicRecord { name: name.to_owned(), topic_id: crate::support::topic_id(number) }).into()
@@ -158,7 +158,7 @@ async fn a_single_voter_goes_on_with_apaches_log_and_apache_with_its_own() {
     assert!(leader_epoch > term.controller_epoch);
     for restart in ["after Apache", "on its own log"] {
         cluster.start_node(1).await;
-        let (_, store, again) = cluster.crown().await;
+        let (_, store, again) = cluster.elect_controller().await;
         assert!(again.controller_epoch > leader_epoch, "{again:?}");
         let (image, _, _) = store.load().await.unwrap();
         for (name, is_there) in [("orders", true), ("topic-1", true), ("apaches", true), ("half", false)] {

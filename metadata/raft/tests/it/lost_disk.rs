@@ -8,7 +8,7 @@ use crate::support::{Cluster, commit, eventually, image_of, topic_unit};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_without_its_disk_is_filled_again_by_a_living_leader() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, (0..20).map(topic_unit).collect()).await;
     cluster.converge().await;
     let lost = (1..=3).find(|node_id| *node_id != leader).expect("there are three");
@@ -22,7 +22,7 @@ async fn a_voter_without_its_disk_is_filled_again_by_a_living_leader() {
     let newcomer_file = cluster.node_dir(lost).join("__cluster_metadata-0/kedge-newcomer");
     eventually("it holds back no longer", async || (!newcomer_file.exists()).then_some(())).await;
     cluster.kill(leader).await;
-    let store = cluster.crown_and_commit(21).await;
+    let store = cluster.elect_and_commit(21).await;
     assert_eq!(image_of(&store).await.topics.by_id.len(), 22);
 }
 
@@ -30,7 +30,7 @@ async fn a_voter_without_its_disk_is_filled_again_by_a_living_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_without_its_disk_votes_nothing_away() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(0)]).await;
     cluster.converge().await;
     let [lagging, lost] = [1, 2, 3].into_iter().filter(|node_id| *node_id != leader).collect::<Vec<_>>()[..] else {
@@ -54,7 +54,7 @@ async fn a_voter_without_its_disk_votes_nothing_away() {
         }
     }
     cluster.start_node(leader).await;
-    let store = cluster.crown_and_commit(2).await;
+    let store = cluster.elect_and_commit(2).await;
     cluster.converge().await;
     cluster.shared_bytes();
     assert_eq!(image_of(&store).await.topics.by_id.len(), 3, "nothing committed is lost");

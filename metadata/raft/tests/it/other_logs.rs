@@ -26,7 +26,7 @@ fn several_elections() -> Duration {
 /// A quorum whose log has an ID, one of its followers, and the other two voters.
 async fn quorum() -> (Cluster, i32, [i32; 2]) {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![id_unit("first"), topic_unit(0)]).await;
     cluster.converge().await;
     let follower = leader % 3 + 1;
@@ -59,7 +59,7 @@ async fn the_survivor_and_the_new_quorum_leave_each_other_alone(is_passive: bool
     let first = cluster.start_node(lost[0]).await;
     until("a higher epoch", || (first.status().epoch > epoch).then_some(())).await;
     cluster.start_node(lost[1]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![id_unit("second")]).await;
     for number in 1..10 {
         commit(&store, &term, vec![topic_unit(number)]).await;
@@ -106,7 +106,7 @@ async fn an_empty_voter_that_has_heard_of_the_log_never_forms_a_quorum() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_voter_copies_a_log_that_had_another_id_before() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let follower = leader % 3 + 1;
     commit(&store, &term, vec![id_unit("first")]).await;
     // More entries than one request carries.

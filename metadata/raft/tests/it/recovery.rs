@@ -17,7 +17,7 @@ use crate::support::{Cluster, commit, timeouts, topic_unit, unit};
 /// Three voters that were killed with one topic, and one of the followers.
 async fn killed_quorum(is_passive: bool) -> (Cluster, i32) {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let id = unit(vec![MetadataRecord::Config(MetadataLogId::from("1-first").to_record()).into()]);
     commit(&store, &term, vec![id]).await;
     commit(&store, &term, vec![topic_unit(0)]).await;
@@ -65,7 +65,7 @@ async fn records_that_only_the_raft_log_has_are_found() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn records_after_the_release_of_another_voter_are_found_in_the_raft_log() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let id = unit(vec![MetadataRecord::Config(MetadataLogId::from("1-first").to_record()).into()]);
     commit(&store, &term, vec![id]).await;
     cluster.converge().await;
@@ -82,7 +82,7 @@ async fn the_lineage_outlasts_snapshots_and_restarts_and_a_last_no_op_is_left_ou
     let cluster = Cluster::start(&[1]).await;
     let mut ends = Vec::new();
     for start in 1..=3 {
-        let (_, store, term) = cluster.crown().await;
+        let (_, store, term) = cluster.elect_controller().await;
         let registration =
             RegisterControllerRecord { incarnation_id: Uuid::from_bytes([start; 16]), ..Default::default() };
         commit(&store, &term, vec![unit(vec![MetadataRecord::RegisterController(registration).into()])]).await;
@@ -135,7 +135,7 @@ async fn a_recovery_that_is_interrupted_at_each_step_can_be_repeated() {
     recovery::replace(&cluster.config(emptied), b"", None, 100).unwrap();
     cluster.start_node(survivor).await.allow_elections();
     cluster.start_node(emptied).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     cluster.start_node(old).await;
     tokio::time::sleep(timeouts().silence * 3).await;
     // The old voter's elections have not deposed the leader.

@@ -49,7 +49,7 @@ async fn every_damaged_file_is_replaced_and_the_voter_starts_again_with_all_meta
         for (name, fault) in faults {
             let case = format!("{ending} {name}");
             let cluster = Cluster::start(&[1]).await;
-            let (_, store, term) = cluster.crown().await;
+            let (_, store, term) = cluster.elect_controller().await;
             commit(&store, &term, vec![topic_unit(0)]).await;
             cluster.take_snapshot(1).await;
             commit(&store, &term, vec![topic_unit(1)]).await;
@@ -71,7 +71,7 @@ async fn every_damaged_file_is_replaced_and_the_voter_starts_again_with_all_meta
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_scrub_runs_by_itself_and_reports_what_it_cannot_repair() {
     let cluster = Cluster::start_with(&[1], |config| config.scrub_interval = Some(Duration::from_secs(1))).await;
-    let (_, store, term) = cluster.crown().await;
+    let (_, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(0)]).await;
     let (node, segment) = (cluster.node(1), file(&cluster, ".wal"));
     // The next segment cannot be written while a directory has the name of its temporary file.

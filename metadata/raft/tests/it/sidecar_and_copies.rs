@@ -1,5 +1,5 @@
-//! What a move asks of the quorum: facts beside the log that outlive everything, copies that are whole or nothing, and a leader that
-//! knows whether it still is one.
+//! What a migration needs of the quorum: a sidecar that survives snapshots and restarts, a copy that is applied as a whole or not at all,
+//! and a leader that can confirm that it still leads.
 
 use kedge_metadata_state::{
     Record, SidecarRecord,
@@ -27,7 +27,7 @@ fn begin() -> Record {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn facts_outlive_snapshots_and_restarts() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     let positions = commit(&store, &term, vec![unit(vec![facts(1, MigrationPhase::Joining)])]).await;
     let before = positions[0].0;
     let positions = commit(&store, &term, vec![unit(vec![facts(1, MigrationPhase::Copying)])]).await;
@@ -50,7 +50,7 @@ async fn facts_outlive_snapshots_and_restarts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_that_breaks_off_leaves_nothing() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, term) = cluster.crown().await;
+    let (leader, store, term) = cluster.elect_controller().await;
     commit(&store, &term, vec![topic_unit(1), unit(vec![facts(1, MigrationPhase::Copying)])]).await;
     let agreed = image_of(&store).await;
     let mut first = vec![begin()];
@@ -63,7 +63,7 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     // A voter that started last may not have heard the leader yet, and would not vote for its successor.
     until("no newcomer", || cluster.running().iter().all(|node| !node.status().is_newcomer).then_some(())).await;
     cluster.kill(leader).await;
-    let (next, store, term) = cluster.crown().await;
+    let (next, store, term) = cluster.elect_controller().await;
     assert_ne!(next, leader);
     let image = image_of(&store).await;
     assert_eq!((&image.topics, &image.sidecar), (&agreed.topics, &agreed.sidecar));
@@ -79,9 +79,9 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_who_has_a_majority_confirms_that_it_leads() {
+async fn only_a_leader_with_a_majority_confirms_that_it_leads() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, _, term) = cluster.crown().await;
+    let (leader, _, term) = cluster.elect_controller().await;
     let node = cluster.node(leader);
     assert!(node.confirm_leadership(term.controller_epoch).await);
     assert!(!node.confirm_leadership(term.controller_epoch - 1).await);

@@ -16,7 +16,7 @@ fn newest_snapshot(cluster: &Cluster, node_id: i32) -> Option<i64> {
 async fn a_released_voter_has_a_snapshot_after_the_undo() {
     for is_released_first in [true, false] {
         let cluster = Cluster::start(&[1, 2, 3]).await;
-        let (leader, store, term) = cluster.crown().await;
+        let (leader, store, term) = cluster.elect_controller().await;
         let follower = cluster.node(leader % 3 + 1);
         commit(&store, &term, vec![unit(vec![zookeeper_connect_record(Some("zk:2181".to_owned()))])]).await;
         cluster.converge().await;

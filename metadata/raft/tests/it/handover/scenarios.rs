@@ -156,7 +156,7 @@ async fn under_a_stream_of_writes_all_logs_end_at_the_seal() {
     let ids = mixed.follower_and_leader_first().await;
     // A new leader, whose controller term is free for this test.
     mixed.replace_with_kedge(ids[1]).await;
-    let (leader_id, store, term) = mixed.cluster.crown().await;
+    let (leader_id, store, term) = mixed.cluster.elect_controller().await;
     mixed.caught_up().await;
     let apache_id = mixed.follower_and_leader_first().await[0];
     mixed.cluster.node(apache_id).release().await.unwrap();

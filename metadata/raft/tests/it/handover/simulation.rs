@@ -103,8 +103,8 @@ impl Run {
     async fn lose_apache_kafka(&mut self, ids: &[i32]) {
         let running = self.mixed.cluster.running();
         let passive: Vec<i32> = running.iter().map(RaftNode::node_id).collect();
-        let works = |node: &RaftNode| is_passive(node) && node.stopped().is_none();
-        if !running.iter().all(works) || self.mixed.plan_take(&passive).is_none() {
+        let is_running_passive = |node: &RaftNode| is_passive(node) && node.stopped().is_none();
+        if !running.iter().all(is_running_passive) || self.mixed.plan_take(&passive).is_none() {
             return self.repair(ids).await;
         }
         self.repair_links_and_crash_points(ids);

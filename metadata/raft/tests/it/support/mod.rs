@@ -134,7 +134,7 @@ impl Cluster {
         self.nodes.lock().values().cloned().collect()
     }
 
-    /// Makes a node let go of every Raft entry that its snapshot covers.
+    /// Makes a node purge every Raft entry that its snapshot covers.
     pub async fn purge(&self, node: &RaftNode) {
         let snapshot = node.last_applied_index().expect("something was applied");
         eventually("the Raft log is purged", async || {
@@ -170,7 +170,7 @@ impl Cluster {
     }
 
     /// A controller term on the current leader.
-    pub async fn crown(&self) -> (i32, Arc<RaftStore>, ControllerTerm) {
+    pub async fn elect_controller(&self) -> (i32, Arc<RaftStore>, ControllerTerm) {
         eventually("a controller term", async || {
             let node_id = self.leader().await.node_id();
             let store = self.store(node_id);
@@ -189,8 +189,8 @@ impl Cluster {
     }
 
     /// Commits a topic under a new controller term.
-    pub async fn crown_and_commit(&self, topic_number: u64) -> Arc<RaftStore> {
-        let (_, store, term) = self.crown().await;
+    pub async fn elect_and_commit(&self, topic_number: u64) -> Arc<RaftStore> {
+        let (_, store, term) = self.elect_controller().await;
         commit(&store, &term, vec![topic_unit(topic_number)]).await;
         store
     }

@@ -128,7 +128,7 @@ async fn the_next_leader_writes_the_record_of_a_leader_that_was_killed_before_it
 #[tokio::test(start_paused = true)]
 async fn a_leader_may_be_killed_at_any_time_during_a_removal() {
     let mut outcomes = std::collections::BTreeSet::new();
-    // After a short time down, the leader goes on in the same term.
+    // The leader returns at once, or after the others have had time for an election.
     let cases = [(2, Duration::ZERO), (2, SECOND * 3), (3, Duration::ZERO), (3, SECOND * 3)];
     for ((count, time_down), delay_ms) in
         cases.into_iter().flat_map(|case| (0..24).step_by(3).map(move |ms| (case, ms)))

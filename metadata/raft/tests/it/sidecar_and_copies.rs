@@ -24,6 +24,11 @@ fn begin() -> Record {
     MetadataRecord::BeginTransaction(BeginTransactionRecord { name: Some("ZK Migration".to_owned()) }).into()
 }
 
+/// A voter that started last may not have heard the leader yet, and would not vote for its successor.
+async fn wait_until_all_can_vote(cluster: &Cluster) {
+    until("no newcomer", || cluster.running().iter().all(|node| !node.status().is_newcomer).then_some(())).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn facts_outlive_snapshots_and_restarts() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
@@ -60,8 +65,7 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     second.push(facts(1, MigrationPhase::Dual));
     commit(&store, &term, vec![unit(second)]).await;
     assert_eq!(image_of(&store).await, agreed, "nothing of an open transaction is shown");
-    // A voter that started last may not have heard the leader yet, and would not vote for its successor.
-    until("no newcomer", || cluster.running().iter().all(|node| !node.status().is_newcomer).then_some(())).await;
+    wait_until_all_can_vote(&cluster).await;
     cluster.kill(leader).await;
     let (next, store, term) = cluster.elect_controller().await;
     assert_ne!(next, leader);
@@ -87,6 +91,7 @@ async fn only_a_leader_with_a_majority_confirms_that_it_leads() {
     assert!(!node.confirm_leadership(term.controller_epoch - 1).await);
     let starts = node.metadata_log().leader_epochs();
     assert_eq!(starts.last().map(|(epoch, _)| *epoch), Some(term.controller_epoch));
+    wait_until_all_can_vote(&cluster).await;
     cluster.network.isolate(leader);
     assert!(!node.confirm_leadership(term.controller_epoch).await, "it does not know yet that another may lead");
     let other = cluster.leader_but(&[leader]).await;

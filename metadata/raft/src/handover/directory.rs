@@ -23,7 +23,7 @@
 //!
 //! A rejoin moves the log away, which cannot be done atomically, and half a log must never vote. [`begin_rejoin`] therefore records the
 //! intention in the file, and from then on every start repeats [`finish_rejoin`] before it does anything else. That marks the voter as a
-//! [newcomer](crate::newcomer) before it moves the first file. The former log stays in `kedge-replaced` until the next rejoin.
+//! [`newcomer`] before it moves the first file. The former log stays in `kedge-replaced` until the next rejoin.
 //!
 //! `a_voter_stops_at_each_point_of_a_change_of_mode` in `tests/it/handover/scenarios.rs` stops a voter between these steps. It does not
 //! drop unsynced data. The real-process test `voters_lose_power_in_each_mode` does.

@@ -9,7 +9,7 @@
 //!
 //! Every vote that it grants and every record that it acknowledges is in Kafka's own files, and synced, before another voter hears of it.
 //! Apache Kafka can therefore start on its directory after any crash, and keeps the same promises. The exception is a
-//! [newcomer](crate::newcomer), which may have lost such promises. It grants no vote, and locks Apache Kafka out until it has reached a
+//! [`newcomer`], which may have lost such promises. It grants no vote, and locks Apache Kafka out until it has reached a
 //! leader's high watermark.
 //!
 //! # Why that holds

@@ -12,13 +12,13 @@ async fn an_isolated_leader_refuses_fetches_and_commits() {
     let log = cluster.node(leader_id).metadata_log().clone();
     cluster.network.isolate(leader_id);
     until("the resignation", || log.leader_and_epoch().leader_id.is_none().then_some(())).await;
-    let ask = FetchAsk {
+    let request = FetchAsk {
         current_leader_epoch: term.controller_epoch,
         fetch_offset: 0,
         last_fetched_epoch: 0,
         max_wait_ms: 0,
     };
-    assert_eq!(log.fetch_verdict(ask).0, FetchVerdict::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    assert_eq!(log.fetch_verdict(request).0, FetchVerdict::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     let refused = store.commit(Fence::ControllerTerm(&term), vec![topic_unit(1)]).await;
     assert!(matches!(refused, Err(CommitError::Fenced)), "{refused:?}");
 }

@@ -1,7 +1,24 @@
-//! The checks of `kedge handover check`: what would break if Apache Kafka 4 replaced Kedge. Pure.
+//! The tool's half of the handover to Apache Kafka 4: what would break if Apache Kafka replaced Kedge. Pure.
 //!
-//! The active controller judges the cluster's metadata ([`ClusterFacts::of`]). Each Kedge broker reports what only it knows
-//! ([`BrokerFacts`]), and the tool judges these reports ([`broker_problems`]). [`voters`] plans the commands that hand the quorum over.
+//! The argument that the quorum stays safe while its voters change programs is in `metadata/raft/src/handover`. It does
+//! not depend on this module or on the tool. The voters decide for themselves whether they can be released, seal the
+//! log or take the quorum back, so a tool that is killed, repeated or working from an outdated survey cannot cause two
+//! leaders. [`voters`] only plans which command to send to which voter, and refuses early what they would refuse.
+//!
+//! Raft cannot see whether Apache Kafka 4 can run the *content*. It has no ZooKeeper mode, so a handover before the
+//! finalization would end dual-write unnoticed. It also rejects or ignores some configs that Kedge honours, and sets
+//! aside a replica whose directory has no topic ID. These checks find such cases while the operator can still fix them
+//! under Kedge.
+//!
+//! The active controller judges the cluster's metadata ([`ClusterFacts::of`]). The blocking part of that is enforced: a
+//! voter computes [`blocking_problems`] from its own image when it gets `release` or `start`, and refuses the command
+//! (`broker/node/src/migration/handover.rs`). A check in the tool alone could be outdated by then, or be skipped.
+//! `take` is never refused for these reasons, because it is the way out when Apache Kafka does not work.
+//!
+//! Each Kedge broker reports what only it knows ([`BrokerFacts`]), and the tool judges these reports
+//! ([`broker_problems`]). A broker that cannot be asked counts as a problem. This part is advice, because nothing keeps
+//! an operator from starting Apache Kafka on a broker's directories. It describes one moment, and knows only the
+//! clients that have connected since each broker started.
 
 pub mod voters;
 

@@ -154,9 +154,7 @@ impl Monitor {
         let verdict = verdict.to_string();
         verifications.push(Verification { at_ms, entries_before, command, verdict, difference_count, classes });
         if verifications.len() > VERIFICATIONS_MAX {
-            // A daily `verify` must not push out the comparison of a rollback or a finalization.
-            let older = &verifications[..VERIFICATIONS_MAX];
-            verifications.remove(older.iter().position(|it| it.command == "verify").unwrap_or(0));
+            verifications.remove(verification_to_drop(&verifications[..VERIFICATIONS_MAX]));
         }
     }
 
@@ -229,6 +227,12 @@ impl Monitor {
 
 fn phase_of(image: &Image) -> MigrationPhase {
     image.sidecar.migration.as_ref().map_or(MigrationPhase::Prepared, |facts| facts.phase)
+}
+
+/// The index of the comparison that makes room in a full history: the oldest `verify`, or else the oldest of all. A
+/// daily `verify` must not push out the comparison of a rollback or a finalization.
+fn verification_to_drop(verifications: &[Verification]) -> usize {
+    verifications.iter().position(|it| it.command == "verify").unwrap_or(0)
 }
 
 /// The committed history; empty if there is none.

@@ -1,4 +1,9 @@
-//! Back0: what must hold before the way back begins, and what it would lose. Pure.
+//! What a rollback requires (Back0), what it would lose, which broker takes over, and when it is complete. Pure.
+//!
+//! `decide/back.rs` has the argument for the rollback. These checks come before its first commit, because there is no
+//! return after Back4. [`problems`] refuses a rollback after which the cluster would have no controller, a running
+//! broker would be unknown to the new controller, or metadata would be lost without the operator's consent. A broker
+//! can still fail after the check, so the driver chooses the [`successor`] again when it transfers the role.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +20,7 @@ use crate::{
     reconcile::CanHold,
 };
 
-/// What the command to roll back says.
+/// The options of `kedge migrate rollback`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RollbackCommand {
@@ -40,7 +45,8 @@ pub struct RollbackInput<'a> {
     pub can_hold: CanHold,
 }
 
-/// What stands in the way of a rollback from `dual`, besides the mirror. That the diff is empty is proven under the freeze.
+/// What blocks a rollback from `dual`, apart from the state of dual-write. The two stores are compared later, during
+/// the pause.
 pub fn problems(input: RollbackInput<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     let required = input
@@ -125,23 +131,36 @@ pub fn losses(image: &Image, can_hold: CanHold) -> Vec<String> {
     everything.iter().filter(|record| !can_hold(record)).map(Record::to_string).collect()
 }
 
-/// The Kedge broker to take over: the wanted one if it can, else the lowest that can. `failed` has just been tried in vain.
-///
-/// It has to answer. A fenced broker, or one without a znode, is only a worse choice: a frozen controller lifts no fence, a broker
-/// that restarted during the rollback registers only after the transfer, and somebody has to take over.
+/// The Kedge broker that takes the controller role. It must answer, and among those that do, [`successor_rank`]
+/// decides. `wanted` is the operator's choice, and `failed` the broker whose last attempt has failed.
 pub fn successor(fleet: &Fleet, wanted: Option<BrokerId>, failed: Option<BrokerId>) -> Option<BrokerId> {
     // Only a broker that is registered somewhere has an address, and so has been asked.
     let answers =
         |broker: &BrokerStatus| (broker.has_ephemeral || broker.is_registered) && broker.unreachable.is_none();
     let can = |broker: &BrokerStatus| answers(broker) && !broker.is_foreign;
     let able = fleet.brokers.iter().filter(|(_, broker)| can(broker));
-    // The one that failed may be the only one left; then it is asked again.
-    let best = able.min_by_key(|(broker_id, broker)| {
-        let broker_id = Some(**broker_id);
-        let has_own_znode = broker.has_ephemeral && !broker.lacks_zookeeper_registration;
-        (broker_id == failed, !has_own_znode, broker_id != wanted, !broker.is_alive, broker_id)
-    });
+    let best = able.min_by_key(|(broker_id, broker)| successor_rank(**broker_id, broker, wanted, failed));
     best.map(|(broker_id, _)| *broker_id)
+}
+
+/// Orders the candidates for the successor, the best first. Each criterion counts only if the earlier ones are equal:
+///
+/// 1. It has not just failed. The one that has may be the only one left, and is then asked again.
+/// 2. Its running process is registered in ZooKeeper.
+/// 3. It is the wanted one.
+/// 4. The quorum has not fenced it.
+/// 5. It has the lowest ID, so that every leader makes the same choice.
+///
+/// None of these excludes a broker, because some broker has to take over. A paused controller unfences no broker, and
+/// one that has restarted during the rollback registers in ZooKeeper only after the transfer.
+fn successor_rank(
+    broker_id: BrokerId,
+    broker: &BrokerStatus,
+    wanted: Option<BrokerId>,
+    failed: Option<BrokerId>,
+) -> (bool, bool, bool, bool, BrokerId) {
+    let has_own_znode = broker.has_ephemeral && !broker.lacks_zookeeper_registration;
+    (Some(broker_id) == failed, !has_own_znode, Some(broker_id) != wanted, !broker.is_alive, broker_id)
 }
 
 #[cfg(test)]

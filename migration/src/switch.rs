@@ -1,6 +1,33 @@
-//! Which metadata source a broker boots on ([`boot`]), and what a change of source would break ([`problems`]). Pure.
+//! The boot rule, which chooses the metadata source of a starting broker ([`boot`]), and the check before a running
+//! broker switches its source ([`problems`]). Pure.
 //!
-//! `kedge_metadata_store::membership` says when a change is due. If it has problems, the broker keeps the source that it has.
+//! `broker/cluster/src/metadata_source/switch.rs` has the argument for the switch itself.
+//!
+//! # The boot rule
+//!
+//! A broker without `process.roles` has the same properties file before a migration, after it and after a rollback, and
+//! it may have been down while any of those happened. If it followed the wrong store, it would act on outdated leaders
+//! and ISRs, and take the replicas of newer topics for strays. The rule guarantees that it starts on the authoritative
+//! store, or waits.
+//!
+//! There are three sources of evidence ([`BootEvidence`]), and none is enough alone. The broker's own file says what it
+//! followed last, which is out of date if it missed a rollback (the planted bug `BootTrustsItsFile`). `/controller`
+//! says who holds the controller role, but the quorum holds it before the copy is complete, and an operator can delete
+//! it. The end of the metadata log is decisive, but after a rollback the controllers may be gone for good.
+//!
+//! So the broker follows the metadata log only if it has read that log to its present end and found MIGRATION or later
+//! there. An earlier part may have the MIGRATION of an attempt that was rolled back. It starts in ZooKeeper mode only
+//! if ZooKeeper answers, and the log, if it can be read, does not claim to be authoritative. If no voter answers, it
+//! also needs positive evidence that the quorum has not taken over: a broker holds `/controller`, or no node does and
+//! this broker did not follow the log last. In every other case it waits, and the caller asks again. A broker that has
+//! seen the finalization refuses to start in ZooKeeper mode, until the log has shown it an undo.
+//!
+//! The evidence can be out of date a moment later. That does no harm, because the running broker keeps watching both
+//! stores, and switches when they say so.
+//!
+//! The rule is misled in two cases. If an operator deletes the quorum's `/controller`, a broker takes it, and no voter
+//! answers, a starting broker trusts ZooKeeper. And before the finalization, a migrated broker that cannot reach
+//! ZooKeeper follows any quorum with its cluster ID whose log says MIGRATION.
 
 use kedge_metadata_state::{
     BrokerId, Image, PartitionId, TopicId,
@@ -41,22 +68,22 @@ impl TreeRule {
 pub struct BootEvidence {
     /// It knows the voters of a quorum, from its properties or from its source file.
     pub is_armed: bool,
-    /// Its source file says that it followed the log last.
+    /// Its source file says that it followed the metadata log last.
     pub followed_log: bool,
     /// Its source file says that the migration was finalized, and it has not learned of an undo since.
     pub saw_finalization: bool,
     /// `/controller`; none while ZooKeeper cannot be reached.
     pub tree: Option<TreeRule>,
-    /// ZkMigrationState at the end of the log; none while no voter answers.
+    /// ZkMigrationState at the end of the metadata log; none while no voter answers.
     pub log: Option<ZkMigrationState>,
 }
 
-/// Where a node boots.
+/// The metadata source with which a node starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Boot {
-    /// As a ZooKeeper-mode broker; a change that is due follows while it runs.
+    /// ZooKeeper. If a switch is due, it happens while the broker runs.
     ZooKeeper,
-    /// From the quorum's log.
+    /// The metadata log.
     Log,
     /// Neither is certain yet, for this reason.
     Wait(&'static str),
@@ -64,8 +91,7 @@ pub enum Boot {
     Refuse(&'static str),
 }
 
-/// The boot rule (`docs/decisions/0005-the-boot-rule.md`). The properties choose the mode of a new node, and the evidence chooses that of
-/// a migrated one. The rule never guesses, because a broker that follows the wrong store loses what the other one has acknowledged.
+/// The boot rule, which the module explains (`docs/decisions/0005-the-boot-rule.md`).
 pub fn boot(evidence: BootEvidence) -> Boot {
     match choose_source(evidence) {
         Boot::ZooKeeper if evidence.saw_finalization => Boot::Refuse(
@@ -78,14 +104,15 @@ pub fn boot(evidence: BootEvidence) -> Boot {
 }
 
 fn choose_source(evidence: BootEvidence) -> Boot {
-    let log_rules = evidence.log.is_some_and(is_log_authoritative);
+    let is_log_in_control = evidence.log.is_some_and(is_log_authoritative);
     if evidence.followed_log && has_bug(PlantedBug::BootTrustsItsFile) {
         return Boot::Log;
     }
     match (evidence.tree, evidence.log) {
-        // Only the log can say that a rollback has happened. Here somebody else has taken /controller, and running brokers stay on the log.
-        (Some(TreeRule::Broker | TreeRule::Nobody), _) if evidence.followed_log && log_rules => Boot::Log,
-        (Some(TreeRule::Broker | TreeRule::Nobody), _) if log_rules => {
+        // Only the metadata log can say that a rollback has happened. Here `/controller` was deleted or taken without
+        // one, and running brokers stay on the log too.
+        (Some(TreeRule::Broker | TreeRule::Nobody), _) if evidence.followed_log && is_log_in_control => Boot::Log,
+        (Some(TreeRule::Broker | TreeRule::Nobody), _) if is_log_in_control => {
             Boot::Wait("the metadata log shows the KRaft quorum in control, but /controller in ZooKeeper does not")
         }
         (Some(TreeRule::Broker), _) => Boot::ZooKeeper,
@@ -107,10 +134,10 @@ fn choose_source(evidence: BootEvidence) -> Boot {
             "a KRaft quorum controls this cluster, but none of its controllers answers. Start the controllers. \
              If their data is lost, see \"The quorum is lost\" in the runbook",
         ),
-        (Some(TreeRule::Quorum), Some(_)) if log_rules => Boot::Log,
+        (Some(TreeRule::Quorum), Some(_)) if is_log_in_control => Boot::Log,
         // The copy, or the last step of a rollback, is under way.
         (Some(TreeRule::Quorum), Some(_)) => Boot::ZooKeeper,
-        (None, Some(_)) if evidence.followed_log && log_rules => Boot::Log,
+        (None, Some(_)) if evidence.followed_log && is_log_in_control => Boot::Log,
         (None, Some(_)) if evidence.followed_log => {
             Boot::Wait("ZooKeeper cannot be reached, and the cluster has been rolled back to ZooKeeper")
         }
@@ -119,12 +146,12 @@ fn choose_source(evidence: BootEvidence) -> Boot {
     }
 }
 
-/// What the switch of a broker from `before` to `after` would break. The local class is not looked at: partition epochs
-/// and directories may well differ.
+/// What a broker would lose if it switched from the image `before` to `after`: a replica, a topic's ID, a leader epoch
+/// or a config. A correct copy causes none of these, so this is a second line of defence against a wrong copy or a
+/// wrong quorum. Partition epochs and directories may differ between the stores, and are not compared.
 ///
-/// `copied` is the log's image at the end of the copy, if the broker saw it. What the copy had and `after` lacks was deleted under the
-/// quorum since, which a broker that switches late has to follow. `is_unwritten` says whether the broker has a log for a partition
-/// that has never had a record.
+/// `copied` is the quorum's image at the end of the copy, if the broker saw it. `is_unwritten` says whether the broker
+/// has a log for a partition that has never had a record.
 pub fn problems(
     broker_id: BrokerId,
     before: &Image,
@@ -134,11 +161,7 @@ pub fn problems(
 ) -> Vec<Problem> {
     let mut replicas = Vec::new();
     let mut leader_epochs = Vec::new();
-    let is_deleted = |topic_id: &TopicId| {
-        copied.is_some_and(|copied| copied.topics.by_id.contains_key(topic_id))
-            && !after.topics.by_id.contains_key(topic_id)
-    };
-    for topic in before.topics.by_id.values().filter(|topic| !is_deleted(&topic.topic_id)) {
+    for topic in before.topics.by_id.values().filter(|topic| !was_deleted_since_copy(&topic.topic_id, copied, after)) {
         let is_hidden = before.sidecar.topic_deletions.contains(&topic.topic_id);
         for (partition_id, partition) in &topic.partitions {
             let name = format!("{}-{partition_id}", topic.name);
@@ -152,7 +175,8 @@ pub fn problems(
                     }
                     _ => replicas.push(name),
                 },
-                // With a higher leader epoch it was moved away since, which nobody told this broker of yet.
+                // A higher leader epoch would mean that the replica was reassigned since, and this broker has not heard
+                // of it yet.
                 Some(other)
                     if partition.replicas.contains(&broker_id)
                         && !other.replicas.contains(&broker_id)
@@ -188,6 +212,14 @@ pub fn problems(
     problems
 }
 
+/// Whether a broker may give up the replicas of a topic that the quorum's image lacks. If the copy had the topic, it
+/// was deleted through the quorum afterwards, and a broker that switches late has to follow that. Otherwise the copy
+/// may have lost it. A broker that got a snapshot has not seen the copy, and must assume the worse case.
+fn was_deleted_since_copy(topic_id: &TopicId, copied: Option<&Image>, after: &Image) -> bool {
+    copied.is_some_and(|copied| copied.topics.by_id.contains_key(topic_id))
+        && !after.topics.by_id.contains_key(topic_id)
+}
+
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{
@@ -220,7 +252,7 @@ mod tests {
                 ZooKeeper => "zookeeper",
             }
         };
-        // Its file is right, old, or a lie: the tree and the log together decide.
+        // The file may be correct or outdated. ZooKeeper and the metadata log decide together.
         for followed_log in [false, true] {
             assert_eq!(boots(Some(Broker), Some(Z::PreMigration), followed_log), "zookeeper");
             assert_eq!(boots(Some(Broker), None, followed_log), "zookeeper");
@@ -235,11 +267,11 @@ mod tests {
         assert_eq!(boots(None, Some(Z::PostMigration), true), "log");
         assert_eq!(boots(None, Some(Z::PreMigration), true), "wait");
         assert_eq!(boots(None, Some(Z::Migration), false), "wait");
-        // An election is under way, or somebody deleted the quorum's claim.
+        // An election is under way, or an operator deleted the quorum's claim.
         assert_eq!(boots(Some(Nobody), Some(Z::PreMigration), true), "zookeeper");
         assert_eq!(boots(Some(Nobody), Some(Z::Migration), true), "log");
         assert_eq!(boots(Some(Nobody), Some(Z::Migration), false), "wait");
-        // A broker took what was not given back.
+        // A broker has taken `/controller` without a rollback.
         assert_eq!(boots(Some(Broker), Some(Z::PostMigration), true), "log");
         assert_eq!(boots(Some(Broker), Some(Z::Migration), false), "wait");
         assert_eq!(boots(Some(Nobody), None, true), "wait");

@@ -1,7 +1,25 @@
 //! Before a controlled shutdown, a broker makes sure that the other members of its ISRs are alive.
 //!
-//! Until its session expires, a broker that has lost power still counts as in sync. If the others left the ISR in that time, it
-//! would be the last member, and would lead again with a shortened log.
+//! A broker that has lost power still counts as in sync until its session expires, and it may have lost the end of its
+//! logs. If the other replicas shut down cleanly in that time, the controller removes them from the ISRs, and the dead
+//! broker is left as the last member. It is then the one to be elected when it returns.
+//!
+//! Normally the comparison of logs makes that harmless: a replica that may have lost records does not lead until the
+//! controller has compared its log with the others (`docs/decisions/0029-comparing-logs.md`). This wait is still
+//! needed, because the comparison does not cover every case:
+//!
+//! - An Apache Kafka controller compares no logs, and a replica on Apache Kafka does not ask for it. Nor does a broker
+//!   on which the comparison is turned off.
+//! - With `min.insync.replicas=1`, Kafka's default, a replica that has merely crashed waits only for the replicas that
+//!   are running, unless it knows that it has lost records. Those that shut down are not running.
+//!
+//! In these cases the shortened log leads, and the complete replicas truncate acknowledged records when they return.
+//! Where the comparison does apply, the wait still keeps the leadership from being moved to a dead broker.
+//!
+//! The wait must come before the request for a controlled shutdown, because that request is what removes this broker
+//! from the ISRs. It ends when every peer has answered or has been removed by the controller. After a timeout, the
+//! caller stops without a controlled shutdown, and so stays in its ISRs until its own session ends. A peer can still
+//! lose power just after it has answered, so this narrows the window and does not close it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

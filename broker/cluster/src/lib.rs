@@ -1,10 +1,23 @@
 //! A broker's membership in its cluster, whichever store holds the metadata.
 //!
-//! A broker receives metadata through [`metadata_source`] and sends requests to the controller through [`controller_link`]. Begin with
-//! those two.
+//! A broker receives metadata through [`metadata_source`] and sends requests to the controller through
+//! [`controller_link`]. Begin with those two.
 //!
-//! - [`metadata_publisher`] applies each change to the image, the [`authorizer`], the replicas and the coordinators, in one fixed order.
-//! - [`membership`] shares the state machine that decides when the broker registers and serves, and [`lifecycle`] drives it.
+//! The safety arguments are at the top of these files:
+//!
+//! - `metadata_source/switch.rs`: how a running broker changes between ZooKeeper and the metadata log. The boot rule,
+//!   which chooses the first source, is in `migration/src/switch.rs`.
+//! - `metadata_source/log.rs` and `log_check.rs`: why a broker applies only committed records, and only those of its
+//!   own metadata log.
+//! - `metadata_publisher.rs`: when a new process may act on its metadata.
+//! - `isr_peers.rs`: why a controlled shutdown waits for the other replicas.
+//!
+//! The other modules:
+//!
+//! - [`metadata_publisher`] applies each change to the image, the [`authorizer`], the replicas and the coordinators, in
+//!   one fixed order.
+//! - [`membership`] shares the state machine that decides when the broker registers and serves, and [`lifecycle`]
+//!   drives it.
 //! - [`zookeeper_apis`] handles the requests that brokers and their controller exchange in ZooKeeper mode.
 //! - [`peers`] detects the Apache Kafka version of the other brokers.
 //! - [`isr_peers`] waits for the other in-sync replicas before a controlled shutdown.

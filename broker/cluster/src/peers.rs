@@ -199,20 +199,26 @@ impl Peers {
     }
 }
 
-/// What has to be written down of the Apache brokers that were `found`, and of this broker's predecessor. That one is taken for the oldest of
-/// the others that it can have been.
+/// What has to be written down of the Apache brokers that were `found`, and of this broker's predecessor.
 fn news(
     noted: &BTreeMap<BrokerId, Release>,
     mut found: BTreeMap<BrokerId, Release>,
     predecessor: Option<(BrokerId, RangeInclusive<Release>)>,
 ) -> BTreeMap<BrokerId, Release> {
     let guess = predecessor.map(|(own_id, releases)| {
-        let others = found.iter().chain(noted).filter(|(id, release)| **id != own_id && releases.contains(release));
-        (own_id, *others.map(|(_, release)| release).min().unwrap_or(releases.start()))
+        let others = found.iter().chain(noted).filter(|(id, _)| **id != own_id);
+        (own_id, guess_release(&releases, others.map(|(_, release)| *release)))
     });
     found.retain(|broker_id, release| *release != noted.get(broker_id).copied().unwrap_or(Release::CURRENT));
     found.extend(guess);
     found
+}
+
+/// Which of the `possible` releases this broker has replaced: the oldest of them that another broker runs, or else the
+/// oldest of all. A guess that is too old only withholds features, while one that is too new lets this broker write
+/// data that its predecessor cannot read.
+fn guess_release(possible: &RangeInclusive<Release>, others: impl Iterator<Item = Release>) -> Release {
+    others.filter(|release| possible.contains(release)).min().unwrap_or(*possible.start())
 }
 
 fn records(releases: &BTreeMap<BrokerId, Release>) -> Vec<Record> {

@@ -1,4 +1,21 @@
-//! Executing a plan under its fences, and what its results mean for the shadow.
+//! Executes a plan of multis under its fences, and updates the shadow with what was applied.
+//!
+//! The fencing checks are the first operations of *every* multi (`fenced`), so ZooKeeper evaluates them atomically with
+//! the writes. A single check before the plan would not do: a controller that stalled after it could overwrite its
+//! successor's elections much later.
+//!
+//! A stage starts only when every multi of the previous one has succeeded, which keeps the order that [`crate::plan`]
+//! requires. After a failure no further multi is sent, but those in flight are awaited. The caller reads ZooKeeper
+//! next, and must not be overtaken by one of its own writes.
+//!
+//! A multi whose response was lost is sent again only if its znodes show that it was not applied ([`crate::settle`]). A
+//! blind retry of an applied one would fail its version checks and look like a conflict, and the controller would
+//! report a change as rejected although it has happened. If the znodes do not show the outcome, the error says that it
+//! is unknown.
+//!
+//! On ZooKeeper 3.4, this client cannot put a create into a multi. Each create then follows a fenced multi as a
+//! separate request, so a controller that is deposed just in between can still create that znode. Updates and deletions
+//! stay fenced. ACLs in another ensemble have a weaker fence too ([`crate::separate_acls`]).
 
 use std::sync::Arc;
 
@@ -15,7 +32,7 @@ use crate::{
 /// Multis of one stage in flight at once (measured: eight of 100 operations are as fast as it gets).
 const MULTIS_IN_FLIGHT: usize = 8;
 
-/// How often a multi is sent that got lost, each time for certain.
+/// How often a multi is sent, if each attempt is known not to have been applied.
 const SENDS_MAX: usize = 10;
 
 /// A znode and the dataVersion it must have for any write to apply.
@@ -24,17 +41,18 @@ pub(crate) type FenceCheck = (String, i32);
 /// Why a plan was not executed to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ExecuteError {
-    /// A fence did not hold: somebody else rules.
+    /// A fencing check has failed: another controller has taken over.
     Fenced,
     /// A reply was lost.
     Unknown(String),
-    /// A znode is not what the shadow says. What applied before it stays, and is a tree Kafka could have left.
+    /// A znode differs from the shadow. What was applied before stays, and is a state that Apache Kafka could have
+    /// left.
     Stale(String),
     /// Nothing was sent, or the server refused.
     Unavailable(String),
 }
 
-/// Runs the stages; the shadow takes in what applied. The flag of an error says whether anything did.
+/// Runs the stages, and updates the shadow with what was applied. The flag of an error says whether anything was.
 pub(crate) async fn execute(
     zk: &Arc<dyn Zk>,
     fences: &[FenceCheck],
@@ -69,16 +87,20 @@ pub(crate) async fn execute(
     Ok(())
 }
 
-/// The error that says least about what applied, or that ends a term, wins.
+/// The error to report for a stage in which several multis have failed: the one with the higher [`severity`].
 fn worse(left: Option<ExecuteError>, right: Option<ExecuteError>) -> Option<ExecuteError> {
-    let rank = |error: &Option<ExecuteError>| match error {
-        None => 0,
-        Some(ExecuteError::Unavailable(_)) => 1,
-        Some(ExecuteError::Stale(_)) => 2,
-        Some(ExecuteError::Unknown(_)) => 3,
-        Some(ExecuteError::Fenced) => 4,
-    };
-    if rank(&right) > rank(&left) { right } else { left }
+    if right.as_ref().map(severity) > left.as_ref().map(severity) { right } else { left }
+}
+
+/// An error must not hide one that demands more of the caller. `Fenced` ends the term. `Unknown` forbids any assumption
+/// about what was applied. `Stale` needs a new read, and after `Unavailable` the same plan may be tried again.
+fn severity(error: &ExecuteError) -> u8 {
+    match error {
+        ExecuteError::Unavailable(_) => 1,
+        ExecuteError::Stale(_) => 2,
+        ExecuteError::Unknown(_) => 3,
+        ExecuteError::Fenced => 4,
+    }
 }
 
 /// What applied, in order, and why it stopped.
@@ -132,7 +154,7 @@ async fn create_alone(zk: &dyn Zk, op: &Op) -> Result<OpResult, ExecuteError> {
     let Op::Create { path, data, kind } = op else { unreachable!("only creates go alone") };
     match zk.create(path, data, *kind).await {
         Ok((path, stat)) => Ok(OpResult::Created(path, stat)),
-        // Left by an attempt whose reply was lost; nobody else writes the same.
+        // An earlier attempt whose response was lost may have created it. No other writer produces the same data.
         Err(ZkError::NodeExists) => match zk.get(path, false).await {
             Ok((present, stat)) if present == *data && stat.zk_version == 0 => {
                 Ok(OpResult::Created(path.clone(), stat))

@@ -1,14 +1,21 @@
-//! Writes to the tree that were not the mirror's, while a quorum rules it. Pure.
+//! Detects *external writes*: changes in ZooKeeper that the quorum did not make while it held the controller role.
+//! Pure.
 //!
-//! The mirror knows what it read and what it wrote. What it finds otherwise the next time it reads is somebody else's: an old
-//! tool with `--zookeeper`, a shell. Three things are told apart from that:
+//! A tool with `--zookeeper`, or an operator in a ZooKeeper shell, is not fenced by the claim. The quorum never adopts
+//! such a change, and dual-write overwrites it. Its author believes that it has taken effect, so it must be reported.
+//! The metadata does not depend on this module: a write that it misses is still repaired, only without a report.
 //!
-//! - a write of its own whose answer was lost: the znode holds what that write would have left;
-//! - what never was the mirror's: registrations, notices, and who rules;
-//! - what a former leader wrote and did not mark in `/migration` any more. At that mark the tree held everything that the log held:
-//!   what the first repair of a new leader finds different although the log has not touched it since is somebody else's. Of what
-//!   the log has touched, and of everything if the log does not reach back to the mark any more, only that counts which changed
-//!   after the mark and holds what no mirror writes, such as a topic without an id.
+//! Under one claim, the mirror knows everything that it has read and written. Whatever differs at the next read is
+//! external ([`ForeignWatch::compare`]), with two exceptions. Registrations, change notifications and the controller's
+//! znodes are not metadata that dual-write maintains. And a write of its own whose response was lost is recognized by
+//! its content, which is why a failed plan must be noted before the next read ([`ForeignWatch::doubt`]).
+//!
+//! A new leader has no earlier read to compare with, and its predecessor may have written more than `/migration`
+//! records. But ZooKeeper was equal to the metadata log at the recorded position. So a znode that the first repair has
+//! to change is external if the log has not touched its subject since then ([`ForeignWatch::look_at_first_repair`]). If
+//! the log has, or does not reach back that far, a znode counts only if it was written after `/migration` and has
+//! content that dual-write never produces, such as a topic without an ID. In doubt nothing is reported, because a
+//! failover alone must not raise an alarm.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,9 +33,9 @@ use crate::{
     znodes::{self, Subject, TopicZnode},
 };
 
-/// Most writes that wait to be told; beyond it they are only repaired.
+/// The most external writes that wait to be reported. Further ones are only repaired.
 const FOUND_MAX: usize = 1_000;
-/// What others write by right, and what the claim itself is about.
+/// The znodes that brokers may write during dual-write, and those of the claim itself.
 const NOT_WATCHED: [&str; 11] = [
     znodes::BROKER_IDS,
     "/brokers/seqid",
@@ -43,35 +50,38 @@ const NOT_WATCHED: [&str; 11] = [
     znodes::MIGRATION,
 ];
 
+/// The data that each znode may have been given. None stands for a deletion.
+type WritesInDoubt = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
+
 /// `/migration` as a former leader left it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FormerMark {
-    /// Its last write.
+    /// The zxid of its last write.
     pub(crate) mzxid: i64,
-    /// The offset of the log that the tree had reached by then.
+    /// The offset of the metadata log that ZooKeeper had reached by then.
     pub(crate) metadata_offset: i64,
 }
 
-/// What the mirror remembers to tell foreign writes by. See the module.
+/// What the mirror remembers in order to recognize external writes. See the module.
 #[derive(Debug, Default)]
 pub(crate) struct ForeignWatch {
     /// dataVersion of `/controller_epoch` of the claim that the rest holds for.
     claim_zk_version: Option<i32>,
     /// The quorum's leader epoch in which `found` was found.
     kraft_epoch: Option<KRaftEpoch>,
-    /// The tree was read under this claim, so that the next read can be compared with it.
+    /// ZooKeeper was read under this claim, so that the next read can be compared with it.
     has_baseline: bool,
     /// Until the first repair.
     former_mark: Option<FormerMark>,
     /// What writes without a known outcome may have left; none for a znode that is gone.
-    in_doubt: BTreeMap<String, BTreeSet<Option<Vec<u8>>>>,
+    in_doubt: WritesInDoubt,
     found: Vec<ForeignWrite>,
 }
 
 impl ForeignWatch {
-    /// A claim holds. One that was only made sure of again changes nothing.
+    /// A claim has succeeded. Repeating the same claim changes nothing.
     pub(crate) fn claimed(&mut self, claim_zk_version: i32, kraft_epoch: KRaftEpoch, former_mark: Option<FormerMark>) {
-        // A deposed leader takes its successor's writes for foreign ones. So it starts like any other new leader.
+        // A deposed leader takes its successor's writes for external ones. So it starts like any other new leader.
         if self.kraft_epoch.replace(kraft_epoch) != Some(kraft_epoch) {
             self.found.clear();
         }
@@ -82,7 +92,7 @@ impl ForeignWatch {
         }
     }
 
-    /// Others may have mirrored since: nothing that is known can be compared with.
+    /// Another leader may have written since, so there is nothing to compare the next read with.
     pub(crate) fn forget(&mut self) {
         let found = std::mem::take(&mut self.found);
         *self = ForeignWatch { kraft_epoch: self.kraft_epoch, found, ..ForeignWatch::default() };
@@ -100,7 +110,8 @@ impl ForeignWatch {
         }
     }
 
-    /// The tree was read anew, or only where it has `changed`. `before` is what it held by all that the mirror knew.
+    /// ZooKeeper was read again, as a whole or only where it has `changed`. `before` is what the mirror expected to
+    /// find.
     pub(crate) fn compare(
         &mut self,
         before: &Tree,
@@ -112,9 +123,6 @@ impl ForeignWatch {
         if self.claim_zk_version.is_none() || !std::mem::replace(&mut self.has_baseline, true) {
             return;
         }
-        let is_own = |path: &str, node: Option<&ZNode>| {
-            in_doubt.get(path).is_some_and(|left| left.contains(&node.map(|node| node.data.clone())))
-        };
         let all = || {
             let gone = before.iter().filter(|(path, _)| !now.contains(path));
             now.iter().chain(gone).map(|(path, _)| path).collect()
@@ -129,7 +137,7 @@ impl ForeignWatch {
                 (Some(known), Some(node)) if differs(known, node) => TreeChange::Changed,
                 _ => continue,
             };
-            if !is_own(path, node) {
+            if !may_be_own_write(&in_doubt, path, node) {
                 found.push(foreign_write(path, change, node, now_ms));
             }
         }
@@ -141,8 +149,8 @@ impl ForeignWatch {
         self.former_mark
     }
 
-    /// Looks once, before the first repair of a claim, at what is to be repaired: whether the former leader can have left it so.
-    /// `since` is what the log holds behind its last mark, if that is kept.
+    /// Checks, before the first repair under a claim, whether the former leader can have left the znodes that are to be
+    /// repaired. `since` has the records of the metadata log after its last recorded position, if they are available.
     pub(crate) fn look_at_first_repair(
         &mut self,
         plan: &Plan,
@@ -153,15 +161,15 @@ impl ForeignWatch {
     ) {
         let Some(mark) = self.former_mark.take() else { return };
         let mut touched = since.map(|records| Touched::by(records, image));
-        // A topic that is replaced is deleted first: the last operation says whether the log has the znode.
+        // A topic that is replaced is deleted first: the last operation says whether the quorum has the znode.
         let last: BTreeMap<&str, &Op> = plan.stages.iter().flatten().flatten().map(|op| (op.path(), op)).collect();
         let mut foreign = Vec::new();
         for (path, op) in last {
             let node = shadow.get(path);
-            let is_no_mirror_s =
-                node.is_some_and(|node| node.stat.mzxid > mark.mzxid && is_no_mirror_s(path, &node.data));
+            let is_never_dual_written =
+                node.is_some_and(|node| node.stat.mzxid > mark.mzxid && is_never_dual_written(path, &node.data));
             let is_untouched = touched.as_mut().is_some_and(|touched| touched.spares(path, shadow));
-            if !is_no_mirror_s && !is_untouched {
+            if !is_never_dual_written && !is_untouched {
                 continue;
             }
             let change = match (node, op) {
@@ -172,7 +180,7 @@ impl ForeignWatch {
             };
             foreign.push(foreign_write(path, change, node, now_ms));
         }
-        // A topic whose document was written over is replaced with everything below it: that is one write of theirs.
+        // A topic whose znode was overwritten is replaced with everything below it. That counts as one external write.
         let written: BTreeSet<String> = foreign.iter().map(|write| write.path.clone()).collect();
         let is_below_written = |path: &str| {
             let below_topics = path.strip_prefix(znodes::TOPICS).and_then(|rest| rest.strip_prefix('/'));
@@ -183,12 +191,12 @@ impl ForeignWatch {
         self.add(foreign);
     }
 
-    /// Something waits to be told.
+    /// Whether external writes wait to be reported.
     pub(crate) fn has_found(&self) -> bool {
         !self.found.is_empty()
     }
 
-    /// What was taken and could not be told yet.
+    /// Returns writes that were taken and could not be reported.
     pub(crate) fn put_back(&mut self, untold: Vec<ForeignWrite>) {
         self.found.splice(..0, untold);
     }
@@ -217,7 +225,7 @@ impl ForeignWatch {
     }
 }
 
-/// What records of the log have changed, as far as it is in the tree.
+/// The znodes that some records of the metadata log may have changed.
 struct Touched<'a> {
     image: &'a Image,
     topic_ids: BTreeSet<TopicId>,
@@ -229,7 +237,7 @@ struct Touched<'a> {
     subjects: BTreeSet<Subject>,
     /// An ACL is gone, and its pattern with it.
     has_removed_acls: bool,
-    /// The ids in the tree's documents, by name: one is decoded once, not for each of its partitions.
+    /// The topic IDs in ZooKeeper, by name, so that a topic's znode is decoded once and not for each partition.
     in_tree: BTreeMap<String, Option<TopicId>>,
 }
 
@@ -265,7 +273,7 @@ impl Touched<'_> {
         touched
     }
 
-    /// The log has not changed what this znode stands for. Where that cannot be told it says no.
+    /// Whether the records have certainly not changed what this znode stores.
     fn spares(&mut self, path: &str, shadow: &Tree) -> bool {
         let name_below = |parent: &str| path.strip_prefix(parent).and_then(|rest| rest.strip_prefix('/'));
         let topic = name_below(znodes::TOPICS).and_then(|rest| rest.split('/').next());
@@ -284,14 +292,20 @@ impl Touched<'_> {
     }
 }
 
+/// Whether a znode has exactly the content that a write with an unknown outcome would have left. An external write of
+/// the same bytes cannot be told from that, and needs no report, because it agrees with the quorum.
+fn may_be_own_write(in_doubt: &WritesInDoubt, path: &str, node: Option<&ZNode>) -> bool {
+    in_doubt.get(path).is_some_and(|left| left.contains(&node.map(|node| node.data.clone())))
+}
+
 fn is_watched(path: &str) -> bool {
     let is_at_or_below =
         |root: &str| path.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     !NOT_WATCHED.into_iter().any(is_at_or_below)
 }
 
-/// A document that a mirror never writes.
-fn is_no_mirror_s(path: &str, data: &[u8]) -> bool {
+/// Whether dual-write never produces this content: a topic without an ID, or configs in another encoding than its own.
+fn is_never_dual_written(path: &str, data: &[u8]) -> bool {
     let name_below = |parent: &str| path.strip_prefix(parent).and_then(|rest| rest.strip_prefix('/'));
     if let Some(name) = name_below(znodes::TOPICS) {
         return !name.contains('/') && TopicZnode::decode(data).is_ok_and(|topic| topic.topic_id.is_none());
@@ -436,7 +450,8 @@ mod tests {
         assert!(!watch.has_found());
     }
 
-    /// Else a write that looks like a mirror's work, and any deletion, would be put right unnamed after a failover.
+    /// Otherwise a deletion, or a write that looks like dual-write's, would be repaired without a report after a
+    /// failover.
     #[test]
     fn what_the_log_has_not_touched_since_the_last_mark_the_former_leader_did_not_write() {
         let ids = |number| TopicId::from_bytes([number; 16]);
@@ -484,7 +499,7 @@ mod tests {
         /config/topics/nobody-s created, mzxid 0x17 at 230
         /config/topics/old changed, mzxid 0xc at 120
         ");
-        // A topic that is gone took its name along: nobody can say whose config that is.
+        // The record of a topic's deletion has no name, so any config may have been that topic's.
         let removed = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ids(9) }).into();
         assert!(!found(&[&since[..], &[removed]].concat()).contains("nobody-s"));
     }

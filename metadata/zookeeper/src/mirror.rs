@@ -1,4 +1,40 @@
-//! [`ZooKeeperMirror`]: the tree under a quorum, from the staging read to the last pad (`docs/decisions/0004-the-switch.md`).
+//! [`ZooKeeperMirror`]: everything that the quorum reads and writes in ZooKeeper during a migration
+//! (`docs/decisions/0004-the-switch.md`).
+//!
+//! The driver decides when each call is made, and `migration/src/decide/mirror.rs` has the main argument for
+//! dual-write. This module guarantees that a call changes ZooKeeper only under the latest claim, and only in the right
+//! cluster.
+//!
+//! # Two fences
+//!
+//! Every multi that writes metadata first checks the dataVersions of `/controller_epoch` and `/migration` (`fences`).
+//! The first is raised by every new holder of the controller role, whether that is a broker or a later leader of the
+//! quorum. The second is needed during a rollback, when a new leader *inherits* the claim and leaves
+//! `/controller_epoch` alone. It then rewrites `/migration`, unless a later leader already has, which fences its
+//! predecessor. Without that, a deposed leader could write its older image after the rollback's comparison, and the
+//! next ZooKeeper controller would start from outdated ISRs.
+//!
+//! These versions are small numbers, and can be the same in another ensemble to which the address leads after a DNS
+//! change or a restore. `session` therefore reads `/cluster/id` before every claim and every write, in the session that
+//! is then used.
+//!
+//! # Reading under the claim
+//!
+//! A ZooKeeper server can answer reads from an outdated state. `barrier_and_relist` therefore starts with a multi that
+//! only checks the fences. It is ordered like a write, so the reads that follow see everything that the deposed
+//! controller committed. The topics are read a second time, because Apache Kafka's brokers create topics and add
+//! partitions without a fence, and a request may have been in progress at the claim. That narrows this window but
+//! cannot close it: a later write of that kind is treated as an external one.
+//!
+//! # Writing
+//!
+//! `apply` ignores which records led to the wanted image. It plans the difference from what this session has last read
+//! or written (the *shadow*), and each update names the dataVersion that the shadow has. A concurrent external write
+//! thus fails the multi, and is not overwritten unseen. If [`crate::foreign`] has found such a write, `apply` writes
+//! nothing and reports a conflict, so that the driver can record it first. After any failure the next call reads again.
+//! A plan that stops half-way leaves valid znodes ([`crate::plan`]).
+//!
+//! The tests in `tests/it/move_model.rs` lose each message of a claim in turn, and race claims against each other.
 
 mod control;
 
@@ -40,22 +76,23 @@ use crate::{
 
 /// Longest wait for a session.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often a write is planned again on a tree that somebody else changed, and a claim run again.
+/// How often a write is planned again after a concurrent change, and how often a claim is tried.
 const ATTEMPTS_MAX: usize = 5;
 
 /// Most writes of padding that are planned at once. After an undo into an empty ZooKeeper, millions may be needed.
 const PAD_WRITES_MAX: usize = 50_000;
 
-/// What the quorum's log holds from an offset on; none if it does not reach back to there, or that is too much to look at.
+/// The records of the metadata log from an offset on. None if the log does not reach back that far, or there are too
+/// many.
 pub type LogSince = Arc<dyn Fn(i64) -> Option<Vec<Record>> + Send + Sync>;
 
-/// The ZooKeeper side of a move, in a session of its own.
+/// The quorum's access to ZooKeeper during a migration, in a session of its own.
 pub struct ZooKeeperMirror {
     connector: Arc<dyn FollowedConnector>,
     /// The only cluster that is claimed or written to. None for a ZooKeeper in memory.
     cluster_id: Option<String>,
     log_since: LogSince,
-    /// One call at a time is the contract; the lock is the queue in front of the one session.
+    /// Serializes the calls, which share one session and one shadow.
     state: Mutex<State>,
 }
 
@@ -119,8 +156,8 @@ impl ZooKeeperMirror {
         ZooKeeperMirror { connector, cluster_id: None, log_since: Arc::new(|_| None), state: Mutex::default() }
     }
 
-    /// A mirror that claims and writes only a ZooKeeper with this cluster ID. It connects with its first call. After a change of
-    /// the leader, it uses the log to tell what others wrote from what the former leader did.
+    /// A mirror that claims and writes only a ZooKeeper with this cluster ID. It connects with its first call. After a
+    /// change of the leader, it uses the metadata log to tell external writes from those of the former leader.
     pub fn of_cluster(connector: Arc<dyn FollowedConnector>, cluster_id: &str, log_since: LogSince) -> ZooKeeperMirror {
         ZooKeeperMirror { connector, cluster_id: Some(cluster_id.to_owned()), log_since, state: Mutex::default() }
     }
@@ -166,7 +203,7 @@ impl ZooKeeperMirror {
         Ok(())
     }
 
-    /// Runs a plan of the mirror's under both fences.
+    /// Executes a plan under both fences.
     async fn run(
         &self,
         state: &mut State,
@@ -250,8 +287,9 @@ fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
     })
 }
 
-/// A topic that an old tool made or changed has no id (it writes the document without one). No topic of the log has the id that it
-/// gets here, so the repair deletes it, and writes the log's topic of that name anew.
+/// An old tool that creates or changes a topic writes its znode without an ID. Such a topic gets an ID here that no
+/// topic of the quorum has. The next difference therefore deletes its znodes, and writes those of the quorum's topic of
+/// that name, if there is one.
 fn add_topics_without_id(read: &mut ReadTree) {
     for (number, topic_name) in (0_u32..).zip(&read.topics_without_id) {
         let mut bytes = [0xff; 16];
@@ -262,7 +300,7 @@ fn add_topics_without_id(read: &mut ReadTree) {
     }
 }
 
-/// Topics that are new or have changed since they were read into the tree. Those that are gone are taken out of it.
+/// The topics that are new or have changed since they were read into `tree`. Those that are gone are removed from it.
 async fn changed_topics(reader: &mut Reader<'_>, tree: &mut Tree, names: Vec<String>) -> Result<Vec<String>, ZkError> {
     for name in tree.children(znodes::TOPICS) {
         if names.binary_search(&name).is_err() {
@@ -276,7 +314,7 @@ async fn changed_topics(reader: &mut Reader<'_>, tree: &mut Tree, names: Vec<Str
     Ok(names.into_iter().filter(|name| is_changed(&znodes::topic_path(name))).collect())
 }
 
-/// A second look at the topics and their configs alone.
+/// Reads the topics and their configs a second time.
 async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkError> {
     let mut shadow = state.tree.shadow.clone();
     let mut reader = Reader { zk, armed: None };
@@ -374,7 +412,7 @@ impl Mirror for ZooKeeperMirror {
         };
         let former_mark;
         (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
-        // The claim is an old one, and others have mirrored under it.
+        // Earlier leaders have written under this claim, and their writes must not be reported as external.
         state.foreign.forget();
         state.foreign.claimed(claim.controller_epoch_zk_version, kraft_epoch, former_mark);
         Ok(claim)
@@ -383,15 +421,16 @@ impl Mirror for ZooKeeperMirror {
     async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError> {
         let mut state = self.state.lock().await;
         let zk = self.session(&mut state).await?;
-        // A write is ordered after everything that committed before it, on every server; a failed check means the claim
-        // is over and what is read would not be ours.
+        // A multi is ordered after everything that was committed before it, so the following reads are current. If a
+        // check fails, the claim is over.
         let barrier = fences(claim).map(|(path, zk_version)| Op::Check { path, zk_version });
         zk.multi(barrier.to_vec()).await.map_err(|failed| match failed.error {
             ZkError::Refused(_) => LoadError::Refused(failed.to_string()),
             _ => LoadError::Unavailable(failed.to_string()),
         })?;
         self.refresh(&mut state, &zk).await?;
-        // Threads of Apache's CreateTopics and CreatePartitions are not fenced: look once more at what they write, the topics.
+        // Apache Kafka does not fence CreateTopics and CreatePartitions, so one may have finished during the first
+        // read.
         match state.tree.changes {
             Some(_) => self.refresh(&mut state, &zk).await?,
             None => look_at_topics(&mut state, &zk).await?,
@@ -419,7 +458,8 @@ impl Mirror for ZooKeeperMirror {
                     (*read.image).clone()
                 }
             };
-            // The difference, not the records: what was coalesced, missed or edited behind our back is repaired alike.
+            // Computed from the shadow and not from `wanted.records`, so that it also repairs missed and external
+            // writes.
             let records =
                 diff_holdable(&before, &wanted.image, DiffScope::Shared, &|record| can_hold(record) != Held::No);
             let mut delta = Delta::new(&before);
@@ -464,7 +504,7 @@ impl Mirror for ZooKeeperMirror {
             }
             match self.run(&mut state, claim, planned).await {
                 Ok(()) => {
-                    // From here the differences of the next image are found by what the two share.
+                    // The next image shares most of its structure with this one, which makes the next difference cheap.
                     state.image = Some((*wanted.image).clone());
                     state.position += 1;
                     outcomes.push(Outcome::Committed(Position(state.position)));
@@ -502,7 +542,7 @@ impl Mirror for ZooKeeperMirror {
             }
             Err(error) if error.error.is_definite() => return Err(unavailable(error.error)),
             Err(error) => {
-                // A lost reply is settled by what stands there now.
+                // The response was lost. The znode shows whether the write was applied.
                 let unknown = || CommitError::Unknown { from_unit: 0, cause: error.to_string() };
                 zk.sync().await.map_err(|_| unknown())?;
                 let (present, stat) = zk.get(znodes::MIGRATION, false).await.map_err(|_| unknown())?;
@@ -591,7 +631,8 @@ pub(crate) fn claim_error(error: ZkError) -> ClaimError {
     }
 }
 
-/// Nothing is repaired before whoever drives the mirror was told what was found, by the next listing.
+/// The outcome while external writes wait to be reported. The driver then reads ZooKeeper, gets them with that read,
+/// and records them before it tries again.
 fn written_by_others(mut outcomes: Vec<Outcome>) -> Vec<Outcome> {
     outcomes.push(Outcome::Conflict { now: Vec::new() });
     outcomes

@@ -1,13 +1,30 @@
-//! Records into multis: what has to be written so that the tree stands for the next image. Pure.
+//! Turns records into the multis that make the znodes represent the next image. Pure.
 //!
-//! A plan is a list of *stages*; the multis of one stage touch disjoint topics or entities and may be in flight together,
-//! a stage begins when the one before has answered. Whoever executes it puts the fence checks in front of every multi
-//! ([`OPS_MAX`] leaves room for them). Whole documents are written, from the image after, at the dataVersions of the
-//! shadow, so a document that somebody else has changed meanwhile fails its multi.
+//! ZooKeeper limits the size of a request, so a change such as a large topic needs several multis, and the controller
+//! can crash or be fenced between any two. The next controller may be Apache Kafka, which knows nothing of Kedge's
+//! plans. So **every prefix of a plan leaves znodes that Apache Kafka could also have left**, and from which it can
+//! continue. That fixes the order of the operations:
 //!
-//! **Every prefix is a tree Kafka itself could have left.** A creation goes config, topic, `partitions`, then each
-//! partition with its state; a deletion goes bottom-up, the topic before its config, and
-//! `/admin/delete_topics/<T>` last, which is what makes the next controller resume it.
+//! - A topic is created in the order config, topic, `partitions`, and then each partition with its `state`. With the
+//!   topic before its config, a crash could leave a topic with the default retention, which deletes records.
+//! - A topic is deleted from the bottom up, then its config, and `/admin/delete_topics/<T>` last. That znode makes the
+//!   next controller resume the deletion. If it went first, the remains would be taken for a live topic.
+//! - A new replica is in the topic's znode before a `state` can name it, and an old one stays there until no `state`
+//!   does (`change_topics`).
+//! - A config is written before the notification that makes brokers read it. Otherwise they could read the old value,
+//!   and keep it.
+//!
+//! Operations that depend on each other are in one *lane*, such as all those of one topic. `schedule` puts the n-th
+//! multi of a lane into the n-th *stage*. The multis of a stage may be in flight together, and the next stage waits for
+//! all of them, so the order within each lane holds. `executor.rs` adds the fencing checks, for which [`OPS_MAX`]
+//! leaves room.
+//!
+//! An update replaces the whole znode with content from the new image, on condition of the dataVersion in the shadow. A
+//! concurrent change, such as an ISR that an old leader has written itself, therefore fails the multi and is not lost.
+//! The deletions of a topic have no such condition.
+//!
+//! `every_prefix_can_be_read_and_finished` in `tests/it/plan.rs` cuts random plans at every point, and
+//! `tests/real/apache_reads_our_tree.rs` lets Apache Kafka take over znodes that this store wrote.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,9 +54,10 @@ pub const ZNODE_BYTES_MAX: usize = 1000 * 1024;
 /// Whose decisions are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlanMode {
-    /// ZooKeeper rules: a partition epoch is the dataVersion of `state`, so a change decided at epoch n writes at n.
+    /// ZooKeeper is authoritative. The partition epoch is the dataVersion of `state`, so a change that was decided at
+    /// epoch n is written on condition of version n.
     Authority,
-    /// A quorum rules and the tree follows: many changes may become one write, at whatever dataVersion is there.
+    /// The quorum is authoritative. Several changes may become one write, at whatever dataVersion the znode has.
     Mirror,
 }
 
@@ -54,7 +72,7 @@ pub struct PlanInput<'a> {
     pub touched: &'a Touched,
     /// The records.
     pub records: &'a [Record],
-    /// The tree as last known.
+    /// The znodes as last read or written.
     pub shadow: &'a Tree,
     /// The ZooKeeper controller epoch that `state` znodes are stamped with.
     pub controller_epoch: i32,
@@ -184,7 +202,7 @@ impl<'a> Planner<'a> {
         let config = encode_config(self.input.after, ConfigResourceType::Topic, name);
         let mut ops = Vec::new();
         match shadow.get(&config_path).filter(|_| !replaces) {
-            // What a crash between a config and its topic left is not inherited.
+            // A crash may have left the config of an earlier creation. The new topic must not inherit it.
             Some(orphan) if orphan.data != config => {
                 ops.push(Op::set(config_path, config, Some(orphan.stat.zk_version)));
             }
@@ -214,10 +232,11 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// Topics that stay: their document if the assignment changed, and the partitions that were touched.
+    /// Updates the topics that stay: their znode if the assignment has changed, and the partitions that were touched.
     ///
-    /// A replica is in the document before its partition's `state` can name it, and until `state` does so no more. Apache's controller
-    /// knows by the document alone that a partition moves, and resumes what a crash cut off.
+    /// A replica is in the topic's znode before its partition's `state` can name it, and stays until `state` does not.
+    /// Apache Kafka's controller knows only from the topic's znode that a reassignment is in progress, and resumes it
+    /// after a crash.
     fn change_topics(&mut self) -> Result<(), PlanError> {
         let mut by_topic: BTreeMap<TopicId, BTreeSet<PartitionId>> = BTreeMap::new();
         for TopicIdPartition { topic_id, partition_id } in &self.input.touched.partitions {
@@ -318,7 +337,8 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// A partition that is in the tree and not in the image: what a crash left of a partition that was never committed.
+    /// A partition that is in ZooKeeper and not in the image: what a crash left of a partition that was never
+    /// committed.
     fn delete_partition(&mut self, topic: &TopicImage, partition_id: PartitionId) {
         let partition_path = znodes::partition_path(&topic.name, partition_id);
         let paths = [znodes::state_path(&topic.name, partition_id), partition_path];

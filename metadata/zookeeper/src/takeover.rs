@@ -1,5 +1,28 @@
-//! `/controller` taken from another: the successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5), the same
-//! step without a successor, and the end of a dead broker's term. One multi each.
+//! Takes `/controller` away from its holder: the successor's half of a rollback (Back5 in
+//! `docs/decisions/0004-the-switch.md`), the same step without a successor, and the end of a broker's term.
+//!
+//! `migration/src/decide/back.rs` has the argument for the rollback. It relies on [`take_over`] for three things.
+//!
+//! **The role is never without an owner that can be replaced.** One multi raises `/controller_epoch`, deletes the
+//! quorum's `/controller` and `/migration`, and creates an ephemeral `/controller`. It runs in the successor's own
+//! session, because an ephemeral znode belongs to the session that creates it. If the successor crashes before the
+//! multi, the claim is intact and the quorum names another broker. If it crashes afterwards, the znode expires and the
+//! brokers hold an ordinary election.
+//!
+//! **The new controller is obeyed, and the quorum is fenced.** The epoch is raised in the multi that deletes the claim.
+//! If the claim went first, a broker could win an election with the next epoch in ZooKeeper, which may be far below the
+//! one that the quorum has used for its requests, and the other brokers would reject it.
+//!
+//! **A late request does no harm.** The quorum names the dataVersion of `/controller_epoch` that it saw, and every
+//! claim raises that version. A request that was delayed until the next migration therefore fails. It would otherwise
+//! make a broker the controller while the metadata log is authoritative. A repeated request finds its own ephemeral
+//! znode and succeeds, and one that finds another broker's leaves it alone.
+//!
+//! [`release`] does the same without creating a znode, because Apache Kafka cannot be asked to take over. On ZooKeeper
+//! 3.4 the successor's create is a second request, so another broker can win in between. The epoch is already raised by
+//! then, so that broker is as good a controller.
+//!
+//! See `a_late_take_over_leaves_the_claim_of_the_next_migration` and its neighbours in `tests/it/move_model.rs`.
 
 use std::sync::Arc;
 
@@ -15,10 +38,8 @@ use crate::{
 /// How often a race is run again before the caller hears of it.
 const ATTEMPTS_MAX: usize = 5;
 
-/// Replaces the persistent `/controller` by an ephemeral of this session and deletes `/migration`. Answers with the
-/// controller epoch, above every stamp in the tree, and the dataVersion of `/controller_epoch`.
-///
-/// Every claim raises that dataVersion, so a request that names it cannot replace a later claim.
+/// Replaces the persistent `/controller` by an ephemeral one of this session, and deletes `/migration`. Returns the new
+/// controller epoch and the dataVersion of `/controller_epoch`.
 pub(crate) async fn take_over(
     zk: &Arc<dyn Zk>,
     broker_id: i32,
@@ -54,7 +75,7 @@ pub(crate) async fn take_over(
         if let Some(fence) = fence.filter(|fence| *fence != zk_version) {
             return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, expected {fence}")));
         }
-        let next_epoch = controller_epoch.max(highest_stamp) + 1;
+        let next_epoch = highest_used_epoch(controller_epoch, highest_stamp) + 1;
         let mut ops =
             vec![Op::set(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(next_epoch), Some(zk_version))];
         let present = [znodes::CONTROLLER, znodes::MIGRATION];
@@ -77,7 +98,8 @@ pub(crate) async fn take_over(
                     Err(error) => return Err(unavailable(error)),
                 }
             }
-            // Somebody moved, or the reply was lost: read back by owner session.
+            // Another node has changed these znodes, or the response was lost. The next read shows which session owns
+            // `/controller`.
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
                 return Err(unavailable(error.error));
             }
@@ -85,6 +107,14 @@ pub(crate) async fn take_over(
         }
     }
     Err(ClaimError::Raced("the controller znodes changed during every attempt".to_owned()))
+}
+
+/// The epoch that the next controller must exceed. `/controller_epoch` can be below `highest_stamp`, because the quorum
+/// sends its requests to Apache Kafka brokers in a higher epoch, and because ZooKeeper may have been restored. Brokers
+/// reject a controller below the epoch that they have seen, and Apache Kafka's controller refuses to change a partition
+/// whose `state` has a higher one than its own.
+fn highest_used_epoch(controller_epoch: i32, highest_stamp: i32) -> i32 {
+    controller_epoch.max(highest_stamp)
 }
 
 /// Deletes the quorum's `/controller` and `/migration`, as `control` shows them. The broker that wins the following election adds one
@@ -99,7 +129,7 @@ pub(crate) async fn release(
     if tree::read_controller(control).map_err(|problem| ClaimError::Refused(problem.0))?.kraft_controller_epoch < 0 {
         return Err(ClaimError::Raced("the quorum no longer holds /controller".to_owned()));
     }
-    let epoch = znodes::encode_controller_epoch(controller_epoch.max(highest_stamp));
+    let epoch = znodes::encode_controller_epoch(highest_used_epoch(controller_epoch, highest_stamp));
     let mut ops = vec![Op::set(znodes::CONTROLLER_EPOCH, epoch, Some(controller_epoch_zk_version))];
     let present = [znodes::CONTROLLER, znodes::MIGRATION];
     ops.extend(present.into_iter().filter_map(|path| Some(Op::delete(path, Some(control.zk_version(path)?)))));
@@ -134,7 +164,7 @@ pub(crate) async fn create_placeholder(
 /// Deletes `/controller` if it is that broker's ephemeral.
 pub(crate) async fn depose(zk: &dyn Zk, broker_id: i32) -> Result<(), ZkError> {
     let deposed = async {
-        // The epoch first: an election from here on fails the check.
+        // The epoch is read first, so that any later election fails the check, and its winner is not deposed.
         let (_, epoch) = zk.get(znodes::CONTROLLER_EPOCH, false).await?;
         let (data, stat) = zk.get(znodes::CONTROLLER, false).await?;
         let is_named = znodes::decode_controller(&data).is_ok_and(|named| named.controller_id == Some(broker_id));
@@ -151,7 +181,7 @@ pub(crate) async fn depose(zk: &dyn Zk, broker_id: i32) -> Result<(), ZkError> {
     }
 }
 
-/// The controller epoch and its dataVersion. They are not equal by contract.
+/// The controller epoch and the dataVersion of its znode. The two can differ, for example after a rollback.
 pub(crate) fn epoch_of(tree: &Tree) -> Result<(i32, i32), ClaimError> {
     let node = tree.get(znodes::CONTROLLER_EPOCH).ok_or_else(|| {
         ClaimError::Refused("/controller_epoch does not exist: this cluster has never had a controller".to_owned())

@@ -1,8 +1,17 @@
 //! Changes a node's log directories for KRaft mode, and restores them.
 //!
-//! Both directions guard every directory first, and remove the guard from the metadata log's directory last. No node starts without
-//! that directory, so a crash or a power loss at any point leaves a node that is unchanged, complete or unable to start. The journal
-//! is durable before anything that it describes.
+//! A crash or a power loss at any point leaves a node that is unchanged, complete, or unable to start in KRaft mode.
+//! That matters because Apache Kafka 4 does not refuse a half-converted node: it sets the partitions without a topic ID
+//! aside, and serves empty ones. Writing the properties file last is not enough, since containers and configuration
+//! management generate their own.
+//!
+//! Both directions therefore first replace every directory's `meta.properties` with a *guard* on which no broker
+//! starts, then change the other files and sync them, and then remove the guards. The directory of the metadata log is
+//! released last. A broker can start with some failed directories, but never without that one.
+//!
+//! A directory's journal is durable before its guard is written, and is deleted only after the original is back,
+//! because it has the only copy of the original `meta.properties`. It also lists the partitions that get a topic ID
+//! before any is written, so that a repeated `adopt` or a `cancel` finds the files that a crash has left incomplete.
 
 use std::{fs, path::Path};
 
@@ -62,7 +71,7 @@ impl Installation<'_> {
                 journal.write(&dir.path)?;
                 files::remove_dir(&dir.path.join(METADATA_LOG_DIR))?;
             }
-            // It would name the log of an earlier attempt.
+            // It would name the metadata log of an earlier attempt.
             files::remove_file(&dir.path.join(METADATA_LOG_ID))?;
             self.write_topic_ids(&dir.path, missing)?;
         }

@@ -1,6 +1,69 @@
-//! The loop of a run: observe, choose the next step, and carry it out. Pure.
+//! The loop of `kedge migrate run`: observe, choose the next step, and carry it out. Pure.
 //!
-//! The first failure ends the run. The engine keeps nothing that the next run would need.
+//! # Why a run can be killed and repeated
+//!
+//! A run may be killed at any moment, and the next one may start on another machine, in either direction. It continues
+//! where the last one stopped, restarts no node a second time, and never stops a node that the cluster needs.
+//!
+//! That holds because the engine keeps nothing that the next run would need. Each round of `run_steps` observes the
+//! hosts, the journal and the cluster afresh, and [`Observation::next`] derives the next step from that alone. Resuming
+//! is thus the same code as starting. The first failure ends the run, and there is no clean-up that could itself be
+//! interrupted.
+//!
+//! Whatever the next run must know is stored *before* the action that it describes:
+//!
+//! - For a restart, the node's host stores the [`Intent`](crate::state::Intent) before it stops the node, and marks it
+//!   complete only when the node is healthy again. If the stop came first, the next run would find a node that is down
+//!   for no known reason, and refuse to continue. `engine/restart.rs` has the details.
+//! - For any other step, `run_operations` runs the checks, records `Began` in the journal, makes the changes, and
+//!   records `Completed`. If `Began` came after a change, `--back` would skip a step that has left something behind. If
+//!   `Completed` came before the last change, the next run would skip that change. So a step that has begun is repeated
+//!   from its start, and its operations must be safe to repeat.
+//!
+//! The journal can be wrong, because an operator may run commands by hand. For a step that changes the cluster's phase,
+//! [`Observation::progress`] therefore lets the cluster overrule it. If something that this run has finished is needed
+//! again, something else has changed the cluster, and the run stops and does not fight it
+//! (`check_nothing_is_reverted`).
+//!
+//! Only one run acts at a time, by the locks that `kedge_run` takes on the hosts. There are two limits. A cluster
+//! command that was running when its run was killed finishes without the lock, so the next run may meet its result at
+//! any time. And the check before a restart reserves nothing, so another broker can fail just after it.
+//!
+//! # Adding a step
+//!
+//! Paths are relative to `migration/plan/src`. The compiler finds the exhaustive matches, but not those marked with an
+//! asterisk, whose default is to do nothing.
+//!
+//! 1. **Declare** it in `steps.rs`: a [`StepName`] with its `title`, and its place in `Steps::live`, `handover` or
+//!    `offline`\*. Decide on its `approval`\*, `is_irreversible`\*, `is_check`\* and `phases`\*. The name is stored in
+//!    `plan.json` and in the journal, and is a value of `--until` and `--approve`, so it can never change. An existing
+//!    `plan.json` keeps the steps with which it was written.
+//! 2. **Decide** what it does in `operations.rs`\*. A step that restarts nodes needs only a
+//!    [`Restart`](crate::steps::Restart), and `before_restart` for the files that it writes. Any other step lists its
+//!    operations in [`operations::of_step`], for both directions. `next.rs` needs a change only if neither the journal
+//!    nor the phase shows the step's progress.
+//! 3. **Execute** a new kind of operation. Its command line goes into `commands.rs`. In `migration/run/src/driver.rs`,
+//!    `execute_in_cluster`\* says what its exit codes mean, and `execute_on_host` runs it on a node. Work on a host
+//!    that is no `kedge` command is a `Task` (`protocol.rs` and `tasks.rs` there). `driver/evidence.rs`\* has what the
+//!    operator sees before an approval.
+//! 4. **Render** it. The runbook is generated from the same steps and operations. It needs the step's introduction in
+//!    `runbook/prose.rs`, its test phase in `runbook.rs`, and the text of a new operation in `runbook/operation.rs`.
+//!    Also describe the step in `docs/run.md`, and generate `docs/cli.md` again.
+//! 5. **Test** it. Give its operations their preconditions and effects in `Simulation::apply`\*
+//!    (`tests/it/simulation.rs`). The tests in `tests/it/runs.rs` then kill a run before and after each change, and
+//!    continue in both directions. `runbook/tests.rs` checks that the runbook does what the engine does, and
+//!    `compat-tests/tests/real/migration/plan` runs both on real clusters.
+//!
+//! The step must guarantee the following:
+//!
+//! - Its `before` operations change nothing in the cluster, because a step whose checks fail counts as not begun.
+//! - Each of its `changes` can be repeated after it has been applied in part or in full. A command that is refused the
+//!   second time must be left out according to the observed phase, as `Migrate` and `Finalize` do.
+//! - Its operations for [`Direction::Back`] work from any point at which it can be interrupted. If there are none that
+//!   restore the cluster, it is irreversible and needs an approval.
+//! - It stops a node only through a `Restart`, and keeps nothing in memory or on the machine of the run that a later
+//!   step needs.
+//! - It fails with [`Failure::NotYet`] only if waiting can help, because the engine then repeats the operation.
 
 mod restart;
 
@@ -44,7 +107,7 @@ pub enum Outcome {
     /// It has got as far as [`Options::until`].
     Reached(StepName),
     NeedsApproval(StepName),
-    /// The way back ends at this step.
+    /// `--back` cannot take this step back.
     Irreversible(StepName),
 }
 
@@ -188,7 +251,8 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         if has_canary { result.and(self.check_canary(step)) } else { result }
     }
 
-    /// The way back needs to know about the finalization when the quorum no longer answers.
+    /// Records an undone finalization in the journal, because `--back` must still know of it when the quorum is
+    /// stopped.
     fn record_finalization(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
         let Some(cluster) = observed.cluster.filter(|cluster| cluster.phase < Phase::Final) else { return Ok(()) };
         if cluster.was_finalized && observed.journal.iter().all(|entry| entry.fact != Fact::WasFinalized) {
@@ -256,7 +320,8 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         Ok(())
     }
 
-    /// The way back has to work when a node does not start, so it relies on the check before each restart.
+    /// Going forward needs every node to run. `--back` has to work when a node does not start, so it relies on the
+    /// check before each restart.
     fn check_all_nodes_run(&self, observed: &Observation<'_>, next: &Next<'_>) -> Result<(), Failure> {
         let is_finishing = matches!(next, Next::Restart { step, nodes, .. } if nodes.iter().any(|id| observed.nodes[id].is_unfinished_in(step.name)));
         match observed.down_nodes().first() {

@@ -13,7 +13,7 @@ use crate::{
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Forecast {
     pub steps: Vec<ComingStep>,
-    /// The irreversible step at which the way back ends.
+    /// The irreversible step at which a run with `--back` ends.
     pub end: Option<StepName>,
 }
 

@@ -25,7 +25,7 @@ pub struct Observation<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Next<'a> {
     End,
-    /// The way back ends at this step.
+    /// `--back` cannot take this step back.
     Irreversible(&'a Step),
     /// Runs the operations of a step that restarts no node.
     Operations(&'a Step),
@@ -38,6 +38,12 @@ pub enum Next<'a> {
 }
 
 impl<'a> Observation<'a> {
+    /// How far a step has come, which decides between the journal, the hosts and the cluster.
+    ///
+    /// For a restart, only the nodes count. For a step that changes the phase, the cluster's phase overrules the
+    /// journal, because the operator may have run or reverted the command by hand. But the phase alone never makes a
+    /// step complete, since its later operations, such as the comparison after `start`, may be missing. For any other
+    /// step, the journal decides.
     pub fn progress(&self, step: &Step) -> Progress {
         if is_finished(&self.journal) {
             return Progress::Complete;
@@ -92,7 +98,7 @@ impl<'a> Observation<'a> {
         self.procedure.steps.iter().find(|step| step.name == intent.step)
     }
 
-    /// Whether a way back that ends with the step `until` gives this node its original setup.
+    /// Whether a run with `--back` that ends with the step `until` gives this node its original setup.
     pub fn returns_to_original(&self, id: BrokerId, until: Option<StepName>) -> bool {
         let wanted = &self.procedure.steps[until.and_then(|step| self.procedure.position(step)).unwrap_or(0)..];
         let mut reached = wanted
@@ -116,6 +122,7 @@ impl<'a> Observation<'a> {
         }
     }
 
+    /// An interrupted restart comes before anything else, because a node may be down.
     pub fn next(&self, direction: Direction) -> Next<'a> {
         let steps = &self.procedure.steps;
         let last_begun = steps.iter().rfind(|step| self.progress(step) > Progress::NotBegun);
@@ -156,7 +163,7 @@ impl<'a> Observation<'a> {
         }
     }
 
-    /// The step at which the way back ends, if it ends before `next`.
+    /// The step at which a run with `--back` ends, if it ends before `next`.
     pub fn end_of_way_back(&self, next: &Next<'_>) -> Option<StepName> {
         let is_too_old = |id: &BrokerId| {
             self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
@@ -201,15 +208,25 @@ impl<'a> Observation<'a> {
         step.nodes.iter().copied().filter(is_pending).collect()
     }
 
-    /// The next node, followed by the others of its rack. Nodes that are down come first, and the active controller last.
+    fn is_active_controller(&self, id: BrokerId) -> bool {
+        self.cluster.is_some_and(|cluster| cluster.active_controller == Some(id))
+    }
+
+    /// Orders the nodes of a rolling restart, the first one lowest. A node that is down comes first, because no other
+    /// may be safe to stop until it is back. The released voter is next, because the quorum already does without it.
+    /// The active controller is last, so that the role moves only once.
+    fn restart_rank(&self, id: BrokerId) -> (bool, bool, bool) {
+        (self.nodes[&id].process != Process::None, !self.is_released(id), self.is_active_controller(id))
+    }
+
+    /// The next node, followed by the others of its rack.
     fn candidates(&self, step: &Step, restart: Restart, direction: Direction) -> Vec<BrokerId> {
         let mut pending = self.pending(step, restart, direction);
         if restart.pace == Pace::Together {
             return pending;
         }
-        let is_active = |id: &BrokerId| self.cluster.is_some_and(|it| it.active_controller == Some(*id));
         let is_down = |id: &BrokerId| self.nodes[id].process == Process::None;
-        pending.sort_by_key(|id| (!is_down(id), !self.is_released(*id), is_active(id)));
+        pending.sort_by_key(|id| self.restart_rank(*id));
         // They start together, because one may be the last in-sync replica of another's partition.
         let is_urgent = |id: &BrokerId| self.nodes[id].is_restarting || (direction == Direction::Back && is_down(id));
         if pending.iter().any(is_urgent) {
@@ -222,7 +239,9 @@ impl<'a> Observation<'a> {
         }
         let shared_rack = |id: &BrokerId| {
             let node = &self.procedure.nodes[id];
-            node.rack.as_ref().filter(|_| restart.pace != Pace::One && node.voter_address.is_none() && !is_active(id))
+            node.rack.as_ref().filter(|_| {
+                restart.pace != Pace::One && node.voter_address.is_none() && !self.is_active_controller(*id)
+            })
         };
         let first = pending[0];
         pending.retain(|id| *id == first || (shared_rack(id).is_some() && shared_rack(id) == shared_rack(&first)));

@@ -94,7 +94,7 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
         (Direction::Forward, StepName::Handover, Some(Phase::Final)) => {
             (cluster(&[C::PreviewHandover]), cluster(&[C::HandOver]))
         }
-        // Kedge can no longer read the log for a backup.
+        // Kedge can no longer read the metadata log for a backup.
         (Direction::Forward, StepName::UpgradeFeatures, _) if status.is_some_and(|it| it.has_new_features) => {
             (vec![], hosts(&[H::UpgradeFeatures]))
         }

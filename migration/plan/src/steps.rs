@@ -1,4 +1,6 @@
 //! The steps of a migration. The runbook is rendered from them, and `kedge migrate run` executes them. Pure.
+//!
+//! [`crate::engine`] explains how to add one.
 
 use std::fmt;
 

@@ -1,9 +1,23 @@
 //! `kedge migrate host`: the process that acts for a run on the host of one node.
 //!
-//! `node` has the actions and `store` the files that record them. `service` is what the drivers `systemd`, `adopted`, `docker` and `hook` implement.
-//! `processes`, `process` and `command_line` read what runs. [`script`] writes what will run, with the `jvm_options` and the `log_levels`
-//! of the original. `service_user` performs tasks with the service's rights. In a container, `pod` performs them, with the broker's
-//! `saved_settings` and `saved_files`. `leftovers` lists the old files to which no `references` remain.
+//! The engine (`kedge_plan::engine`) relies on it for two things. The first is that only one run changes a node. The
+//! lock is a file lock of this very process, which also stops and starts the node, and it checks the lock before every
+//! change. It exits when its input ends or falls silent, after the request that it is working on. So a killed run
+//! leaves no lock behind, and the next run gets the lock only once the last action has ended. A run never reconnects,
+//! because another run may have had the lock in between. With a lock in another place, a run that was suspended could
+//! stop a node after it had lost that lock.
+//!
+//! The second is that the stored state is never behind the service. `Node::act` replaces `state.json` atomically with
+//! the intent before it signals the process or changes the service. `Node::inspect` reports the intent together with
+//! what actually runs, and with what the service would start after a reboot. So the engine can tell an interrupted
+//! restart from a crash, and from a service that configuration management has reverted. [`crate::kubernetes`] keeps the
+//! lock and the intents in a ConfigMap instead.
+//!
+//! `node` has the actions and `store` the files that record them. `service` is what the drivers `systemd`, `adopted`,
+//! `docker` and `hook` implement. `processes`, `process` and `command_line` read what runs. [`script`] writes what will
+//! run, with the `jvm_options` and the `log_levels` of the original. `service_user` performs tasks with the service's
+//! permissions. In a container, `pod` performs them, with the broker's `saved_settings` and `saved_files`. `leftovers`
+//! lists the old files to which no `references` remain.
 
 mod adopted;
 mod command_line;

@@ -1,11 +1,15 @@
-//! The I/O of `kedge migrate run`, and its part on the hosts. `kedge_plan::engine` decides what to do, and
-//! `docs/decisions/0038-running-a-plan.md` explains the design.
+//! The I/O of `kedge migrate run`, and its part on the hosts. `kedge_plan::engine` decides what to do.
+//!
+//! The top of `migration/plan/src/engine.rs` explains why a run that is killed and repeated is safe, and **how to add a
+//! step**. The top of [`host`] explains what a host guarantees for that, and `docs/decisions/0038-running-a-plan.md`
+//! has the reasons for the design.
 //!
 //! Start with [`driver`], which connects the engine to the hosts, the cluster and the operator.
 //!
-//! The [`hosts`] are of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says, and the two exchange
-//! the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. Both kinds store their state with a `stamp`, and
-//! perform [`tasks`] with the rights of the node's service. [`child`] runs other programs, and `kafka_4_image` tries an image.
+//! The [`hosts`] are of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says,
+//! and the two exchange the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. Both kinds
+//! store their state with a `stamp`, and perform [`tasks`] with the permissions of the node's service. [`child`] runs
+//! other programs, and `kafka_4_image` tries an image.
 
 pub mod child;
 mod connection;

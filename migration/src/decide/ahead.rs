@@ -1,8 +1,15 @@
-//! What of the way back, and of the end, is done while the quorum still decides, so that a freeze lasts as long as what has
-//! changed since takes; and when either is given up. Pure.
+//! Prepares a rollback or a finalization before metadata changes are paused, and gives either up if ZooKeeper fails.
+//! Pure.
 //!
-//! No clock says how long a freeze may last: the work grows with the cluster. It goes on for as long as ZooKeeper answers and
-//! nothing has to be begun anew again and again.
+//! The second reader and the successor read all znodes, and most of the padding is done, while the controller still
+//! works. The pause then depends on how much has changed since, and not on the size of the cluster. Safety does not
+//! rest on any of this: under the pause, [`super::back`] and [`super::finalize`] write and compare whatever is still
+//! needed. If the preparation fails or is interrupted by a failover, the pause is only longer.
+//!
+//! The pause has no time limit, because any fixed one would make a large cluster impossible to roll back. It is given
+//! up when ZooKeeper stops answering or too many steps have to be repeated. That must happen only before Back4
+//! (`DriverState::is_before_transfer`). Afterwards a broker may already be the controller, and a quorum that resumed
+//! would be a second one.
 
 use kedge_metadata_state::MonotonicTime;
 
@@ -15,36 +22,38 @@ use crate::{
     state::DriverState::{self, *},
 };
 
-/// Longest silence of ZooKeeper, ms: in a freeze nobody can decide meanwhile.
+/// How long ZooKeeper may stay silent before the command is given up. During a pause, no leader is elected for that
+/// long.
 const SILENCE_MS_MAX: i64 = 5_000;
-/// What may have to be begun anew after one command.
+/// How many steps may have to be repeated for one command.
 const SETBACKS_MAX: u32 = 50;
-/// Writes of the mirror before the freeze, at most: on a cluster that never rests the last changes are written under it.
+/// How often dual-write may catch up before the pause. A busy cluster always has more, which is written during the
+/// pause.
 const CATCH_UPS_MAX: u8 = 3;
 
-/// How far it has come.
+/// How far the preparation has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ahead {
     Nothing,
-    /// The second reader and the successor have the whole tree, and will ask only for what changes.
+    /// The second reader and the successor have read all znodes, and from here on read only those that change.
     Read,
-    /// Many znodes were written since, to raise their dataVersions.
+    /// Padding has rewritten many znodes since, so they read again before the pause.
     Outdated,
-    /// dataVersions are as high as partition epochs were, if anybody needs that; the mirror may write so often before the freeze.
+    /// The padding is done, or not needed. Dual-write may catch up this many more times before the pause.
     Padded {
         catch_ups: u8,
     },
 }
 
 impl Driver {
-    /// A command begins.
+    /// Resets the preparation for a new command.
     pub(super) fn begin_ahead(&mut self) {
         self.ahead = Ahead::Nothing;
         self.setbacks = 0;
         self.given_up = None;
     }
 
-    /// The mirror goes on, and what can be read and raised is. Then the freeze begins.
+    /// Reads and pads while dual-write continues, and then begins the pause.
     pub(super) fn pump_reading_ahead(&mut self) {
         let Some(claim) = self.claim.clone().filter(|_| !self.mirror.needs_listing()) else {
             return self.pump_mirror();
@@ -59,7 +68,7 @@ impl Driver {
         }
     }
 
-    /// Nobody takes the tree over after the end, so nothing is raised in it.
+    /// The same for a finalization. No ZooKeeper controller follows it, so nothing is padded.
     pub(super) fn pump_closing_ahead(&mut self) {
         if self.zk_work.is_some() {
             return;
@@ -71,7 +80,7 @@ impl Driver {
         }
     }
 
-    /// The mirror writes what it is behind by, so often; then the freeze begins.
+    /// Lets dual-write catch up, at most `catch_ups` times, and then begins the pause.
     fn catch_up(&mut self, catch_ups: u8, frozen: DriverState) {
         self.pump_mirror();
         self.ahead = Ahead::Padded { catch_ups: catch_ups.saturating_sub(1) };
@@ -89,7 +98,8 @@ impl Driver {
         }
     }
 
-    /// What is raised now needs neither a new leader epoch nor a write under the freeze.
+    /// A partition that is padded here needs neither a new leader epoch nor a write during the pause, unless it changes
+    /// again.
     pub(super) fn listed_ahead(&mut self, listing: &Listing) {
         self.mirror.listed(listing.tree.clone());
         if self.ahead != Ahead::Read {
@@ -115,7 +125,8 @@ impl Driver {
         self.fleet = fleet;
     }
 
-    /// A work that failed has waited in vain since it was given. One that was done is newer than the last look.
+    /// After a failed request, ZooKeeper counts as silent since that request was issued. A successful one overrides the
+    /// fleet's older view.
     pub(super) fn heard_of_zookeeper(&mut self, is_fault: bool) {
         match is_fault {
             true => {
@@ -126,7 +137,7 @@ impl Driver {
         }
     }
 
-    /// When a way back or an end that ZooKeeper does not answer is given up.
+    /// When the rollback or the finalization is given up, if ZooKeeper stays silent.
     pub(super) fn given_up_at(&self) -> Option<MonotonicTime> {
         let is_closing = matches!(self.state, ClosingAhead | ClosingFlush | ClosingProof);
         let silent_since = self.silent_since.filter(|_| is_closing || self.state.is_before_transfer())?;
@@ -151,7 +162,7 @@ impl Driver {
         }
     }
 
-    /// Shown while the quorum rules on; a new leader knows the code alone.
+    /// Why the last rollback was abandoned, for the status in `dual`. A new leader knows only the code.
     pub(super) fn why_given_up(&self) -> Option<Problem> {
         let code = || self.facts().blocked.and_then(|code| codes::find(&code).map(|row| row.code));
         let known = || Some(Problem { code: code()?, count: 1, places: Vec::new() });

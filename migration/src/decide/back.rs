@@ -1,7 +1,48 @@
-//! Back1 to Back7: the way back. Pure.
+//! The rollback, which returns the authority from the quorum to a ZooKeeper controller (Back0 to Back7). Pure.
 //!
-//! From Back1 no leader claims `/controller`. From Back4 the tree's content counts, and whoever leads only sees to it
-//! that a broker takes over; at every instant some live node is able to.
+//! # What it guarantees
+//!
+//! The broker that becomes the controller (the *successor*) finds in ZooKeeper every change that the quorum committed,
+//! except for what ZooKeeper cannot store, whose loss the operator must accept. Running brokers accept its requests,
+//! without a restart. A rollback that cannot achieve that is abandoned, and the quorum stays in control.
+//!
+//! # The steps, and why they are in this order
+//!
+//! **Back1** commits the phase `RollingBack`. From then on no leader claims `/controller`. One that has to write
+//! inherits the existing claim, which fails if a broker holds the role (`pump_claim`), so no failover can depose the
+//! successor. [`super::ahead`] then does the slow reads while the cluster still works.
+//!
+//! **Back2** pauses the controller, before the last write to ZooKeeper. A change that was committed after that write
+//! would be acknowledged and then lost. If it had shrunk an ISR, the successor could elect a replica that lacks
+//! acknowledged records.
+//!
+//! **Back3** writes the outstanding changes, and then prepares for brokers that keep running. In ZooKeeper mode, the
+//! partition epoch is the dataVersion of the `state` znode, but dual-write has merged changes, so that version can be
+//! below the epoch that brokers hold. They would ignore the successor's requests, and their ISR changes would be
+//! rejected. *Evening* therefore raises the leader epoch of each partition whose two numbers differ
+//! ([`reconcile::evening`]). That raises its partition epoch too, so it is written to ZooKeeper first, and only then
+//! does *padding* rewrite the `state` znodes until their dataVersions have caught up ([`reconcile::pads`]). Finally the
+//! second reader, which shares no decoder with the writer, compares both stores. This catches a change that was in
+//! flight when the pause began, an external write, and a bug in dual-write (the planted bug `PlanLeavesConfigsOut`).
+//!
+//! **Back4** commits PRE_MIGRATION, and only after an equal comparison (`verified`). This is the point of no return:
+//! before it, `abandon` can resume the controller, and after it every leader only works towards Back5. It precedes the
+//! transfer because brokers leave the metadata log only when the log itself says so, and because a new leader that
+//! found MIGRATION could abandon the rollback and resume beside the successor.
+//!
+//! **Back5** asks the successor to take `/controller`, with an epoch above any that brokers have seen
+//! (`highest_zk_controller_epoch`). `metadata/zookeeper/src/takeover.rs` explains that multi. The driver believes only
+//! what it then reads in `/controller`, never the response, so it can repeat the request or choose another successor.
+//! If no Kedge broker can take over, it deletes the claim and lets the Apache Kafka brokers hold an election
+//! ([`super::deposed`]).
+//!
+//! In **Back6** each broker switches its metadata source by itself, and **Back7** returns the quorum to `prepared`.
+//!
+//! # Limits
+//!
+//! After Back4 the cluster has no active controller until some broker can take the role, and no timeout ends that.
+//! Back0 ([`crate::rollback`]) therefore refuses to begin unless such a broker is running. An external write after the
+//! comparison is not detected, and is in force afterwards like any write in ZooKeeper mode.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +60,7 @@ use crate::{
     verify::Verdict,
 };
 
-/// Proofs that may differ under one freeze before the rollback is given up.
+/// The rollback or the finalization is abandoned when this many comparisons have failed.
 pub(super) const PROOFS_FAILED_MAX: u32 = 3;
 
 /// What the driver remembers during a rollback.
@@ -54,7 +95,7 @@ impl Driver {
             return self.accept(command_number, "a rollback is already in progress");
         }
         match self.state {
-            // Nothing was claimed: the command is forgotten.
+            // Nothing was claimed, so the attempt just ends.
             Joining | Staging => {
                 self.zk_work = None;
                 self.end_attempt(None);
@@ -109,14 +150,20 @@ impl Driver {
         }
     }
 
-    /// A claim that arrives after the rollback has ended would depose the ZooKeeper controller, and nobody would give
-    /// `/controller` back. Only a claim that succeeds fences the earlier ones. While ZooKeeper's content blocks that, the rollback
-    /// is the operator's only way out, so it does not wait.
+    /// Whether a claim may still be on its way to ZooKeeper, so that a rollback has to wait.
+    ///
+    /// If that claim arrived after the rollback had ended, it would depose the ZooKeeper controller, and no node would
+    /// give `/controller` back. Only a claim that succeeds fences the earlier ones. While the content of ZooKeeper
+    /// blocks every claim, the rollback is the operator's only way out, so it does not wait.
     pub(super) fn must_claim_before_rollback(&self) -> bool {
         self.state == DriverState::Seizing && self.claiming.may_have_sent && self.blocked.is_empty()
     }
 
-    /// The epoch that the next ZooKeeper controller must exceed. ZooKeeper alone cannot say: it may have been restored from a backup.
+    /// The epoch that the next ZooKeeper controller must exceed, because brokers reject requests with a lower one.
+    ///
+    /// It is the highest of three: the epoch in the facts, which covers the pushes to Apache Kafka brokers, the highest
+    /// one in a `state` znode, and that of the current claim. ZooKeeper alone cannot say, because it may have been
+    /// restored from a backup. None if neither of the first two is known.
     pub(super) fn highest_zk_controller_epoch(&self) -> Option<i32> {
         let known = self.facts().highest_zk_controller_epoch.max(self.highest_stamp)?;
         Some(self.claim.as_ref().map_or(known, |claim| claim.zk_controller_epoch.max(known)))
@@ -152,7 +199,7 @@ impl Driver {
         });
     }
 
-    /// Back2 and Back3: frozen, everything that was committed goes into the tree.
+    /// Back2 and Back3: with the controller paused, writes every committed change to ZooKeeper.
     pub(super) fn pump_flushing(&mut self) {
         self.pump_mirror();
         if self.is_flushed() {
@@ -161,14 +208,16 @@ impl Driver {
         }
     }
 
-    /// The mirror has nothing to do, and nothing that others wrote waits to be told.
+    /// Whether ZooKeeper has every committed change, no request to it is in flight, and all external writes are
+    /// recorded.
     pub(super) fn is_flushed(&self) -> bool {
         let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && !self.has_untold_foreign_writes();
         is_idle && self.mirror.is_flushed()
     }
 
     pub(super) fn pump_evening(&mut self) {
-        // The last topics are released before the pushes are listed, and the pushes stop before any epoch is raised.
+        // The pushes first send the topics that they held back until ZooKeeper had them. Then they are listed, and they
+        // stop before any leader epoch is raised.
         self.pump_pushes();
         if self.log_work.is_some() || !self.to_commit.is_empty() {
             return;
@@ -186,7 +235,7 @@ impl Driver {
     fn relist_or_flush(&mut self) {
         match self.claim.clone() {
             Some(claim) => self.send_zk(Work::Relist { claim }),
-            // Only [`DriverState::Flushing`] takes a claim up again.
+            // Only [`DriverState::Flushing`] inherits a lost claim again.
             None => self.go(DriverState::Flushing),
         }
     }
@@ -231,7 +280,7 @@ impl Driver {
     pub(super) fn verified(&mut self, verdict: Verdict, why: Vec<String>) {
         match (self.state, verdict) {
             (DriverState::Proving, Verdict::Equal) => {
-                // Back4: from here on the tree's content counts.
+                // Back4: once this is committed, ZooKeeper is authoritative.
                 let epoch = self.highest_zk_controller_epoch();
                 self.commit_and_go(DriverState::Returning, Some(ZkMigrationState::PreMigration), |facts| {
                     facts.highest_zk_controller_epoch = epoch;
@@ -250,7 +299,7 @@ impl Driver {
         }
     }
 
-    /// The quorum rules on: nothing was given away yet.
+    /// Returns to `dual`. That is safe before Back4, because the quorum has been authoritative all along.
     pub(super) fn abandon(&mut self, problem: Problem) {
         self.zk_work = None;
         self.mirror.distrust();
@@ -264,7 +313,7 @@ impl Driver {
         });
     }
 
-    /// Back5: the tree says who rules; until a broker does, the successor is asked.
+    /// Back5: reads who holds `/controller`. Until a broker does, each read is followed by a request to the successor.
     pub(super) fn pump_transfer(&mut self) {
         if self.log_work.is_none() {
             self.send_zk(Work::Inspect);
@@ -275,7 +324,7 @@ impl Driver {
         let controller = &inspection.controller;
         self.blocked.retain(|problem| ![codes::CONTROLLER_EPOCH_TOO_LOW, codes::CONTROL_LOST].contains(&problem.code));
         match controller.controller_id {
-            // Back6 and Back7: brokers watch `/controller` and change their source; the attempt is over.
+            // Back6 and Back7: the brokers watch `/controller` and switch their source, so the attempt is over.
             Some(controller_id) if controller.kraft_controller_epoch < 0 => {
                 if let Some((epoch, required)) =
                     inspection.controller_epoch.zip(self.facts().highest_zk_controller_epoch)
@@ -287,7 +336,8 @@ impl Driver {
                 if self.replace_deposed_controller(controller_id, inspection) {
                     return;
                 }
-                // The tree cannot tell a dead one before its session is over, nor can another broker take its place.
+                // A crashed successor keeps `/controller` until its session expires. The brokers then elect another
+                // controller without the quorum.
                 self.report(match self.rollback.successor_failed {
                     false => format!("broker {controller_id} is the ZooKeeper controller"),
                     true => format!(
@@ -364,9 +414,10 @@ impl Driver {
         rollback::pending(&self.fleet, &facts.without_brokers, facts.highest_zk_controller_epoch)
     }
 
-    /// Back7: back to `prepared`. The log keeps its content; wiping it would crash observers.
+    /// Back7: back to `prepared`. The metadata log keeps its content; wiping it would crash observers.
     ///
-    /// `last_epoch` is that of a repeated election. The fleet may still show the winner of the one before it, which must not count.
+    /// `last_epoch` is that of a repeated election. The fleet may still show the winner of the one before it, which
+    /// must not count.
     fn end_attempt(&mut self, last_epoch: Option<i32>) {
         self.rollback.elections = Elections::default();
         self.commit_and_go(DriverState::Ending, None, |facts| {
@@ -382,7 +433,7 @@ fn needs_undo() -> Problem {
     wrong_state("the state is final; run kedge migrate undo first")
 }
 
-/// A proof that did not end as equal, with what the second reader said.
+/// The problem for a comparison that did not end as equal, with the second reader's reasons.
 pub(super) fn not_proved(verdict: Verdict, why: Vec<String>) -> Problem {
     Problem::new(if verdict == Verdict::Different { codes::NOT_EQUAL } else { codes::NOT_COMPARABLE }, why)
 }

@@ -1,11 +1,18 @@
 //! Keeps an Apache Kafka process that the claim has deposed from being the ZooKeeper controller again. Pure.
 //!
-//! If the claim fences that controller in the middle of a change, its state machines keep their unsent requests until the process ends
-//! (`ZkReplicaStateMachine.handleStateChanges`). In a later term it then fails every such change, so that no topic deletion completes and
-//! no failed replica leaves its ISR. Nothing shows from outside whether that has happened, so every deposed process is avoided.
+//! If the claim fences that controller in the middle of a change, its state machines keep their unsent requests until
+//! the process ends (`ZkReplicaStateMachine.handleStateChanges`). In a later term it then fails every such change, so
+//! that no topic deletion completes and no failed replica leaves its ISR. Nothing shows from outside whether that has
+//! happened, so every deposed process is avoided.
 //!
-//! Apache Kafka campaigns only when its watch reports the deletion of `/controller`. A broker that has not yet set its watch again after
-//! the last change misses that, so each change here waits for the one before it, and an election that nobody holds is prompted again.
+//! The process is committed in the facts before the claim (`record_deposed`), and the claim names the dataVersion of
+//! `/controller_epoch` at which that process was seen, so it can depose no other. In the opposite order, a failover
+//! between the two would lose the only record of it. Avoiding it is an attempt and no guarantee: if it keeps winning,
+//! or no other broker can, the rollback completes and the status asks for its restart.
+//!
+//! Apache Kafka campaigns only when its watch reports the deletion of `/controller`. A broker that has not yet set its
+//! watch again after the last change misses that, so each change here waits for the one before it, and an election that
+//! no broker holds is prompted again.
 
 use kedge_metadata_state::{BrokerId, MonotonicTime, Uuid, sidecar::DeposedController};
 

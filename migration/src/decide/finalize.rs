@@ -1,4 +1,21 @@
-//! The end: last flush, last proof, POST_MIGRATION, the mirror closed. Pure.
+//! The finalization, which ends dual-write. Pure.
+//!
+//! POST_MIGRATION is committed only when every broker follows the metadata log, apart from those that the operator has
+//! declared dead, and when both stores were found equal. The order is: pause the controller, write the outstanding
+//! changes, compare, commit, and close the ZooKeeper session. Until the commit, any failure or failover returns to
+//! `dual`.
+//!
+//! The comparison is the last chance to notice that the quorum lacks something, because operators shut ZooKeeper down
+//! afterwards. For example, an old broker may have taken producer IDs there, which the quorum would hand out again.
+//! Without the pause, a busy cluster would never compare as equal.
+//!
+//! Two conditions are checked again just before the commit, because they can change after the command was accepted. An
+//! Apache Kafka broker that has restarted in migration mode would get no more metadata, since the pushes end with
+//! dual-write (`closing_verified`). And a hold, for example from the guard rails, must stop the finalization even if it
+//! came second (`give_up_finalization_if_held`).
+//!
+//! `/controller` and `/migration` stay in ZooKeeper. A broker that is started in ZooKeeper mode by mistake therefore
+//! cannot become the controller, and elect leaders from outdated ISRs.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +41,7 @@ pub(super) struct FinalizeState {
 }
 
 impl Driver {
-    /// Refused with everything that is missing.
+    /// A refusal lists every problem.
     pub(super) fn command_finalize(&mut self, command_number: u64) {
         if self.state == DriverState::Final {
             return self.accept(command_number, "the migration is already finalized");
@@ -94,12 +111,12 @@ impl Driver {
                 let deletion = kedge_metadata_state::undo::zookeeper_connect_deletion(self.latest());
                 self.to_commit[0].extend(deletion);
             }
-            // A change that was in flight when the freeze began has been committed since the flush.
+            // A change that was in flight when the pause began has been committed since the flush.
             _ if !self.mirror.is_flushed() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {
                 self.finalize.proofs_failed += 1;
                 self.go(DriverState::ClosingFlush);
             }
-            // They were taken after ZooKeeper was last read. The next read makes the quorum skip them.
+            // A broker took producer IDs after ZooKeeper was last read. The next read makes the quorum skip them.
             Verdict::Different
                 if why == [PRODUCER_IDS_DIFFER] && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX =>
             {
@@ -111,7 +128,8 @@ impl Driver {
         }
     }
 
-    /// A hold that was committed after the command still comes first. The log must be free, so that none is in flight.
+    /// A hold that was committed after the command still stops the finalization. The caller has checked that no commit
+    /// is in flight, so no hold can be missed.
     pub(super) fn give_up_finalization_if_held(&mut self) {
         let is_about_to_commit = self.state == DriverState::Finalizing && !self.to_commit.is_empty();
         if is_about_to_commit && let Some(reason) = self.facts().holding {
@@ -120,7 +138,7 @@ impl Driver {
         }
     }
 
-    /// The quorum rules on and the tree follows, as before the command.
+    /// Returns to `dual`, and refuses the commands that wait.
     pub(super) fn finalize_failed(&mut self, problem: Problem) {
         self.zk_work = None;
         self.mirror.distrust();

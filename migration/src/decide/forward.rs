@@ -1,4 +1,31 @@
-//! Fwd0 to Fwd3: the start, readiness, staging, the claim's gate and the copy. Pure.
+//! The start of a migration, and the copy of ZooKeeper's metadata to the metadata log (Fwd0 to Fwd3). Pure.
+//!
+//! When the metadata log says MIGRATION, it has every change that a ZooKeeper controller acknowledged. Until then, the
+//! attempt can be given up without a change to the metadata in ZooKeeper. [`super`] explains the fences on which this
+//! rests. The steps are:
+//!
+//! 1. Wait until every broker and controller is ready (`pump_joining`), then read and check ZooKeeper while its
+//!    controller is still active. The brokers are checked again afterwards (`staged`). The quorum would otherwise fence
+//!    a broker that restarted during the read, once the session of its previous process expired.
+//! 2. Commit what was read, and the phase `Copying`. The log still says PRE_MIGRATION, so no node acts on these
+//!    records. They only make the later copy, and with it the pause, shorter.
+//! 3. Claim the controller role, and read ZooKeeper again under the claim.
+//! 4. Commit the difference between the two stores as one metadata transaction, whose last batch has MIGRATION
+//!    (`copy`).
+//!
+//! The phase is committed before the claim. Otherwise a leader that crashed after its claim would leave the phase
+//! `Joining`, from which a rollback ends without looking at `/controller`, and no broker could become the controller
+//! again.
+//!
+//! The read that counts comes after the claim. A change that the old controller made between an earlier read and the
+//! claim, such as the removal of a replica from an ISR, would be missing, and the quorum could elect that replica.
+//!
+//! MIGRATION is inside the transaction, because brokers switch when they see it. A broker that followed a partial copy
+//! would take the replicas of the missing topics for strays. If the leader crashes during the copy, the next one aborts
+//! the transaction and starts again at step 3.
+//!
+//! If step 3 finds metadata that cannot be copied, or an ISR whose members have all restarted (`restarted_isrs`),
+//! `hand_back` returns the controller role to a broker with the last steps of a rollback.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +44,7 @@ use crate::{
 /// Attempts begun without a new command. Each costs a controller failover, so they are limited.
 const RESTARTS_MAX: u32 = 3;
 
-/// What this leader remembers of giving the cluster back between the claim and the copy.
+/// What this leader remembers of an attempt that it gave up between the claim and the copy.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HandBack {
     reasons: Vec<String>,
@@ -36,7 +63,7 @@ impl Driver {
         }
         let without_brokers: Vec<BrokerId> = without_brokers.iter().copied().collect();
         if matches!(self.state, DriverState::Joining | DriverState::Staging) {
-            // Nothing was claimed yet: everything is looked at again, without the brokers that are named now.
+            // Nothing was claimed yet, so the checks start again with the new list of excluded brokers.
             if self.state == DriverState::Staging {
                 self.zk_work = None;
                 self.go(DriverState::Joining);
@@ -61,7 +88,7 @@ impl Driver {
         self.go(DriverState::Joining);
     }
 
-    /// The gate before anything is read or claimed: everybody is there, nobody holds.
+    /// Nothing is read or claimed until every node is ready and there is no hold.
     pub(super) fn pump_joining(&mut self) {
         if self.log_work.is_some() || self.facts().phase != MigrationPhase::Joining {
             return;
@@ -84,7 +111,7 @@ impl Driver {
         }
     }
 
-    /// Brokers for which it is of no use to wait.
+    /// The brokers that cannot take part however long the driver waits.
     fn foreign_brokers(&self) -> Option<Problem> {
         let without = self.facts().without_brokers;
         let foreign = self.fleet.brokers.iter().filter(|(broker_id, broker)| {
@@ -156,7 +183,7 @@ impl Driver {
             return self.go(DriverState::Joining);
         }
         self.commit_and_go(DriverState::Starting, None, |facts| facts.phase = MigrationPhase::Copying);
-        // What cannot be written is said by the copy.
+        // A record that cannot be encoded is not reported here, because the copy meets it again.
         let ahead = tree.and_then(|tree| reconcile::copy_ahead(self.latest(), &tree).ok()).unwrap_or_default();
         self.to_commit.splice(..0, ahead);
     }
@@ -168,7 +195,8 @@ impl Driver {
         }
     }
 
-    /// Fwd3: the tree under the claim is the truth now; the controller is frozen, so the log stands still.
+    /// Fwd3. Neither store can change: the claim fences the ZooKeeper controller, and the quorum's controller is
+    /// paused.
     pub(super) fn copy(&mut self, listing: &Listing) {
         let mut problems = readiness::check_listed(&listing.uncarried, &listing.topics_without_id);
         problems.extend(self.restarted_isrs(&listing.tree));
@@ -208,7 +236,8 @@ impl Driver {
         Some(Problem::new(codes::ISR_RESTARTED, places)).filter(|problem| problem.count > 0)
     }
 
-    /// What was found under the claim cannot be copied: a broker gets the cluster back, nothing was changed.
+    /// Gives the controller role back to a broker, because what was read under the claim cannot be copied. The metadata
+    /// in ZooKeeper is unchanged.
     pub(super) fn hand_back(&mut self, code: Code, problems: &[Problem]) {
         self.hand_back.reasons = problems.iter().map(ToString::to_string).collect();
         // Staging checks for the problems that have a code of their own, so another attempt waits until they are gone.

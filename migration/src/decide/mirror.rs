@@ -1,4 +1,43 @@
-//! The claim, Fwd4, and the tree that follows the log. Pure.
+//! The claim of the controller role, and dual-write, which keeps ZooKeeper equal to the metadata log (Fwd4 to Fwd6).
+//! Pure.
+//!
+//! This is the main argument for dual-write. `metadata/zookeeper/src/mirror.rs` has that for the writes themselves, and
+//! [`super`] that for the order of a claim.
+//!
+//! # What it guarantees
+//!
+//! The quorum writes only committed metadata to ZooKeeper. Once ZooKeeper answers and the changes stop, it has
+//! everything of the latest image that it can store. The position in `/migration` is recorded only when ZooKeeper has
+//! reached it. An external write that was detected is committed in the facts before it is overwritten. No commit of the
+//! quorum waits for ZooKeeper, so an outage of ZooKeeper stops only dual-write.
+//!
+//! # Why that holds
+//!
+//! There is no queue of writes that a failover could lose. [`crate::reconcile::MirrorQueue`] holds the latest committed
+//! image and the image that ZooKeeper is known to hold, and each write is the difference between the two. Whenever the
+//! second is in doubt, the driver discards it and reads ZooKeeper again: after a new claim, a conflict, or a write with
+//! an unknown outcome (`mirror_failed`). So a lost write, a half-applied write of a crashed leader and an external
+//! write are all repaired by the same code.
+//!
+//! `pump_mirror` takes the first of these steps that is due: claim, wait for external writes to be committed, read,
+//! write, and record the position in `/migration`.
+//!
+//! - The read follows the claim. Until the claim, the previous leader can still write. It writes committed metadata,
+//!   but possibly older than the image of the new leader, which would never look at that znode again.
+//! - A write counts as done only when ZooKeeper has confirmed it. If a lost response counted, later differences would
+//!   be computed from metadata that ZooKeeper lacks (the planted bug `DriverTrustsSilence`).
+//! - The position is recorded last. A rollback and a finalization wait for it, and the next leader uses it to tell its
+//!   predecessor's writes from external ones.
+//!
+//! Before a claim, `inspected` checks that ZooKeeper has this cluster's ID, and that `/migration` names a position of
+//! this metadata log. Without the second check, a quorum that was formatted again could take over from the lost one,
+//! and treat a ZooKeeper that lacks that quorum's last changes as complete.
+//!
+//! # Limits
+//!
+//! ZooKeeper lags behind, and changes that cancel each other out never reach it. Its dataVersions therefore fall behind
+//! the partition epochs, which a rollback has to correct ([`super::back`]). An external write is normally overwritten,
+//! not adopted. The exception is a block of producer IDs (`raise_producer_ids`).
 
 use kedge_metadata_state::{
     SidecarRecord,
@@ -51,7 +90,10 @@ pub(super) struct ClaimState {
 }
 
 impl Driver {
-    /// Inspect, confirm, seize. From Back1 on nobody claims: the claim that stands is inherited.
+    /// Takes the next step of a claim: inspect ZooKeeper, confirm the leadership, claim. [`super`] explains that order.
+    ///
+    /// Once a rollback is committed, a leader only inherits the existing claim. A new claim could depose the broker to
+    /// which its predecessor has just given the role.
     pub(super) fn pump_claim(&mut self) {
         if self.zk_work.is_some() {
             return;
@@ -181,7 +223,7 @@ impl Driver {
             Err(ClaimError::Superseded { kraft_controller_epoch }) => {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {kraft_controller_epoch}"));
             }
-            // A foreign `/migration` is seen by the next inspection, which has a code of its own.
+            // If another quorum's `/migration` is the cause, the next inspection reports it with its own code.
             Err(ClaimError::Refused(reason)) => {
                 // ZooKeeper would refuse an earlier claim too. A rollback must not wait for one that can never succeed.
                 self.claiming.may_have_sent = false;
@@ -190,7 +232,7 @@ impl Driver {
         }
     }
 
-    /// Stops with a code and looks again later: what blocks here lies in the tree.
+    /// Reports a problem with the content of ZooKeeper, and checks again later.
     pub(super) fn block(&mut self, code: Code, place: String) {
         let problem = Problem::new(code, [place]);
         self.report(problem.to_string());
@@ -198,7 +240,7 @@ impl Driver {
         self.wait("the blocking problems will be checked again");
     }
 
-    /// One step of the mirror: claim, list, write, mark.
+    /// Takes the next step of dual-write: claim, read, write, or record the position in `/migration`.
     pub(super) fn pump_mirror(&mut self) {
         if self.zk_work.is_some() || self.wake_at.is_some() {
             return;
@@ -207,7 +249,8 @@ impl Driver {
         if self.has_untold_foreign_writes() {
             return;
         }
-        // If somebody deletes `/controller`, an Apache Kafka broker takes it at once. The listing then finds the claim lost.
+        // If an operator deletes `/controller`, an Apache Kafka broker takes it at once. The next read then finds the
+        // claim lost.
         let is_deposed =
             self.fleet.zookeeper_controller.take_if(|(_, epoch)| *epoch > claim.zk_controller_epoch).is_some();
         if is_deposed || self.mirror.needs_listing() || self.full_diff_at().is_some_and(|due| due <= self.now) {
@@ -228,8 +271,8 @@ impl Driver {
         }
     }
 
-    /// Why the tree cannot be brought up to date, which both the way back and the end begin with. That it is behind is no reason: on a
-    /// cluster in use it always is, by what was committed just now.
+    /// Why ZooKeeper cannot be brought up to date, which both a rollback and a finalization begin with. Lag alone is no
+    /// reason, because a busy cluster always has some.
     pub(super) fn mirror_problem(&self) -> Option<Problem> {
         if let Some(why) = &self.fleet.zookeeper_silence {
             return Some(Problem::new(codes::ZOOKEEPER_SILENT, [why.clone()]));
@@ -244,12 +287,12 @@ impl Driver {
         Some(Problem::new(codes::MIRROR_BEHIND, [format!("controller role {claimed}, lag {lag}{why}")]))
     }
 
-    /// What blocks the mirror, or else what it waits for.
+    /// What blocks dual-write, or else what it waits for.
     pub(super) fn why_stuck(&self) -> Option<String> {
         self.blocked.first().map(ToString::to_string).or_else(|| self.waiting.clone())
     }
 
-    /// ZooKeeper is being claimed or its tree read, and nothing has gone wrong: how far the mirror is will be known in a moment.
+    /// The lag is not known yet, but will be soon: the claim or the first read is in progress, and nothing has failed.
     pub(super) fn is_mirror_beginning(&self) -> bool {
         let is_well = !self.is_stuck() && self.fleet.zookeeper_silence.is_none();
         self.state == DriverState::Dual && self.mirror.lag().is_none() && is_well
@@ -260,12 +303,12 @@ impl Driver {
         self.wake_at.is_some() || !self.blocked.is_empty()
     }
 
-    /// What others wrote is on its way into the facts.
+    /// Whether external writes wait to be committed in the facts. Any commit of facts that is in flight may have some.
     pub(super) fn has_untold_foreign_writes(&self) -> bool {
         !self.foreign_writes.is_empty() || matches!(self.log_work, Some((_, LogWork::Facts(_))))
     }
 
-    /// A znode that cannot be read any more, in a tree that was followed so far: the mirror goes on with what it knew.
+    /// A periodic read has found a znode that cannot be decoded. Dual-write continues from the content that it knew.
     fn unreadable_while_followed(&mut self, problem: Problem) {
         self.listed_at = self.now;
         self.report(problem.to_string());
@@ -301,7 +344,7 @@ impl Driver {
     pub(super) fn listed(&mut self, listed: Result<Listing, LoadError>) {
         let listing = match listed {
             Ok(listing) => listing,
-            // The barrier may have failed because the claim is over: it is made sure of again, which is idempotent.
+            // The read begins with a check of the claim, which may be what has failed. Claiming again is idempotent.
             Err(LoadError::Unavailable(reason) | LoadError::Refused(reason)) => return self.lose_claim(reason),
             Err(LoadError::Bad(bad)) => {
                 let problem = Problem::new(codes::BAD_ZNODES, bad.iter().map(ToString::to_string));
@@ -315,9 +358,9 @@ impl Driver {
         self.retry_ms = 0;
         self.listed_at = self.now;
         self.highest_stamp = Some(listing.highest_stamp);
-        // What could not be read can be.
+        // Every znode could be decoded this time.
         self.blocked.retain(|problem| problem.code != codes::BAD_ZNODES);
-        // What was written before the copy is copied.
+        // Before the copy, ZooKeeper is authoritative, so whatever was written to it is copied and not reported.
         if self.state != DriverState::Relisting {
             self.found_foreign_writes(&listing.foreign_writes);
             self.higher_producer_id =
@@ -337,7 +380,7 @@ impl Driver {
             Ok(outcomes) if outcomes.iter().all(|outcome| matches!(outcome, Outcome::Committed(_))) => {
                 self.retry_ms = 0;
                 self.blocked.clear();
-                // The claim may have been made anew meanwhile; then the tree is listed again anyway.
+                // A read or a new claim cannot have come in between, because requests to ZooKeeper run one at a time.
                 self.mirror.applied();
             }
             Ok(outcomes) => self.mirror_refused(&outcomes),
@@ -350,7 +393,8 @@ impl Driver {
         }
     }
 
-    /// Somebody else wrote the tree: list it and repair by diff. A document that no znode can hold stays different.
+    /// ZooKeeper has not taken the whole write, so it is read again. After a conflict with an external write, the next
+    /// difference repairs that. Metadata that no znode can hold blocks dual-write until it is changed.
     fn mirror_refused(&mut self, outcomes: &[Outcome]) {
         self.mirror.distrust();
         self.setbacks += 1;
@@ -376,7 +420,8 @@ impl Driver {
                 self.mirror.marked(at);
             }
             (Ok(_), _, _) => {}
-            // `/migration` may or may not have been written: its version has to be learned again.
+            // The write may have raised the dataVersion of `/migration`, which is part of the claim. Claiming again
+            // finds out.
             (Err(CommitError::Unknown { cause, .. }), _, _) => self.lose_claim(cause),
             (Err(error), _, _) => self.mirror_failed(error),
         }

@@ -1,26 +1,68 @@
-//! The driver: `(driver, event, now) -> (driver, actions)`. Pure.
+//! The driver of a migration, a state machine: `(driver, event, now) -> (driver, actions)`. Pure.
 //!
-//! Only the active controller's driver does anything. What must survive it is in the log (`MigrationFacts`, beside
-//! ZkMigrationState); everything else is derived again after an election, so a change of leader at any point is nothing
-//! but [`Event::Elected`].
+//! Each controller process has one driver, and only that of the active controller acts. It moves the authority over a
+//! running cluster's metadata from ZooKeeper to the KRaft quorum (steps Fwd0 to Fwd6), and back (Back0 to Back7).
+//! [`crate::state`] has the diagram of its states, and [`crate::runtime`] carries out its actions.
 //!
-//! - [`mod@messages`]: events and actions. [`mod@forward`]: Fwd0 to Fwd3. [`mod@mirror`]: claim, Fwd4 and the mirror. [`mod@back`]: Back1 to Back7.
-//!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end. [`mod@undo`]: from there back to `dual`.
-//!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@stored_topics`]: which topics they may get.
-//!   [`mod@deposed`]: the Apache Kafka controller that the claim replaces. [`mod@status`]: what an operator sees.
+//! # What it guarantees
 //!
-//! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
-//! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
-//! to the commit that made it. It does not answer a work that a crash took along.
+//! At most one store accepts metadata changes at any time, and when the authority passes from one store to the other,
+//! the new one has every change that the old one acknowledged. This holds if any controller or broker crashes at any
+//! point, and if a deposed leader keeps running for a while. A command that was answered with [`Answer::Done`] survives
+//! a failover.
 //!
-//! **How a claim is fenced.** A leader that was deposed without knowing could claim a cluster that was handed back
-//! meanwhile. So it is: inspect `/controller_epoch`, *then* confirm with the quorum that this leader still leads, *then*
-//! claim at the version that was inspected. A transfer ordered by a later leader raises that version.
-//! A rollback needs no transfer while a broker still holds `/controller`, so it first lets this leader's own claim raise it.
+//! # Why that holds
+//!
+//! Each store has its own fence. A ZooKeeper controller writes only while `/controller_epoch` has the dataVersion with
+//! which it was elected, so the quorum's *claim*, which raises that version, stops it. The quorum's controller changes
+//! topics and configs only while the metadata log says MIGRATION or later and the driver has not paused it
+//! ([`Action::Freeze`]). In both directions the driver first stops the old authority, then transfers what it has
+//! written, and only then starts the new one. In between, leaders keep serving clients, but no leader or ISR changes.
+//!
+//! Whatever must survive a failover is committed before the action that depends on it. That is Kafka's
+//! ZkMigrationState, and Kedge's own `MigrationFacts` (*the facts*) in the same Raft entry. Everything else in
+//! [`Driver`] is a cache. A new leader derives its state from those two values ([`resumed`]), reads ZooKeeper again,
+//! and repeats the step that was in progress, so every step must be safe to repeat. A commit with an unknown outcome is
+//! handled like a failover: the driver drops the entries that were to follow it, and resumes from what the quorum holds
+//! (`log_replied`).
+//!
+//! # The order of a claim
+//!
+//! ZooKeeper knows nothing of Raft terms, so a deposed leader could claim a cluster that its successor has rolled back
+//! in the meantime. It would depose the ZooKeeper controller and leave a persistent `/controller` that no node ever
+//! removes. `pump_claim` therefore reads the dataVersion of `/controller_epoch`, *then* has a majority confirm that it
+//! still leads, and *then* claims on condition of that version. If it is confirmed, any later leader acts after the
+//! read, and that leader's own claim or its transfer to a broker raises the version. With the first two steps swapped,
+//! a leader that stalls between them would read the version from after the rollback, and its claim would succeed.
+//!
+//! One rollback raises no version: that of a migration whose claim has not arrived yet, because a broker still holds
+//! `/controller`. Such a rollback first waits for this leader's claim to succeed, which fences every earlier one
+//! (`must_claim_before_rollback`).
+//!
+//! # Assumptions and limits
+//!
+//! The driver relies on the order of events that [`crate::runtime`] promises. The fence stops only controllers: an old
+//! tool or an operator can still write to ZooKeeper, which [`mod@mirror`] detects and overwrites. The pause has no
+//! fixed length, and a quorum that loses its majority while it holds the claim leaves the cluster without an active
+//! controller.
+//!
+//! The model check in `migration/simulator` explores the interleavings of this code with crashes and deposed leaders,
+//! and `broker/simulator` runs it with real brokers. The planted bugs `DriverTrustsSilence` and `FinalIsNotResumed`
+//! show that they notice a violation.
+//!
+//! # Modules
+//!
+//! - [`mod@messages`]: events and actions. [`mod@commands`]: the operator's commands. [`mod@status`]: what an operator
+//!   sees.
+//! - [`mod@forward`]: the start and the copy. [`mod@mirror`]: the claim and dual-write.
+//! - [`mod@back`]: the rollback. [`mod@ahead`]: its preparation before the pause.
+//! - [`mod@finalize`]: the finalization. [`mod@undo`]: from there back to `dual`.
+//! - [`mod@pushes`], [`mod@stored_topics`] and [`mod@deposed`]: what Apache Kafka brokers need in addition.
 
 mod ahead;
 mod back;
 mod canonical;
+mod commands;
 mod deposed;
 mod finalize;
 mod forward;
@@ -53,8 +95,8 @@ pub use messages::{
 pub use status::Status;
 
 use self::{
-    ahead::Ahead, back::RollbackState, finalize::FinalizeState, forward::HandBack, mirror::ClaimState, pushes::Pushes,
-    undo::UndoCommand,
+    ahead::Ahead, back::RollbackState, commands::wrong_state, finalize::FinalizeState, forward::HandBack,
+    mirror::ClaimState, pushes::Pushes, undo::UndoCommand,
 };
 use crate::{
     codes,
@@ -66,57 +108,57 @@ use crate::{
 /// What a commit in flight is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LogWork {
-    /// The state waits for it.
+    /// The commit that ends the current state.
     State,
-    /// Facts beside the state, and the command that asked for them.
+    /// A change of the facts that leaves the state as it is, with the command that asked for it.
     Facts(Option<u64>),
     Reload,
 }
 
-/// The driver of one controller process. A value: cloning it is a way to try an event.
+/// The driver of one controller process. It is a plain value, so a clone can try out an event.
 #[derive(Clone, Debug)]
 pub struct Driver {
     settings: Settings,
     state: DriverState,
     kraft_epoch: Option<KRaftEpoch>,
     fleet: Fleet,
-    /// The latest image of the log is in here, and with it the facts.
+    /// Also holds the latest committed image, and with it the facts.
     mirror: MirrorQueue,
     claim: Option<Claim>,
     claiming: ClaimState,
-    /// When the tree was last listed.
+    /// When ZooKeeper was last read under the claim.
     listed_at: MonotonicTime,
-    /// Highest controller epoch in a `state` then.
+    /// The highest controller epoch in a `state` znode at that read.
     highest_stamp: Option<i32>,
-    /// The next producer ID in ZooKeeper then, if it is above the quorum's and has not been committed yet.
+    /// The next producer ID in ZooKeeper at that read, if it is above the quorum's and has not been committed yet.
     higher_producer_id: Option<i64>,
-    /// Writes of others that are not facts yet. Nothing is mirrored over them before they are.
+    /// External writes that are not committed in the facts yet. Dual-write waits until they are.
     foreign_writes: Vec<ForeignWrite>,
-    /// The position on its way into `/migration`.
+    /// The position that is being written to `/migration`.
     marking: Option<LogPosition>,
     last_ticket: Ticket,
     zk_work: Option<Ticket>,
     log_work: Option<(Ticket, LogWork)>,
-    /// What the state commits next.
+    /// The entries that the current state still has to commit.
     to_commit: Vec<Vec<Record>>,
     commands: VecDeque<(u64, Command)>,
-    /// The command that the state's commit makes a fact, and what it is answered then.
+    /// The command that the state's commit carries out, and the answer that it then gets.
     state_command: Option<(u64, &'static str)>,
-    /// Problems that stop the move now.
+    /// The problems that block the migration.
     blocked: Vec<Problem>,
     /// Why nothing happens, for the status.
     waiting: Option<String>,
-    /// Why the last way back was given up.
+    /// Why the last rollback was abandoned.
     given_up: Option<Problem>,
     hand_back: HandBack,
     is_frozen: bool,
-    /// How far what goes before a freeze has come.
+    /// How far the preparation before a pause has come.
     ahead: Ahead,
-    /// When the work of ZooKeeper's lane was given.
+    /// When the current request to ZooKeeper was issued.
     zk_work_since: MonotonicTime,
-    /// Since when ZooKeeper answers nothing; none while it does.
+    /// Since when ZooKeeper has not answered. None while it does.
     silent_since: Option<MonotonicTime>,
-    /// How often something had to be begun again since the command.
+    /// How often a step had to be repeated since the last `rollback` or `finalize`.
     setbacks: u32,
     retry_ms: i64,
     wake_at: Option<MonotonicTime>,
@@ -131,7 +173,7 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// A driver that has heard nothing yet.
+    /// A driver that has received no event yet.
     pub fn new(settings: Settings) -> Driver {
         Driver {
             settings,
@@ -173,7 +215,7 @@ impl Driver {
         }
     }
 
-    /// One event; answers with what is to be done.
+    /// Handles one event, and returns the actions to carry out, in order.
     pub fn handle(&mut self, event: Event, now: MonotonicTime) -> Vec<Action> {
         self.now = now;
         let is_periodic = matches!(event, Event::Fleet(_));
@@ -204,14 +246,14 @@ impl Driver {
         [self.wake_at, self.given_up_at(), self.full_diff_at()].into_iter().flatten().min()
     }
 
-    /// When the tree is listed anew although nothing asks for it: somebody else may have written it.
+    /// When ZooKeeper is next read again, to find external writes that no write of the quorum has conflicted with.
     fn full_diff_at(&self) -> Option<MonotonicTime> {
         let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && self.foreign_writes.is_empty();
         let is_followed = self.state == DriverState::Dual && self.claim.is_some() && !self.mirror.needs_listing();
         (is_followed && is_idle).then(|| self.listed_at + self.settings.full_diff_ms)
     }
 
-    /// Where it stands.
+    /// The current state.
     pub fn state(&self) -> DriverState {
         self.state
     }
@@ -239,7 +281,7 @@ impl Driver {
         self.resume(loaded);
     }
 
-    /// Everything this process only remembered is void. What was begun elsewhere may still be answered: nobody listens.
+    /// Forgets everything that belongs to the term. Replies to its requests may still arrive, and match no ticket.
     fn stand_by(&mut self) {
         self.answer_commands_of_an_ended_term();
         self.abandon_placeholder();
@@ -252,22 +294,7 @@ impl Driver {
         self.is_frozen = driver.is_frozen;
     }
 
-    /// What was handed to the log may be a fact or become one; the rest was not begun.
-    fn answer_commands_of_an_ended_term(&mut self) {
-        let sent = self.log_work.map(|(_, log_work)| self.commands_of(log_work)).unwrap_or_default();
-        let of_state = self.state_command.take().map(|(command_number, _)| command_number);
-        let queued = std::mem::take(&mut self.commands).into_iter().map(|(command_number, _)| command_number);
-        let of_undo = self.undo_command.take().map(|command| command.command_number);
-        let kept = of_state.into_iter().chain(std::mem::take(&mut self.finalize.commands)).chain(of_undo).chain(queued);
-        let unknown = sent.into_iter().map(|command_number| (command_number, Answer::Unknown));
-        for (command_number, answer) in
-            unknown.chain(kept.map(|command_number| (command_number, Answer::NotActive))).collect::<Vec<_>>()
-        {
-            self.actions.push(Action::Answer { command_number, answer });
-        }
-    }
-
-    /// Goes on from what the quorum agreed on.
+    /// Continues from the state that the quorum has committed.
     fn resume(&mut self, loaded: Loaded) {
         self.mirror.offer(loaded.image, loaded.at);
         self.recall_stored_topics();
@@ -279,9 +306,9 @@ impl Driver {
                 self.waiting = Some(CREATED_IN_KRAFT.to_owned());
             }
             Some(state) => {
-                // A claim of this term may stand; it is made sure of again, which is idempotent.
+                // ZooKeeper may still have a claim of this term. Claiming again is idempotent, and returns that one.
                 self.claim = None;
-                // A work that was begun under it is not awaited. It ends before the next one begins.
+                // A request under the old claim is not awaited. The runtime lets it end before it starts the next one.
                 self.zk_work = None;
                 self.mirror.forget();
                 self.rollback.forget_evening();
@@ -307,9 +334,9 @@ impl Driver {
         self.retry_ms = 0;
     }
 
-    /// The controller is frozen before anything else is begun, and thawed after everything else was.
+    /// Pauses the controller before any other action of this event, and resumes it after all of them.
     fn settle_freeze(&mut self) {
-        // An unknown outcome is settled as it was begun.
+        // While the outcome of a commit is unknown, so is the state. The controller stays paused or running as it was.
         let wanted = if self.state == DriverState::Settling { self.is_frozen } else { self.state.is_frozen() };
         match (self.is_frozen, wanted) {
             (false, true) => {
@@ -321,7 +348,7 @@ impl Driver {
         self.is_frozen = wanted;
     }
 
-    /// Does what the state asks for, as far as nothing is in the way.
+    /// Starts the next action of the current state, unless one is in flight or a retry timer is running.
     fn pump(&mut self) {
         use DriverState::*;
         if self.log_work.is_none() {
@@ -332,7 +359,8 @@ impl Driver {
             self.give_up_finalization_if_held();
         }
         if self.log_work.is_none() && !self.to_commit.is_empty() {
-            // What goes ahead of the claim may be much, and nobody is frozen: heartbeats come in between.
+            // The entries that precede the claim can be many, and the controller is not paused yet. They are committed
+            // one at a time, so that heartbeats are handled in between.
             let count = if self.state == Starting { 1 } else { self.to_commit.len() };
             let batches: Vec<Vec<Record>> = self.to_commit.drain(..count).collect();
             let batches = batches.into_iter().map(|records| self.with_commands_kept(records)).collect();
@@ -373,7 +401,7 @@ impl Driver {
     fn replied(&mut self, ticket: Ticket, reply: Reply) {
         if self.zk_work == Some(ticket) {
             self.zk_work = None;
-            // It was for what this reply settles; a failure says anew what is waited for.
+            // The reason described the wait for this reply. A failure sets a new one.
             self.waiting = None;
             self.heard_of_zookeeper(reply.is_fault());
             self.zk_replied(reply);
@@ -422,9 +450,9 @@ impl Driver {
                     let answer = if refused { Answer::NotActive } else { Answer::Unknown };
                     self.actions.push(Action::Answer { command_number, answer });
                 }
-                // The command to start shows itself as `Joining` before its facts are in the log.
+                // `start` sets the state `Joining` before its facts are committed, so that state may be wrong too.
                 if log_work == LogWork::State || self.state == DriverState::Joining {
-                    // The rest of the state's entries must not follow one that may be missing.
+                    // The remaining entries must not follow one that may be missing, or the copy would end with a gap.
                     self.to_commit.clear();
                     self.go(DriverState::Settling);
                 }
@@ -435,19 +463,7 @@ impl Driver {
         }
     }
 
-    /// The commands that this commit was to make facts; they wait for it no longer.
-    fn commands_of(&mut self, log_work: LogWork) -> Vec<u64> {
-        match log_work {
-            LogWork::Facts(command) => command.into_iter().collect(),
-            LogWork::State => {
-                let of_state = self.state_command.take().map(|(command_number, _)| command_number);
-                of_state.into_iter().chain(std::mem::take(&mut self.finalize.commands)).collect()
-            }
-            LogWork::Reload => Vec::new(),
-        }
-    }
-
-    /// The commit that the state waited for is in the log.
+    /// Moves on once all entries of the current state are committed.
     fn state_committed(&mut self) {
         use DriverState::*;
         if !self.to_commit.is_empty() {
@@ -488,7 +504,7 @@ impl Driver {
         self.mirror.latest().expect("a leader has loaded an image")
     }
 
-    /// The facts, as the quorum agreed on them.
+    /// The facts as they were last committed.
     fn facts(&self) -> MigrationFacts {
         let facts = self.mirror.latest().and_then(|image| image.sidecar.migration.clone());
         facts.unwrap_or_else(|| MigrationFacts::new(0, MigrationPhase::Prepared))
@@ -508,7 +524,9 @@ impl Driver {
         self.to_commit = vec![state_record.into_iter().chain([SidecarRecord::Migration(facts).into()]).collect()];
     }
 
-    /// Facts of a change of state were made before what an operator requested, or others wrote, may have become a fact.
+    /// Brings the facts of a state change up to date just before they are committed. They may have waited behind a
+    /// commit of a hold, of external writes or of a push epoch. Each commit replaces all facts, so it would otherwise
+    /// revert that one.
     fn with_commands_kept(&self, mut records: Vec<Record>) -> Vec<Record> {
         let present = self.facts();
         for record in &mut records {
@@ -525,7 +543,8 @@ impl Driver {
         records
     }
 
-    /// What others wrote is a fact of the quorum before the mirror writes over it: no failover may hide it.
+    /// Commits the external writes that were found. Dual-write overwrites them only afterwards, because a failover in
+    /// between would otherwise hide them from the operator for good.
     fn remember_foreign_writes(&mut self) {
         let is_free = self.log_work.is_none() && self.to_commit.is_empty();
         if !is_free
@@ -546,7 +565,7 @@ impl Driver {
         }
     }
 
-    /// Commits facts without a change of state. The log must be free.
+    /// Commits facts without a change of state. No other commit may be in flight.
     fn commit_facts(&mut self, command: Option<u64>, change: impl FnOnce(&mut MigrationFacts)) {
         let mut facts = self.facts();
         change(&mut facts);
@@ -587,67 +606,4 @@ impl Driver {
     fn report(&mut self, text: String) {
         self.actions.push(Action::Report(text));
     }
-
-    fn accept(&mut self, command_number: u64, answer: &'static str) {
-        self.actions.push(Action::Answer { command_number, answer: Answer::Done(answer) });
-    }
-
-    fn refuse(&mut self, command_number: u64, problems: Vec<Problem>) {
-        self.actions.push(Action::Answer { command_number, answer: Answer::Refused(problems) });
-    }
-
-    /// Commands in the order they came, as long as the log is free and the state can be left.
-    fn serve_commands(&mut self) {
-        while self.log_work.is_none() && self.to_commit.is_empty() && self.state != DriverState::Settling {
-            let is_for_the_tree = matches!(self.commands.front(), Some((_, Command::Rollback(_) | Command::Finalize)));
-            // An undo in `dual` may be about to replace the ZooKeeper that these commands would use.
-            let is_replacing = self.state == DriverState::Dual && self.undo_command.is_some();
-            let is_undo = matches!(self.commands.front(), Some((_, Command::Undo { .. })));
-            if (is_for_the_tree && is_replacing) || ((is_for_the_tree || is_undo) && self.is_mirror_beginning()) {
-                return;
-            }
-            // The rollback waits for the claim, and is refused if that fails.
-            let is_rollback = matches!(self.commands.front(), Some((_, Command::Rollback(_))));
-            if is_rollback && self.must_claim_before_rollback() && self.wake_at.is_none() {
-                return;
-            }
-            let Some((command_number, command)) = self.commands.pop_front() else { return };
-            if self.kraft_epoch.is_none() {
-                self.actions.push(Action::Answer { command_number, answer: Answer::NotActive });
-                continue;
-            }
-            if self.state == DriverState::Standby {
-                self.refuse(command_number, vec![wrong_state("this cluster has no migration")]);
-                continue;
-            }
-            match command {
-                Command::Start { without_brokers } => self.command_start(command_number, &without_brokers),
-                Command::Rollback(command) => self.command_rollback(command_number, command),
-                Command::Finalize => self.command_finalize(command_number),
-                Command::Undo { zookeeper_connect } => self.command_undo(command_number, zookeeper_connect),
-                Command::CancelUndo => self.command_cancel_undo(command_number),
-                Command::Hold { reason } => {
-                    self.commit_facts(Some(command_number), |facts| facts.holding = Some(reason))
-                }
-                Command::Monitor(change) => {
-                    self.commit_facts(Some(command_number), |facts| change.apply_to(&mut facts.monitoring));
-                }
-                Command::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
-                    self.accept(command_number, "there are no external writes to acknowledge");
-                }
-                Command::Acknowledge => {
-                    self.commit_facts(Some(command_number), |facts| facts.foreign_writes.acknowledge());
-                }
-                Command::Resume => {
-                    self.wake_at = None;
-                    self.commit_facts(Some(command_number), |facts| facts.holding = None);
-                }
-            }
-        }
-    }
-}
-
-/// A command that does not fit.
-fn wrong_state(reason: &str) -> Problem {
-    Problem::new(codes::WRONG_STATE, [reason.to_owned()])
 }

@@ -1,8 +1,22 @@
-//! When the quorum sends LeaderAndIsr, UpdateMetadata and StopReplica requests to Apache Kafka brokers in migration mode. Pure.
+//! When the quorum sends LeaderAndIsr, UpdateMetadata and StopReplica requests (*pushes*) to Apache Kafka brokers in
+//! migration mode. Pure.
 //!
-//! These brokers reject a request whose controller epoch is below the highest that they have seen. Each start of the pushes therefore
-//! commits a new epoch first, which fences every earlier controller and needs no ZooKeeper. See
-//! `docs/decisions/0022-apache-brokers-under-the-quorum.md`.
+//! Such a broker must never go back to the metadata of a deposed controller. It cannot compare Raft terms, but it
+//! rejects a request whose controller epoch is below the highest that it has seen. Each start of the pushes therefore
+//! commits a higher epoch in the facts, and sends the first request only afterwards (`start_pushes`). If it sent first,
+//! a failover could lose the commit, the next leader would choose the same epoch, and a delayed request of the old
+//! leader would be accepted after those of the new one. The planted bug `PushEpochIsNotRaised` has that effect. The
+//! epoch does not come from ZooKeeper, so brokers keep getting metadata after a failover while ZooKeeper is down.
+//!
+//! A broker learns of a topic only when ZooKeeper has its configs. [`super::stored_topics`] explains why.
+//!
+//! In a rollback, the pushes stop before any leader epoch is raised (`wants_pushes`). From a ZooKeeper controller,
+//! Apache Kafka accepts a partition's state only with a higher leader epoch than it has, so a broker that had seen the
+//! raised epoch would ignore the successor's request. For the same reason, the rollback also raises the epoch of every
+//! partition whose leader may have missed a push (`partitions_of_outdated_leaders`, and the planted bug
+//! `UnansweredPushIsIgnored`).
+//!
+//! See `docs/decisions/0022-apache-brokers-under-the-quorum.md`.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,8 +26,9 @@ use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use super::{Action, Driver};
 use crate::state::DriverState::*;
 
-/// How far the epoch of the pushes is ahead of `/controller_epoch`. If somebody deletes `/controller`, an Apache Kafka broker becomes a
-/// second controller until the quorum notices. Its epoch is then too low for the brokers to follow it.
+/// How far the epoch of the pushes is ahead of `/controller_epoch`. If an operator deletes `/controller`, an Apache
+/// Kafka broker becomes a second controller until the quorum notices. Its epoch is then too low for the brokers to
+/// follow it.
 const EPOCH_LEAD: i32 = 1_000;
 
 /// Whether the driver has the pushes running.

@@ -1,8 +1,22 @@
 //! The undo of a finalized migration: the checks, the first write of all metadata, and the return to `dual`. Pure.
 //!
-//! The controller is never frozen, because the quorum stays authoritative throughout. A later rollback compares both stores.
+//! An undo is dual-write from an outdated or empty ZooKeeper ([`super::mirror`]). The quorum stays authoritative
+//! throughout, so the controller is never paused, and an undo that fails or is canceled costs no metadata. A later
+//! rollback compares both stores as usual. In `dual`, the same command names a ZooKeeper in place of one whose data is
+//! lost.
 //!
-//! In `dual`, the same command names a ZooKeeper in place of one whose data is lost. The checks and the claim are the same.
+//! The danger is to the destination, because dual-write deletes every topic that the quorum does not have. An undo
+//! therefore writes only to a ZooKeeper that is empty, or that this quorum has kept locked since the finalization
+//! ([`Destination::of`]). That is checked for the command, and again before every claim (`is_destination_own`), since a
+//! new leader may claim much later.
+//!
+//! The address is committed before the first write, so that every later leader continues with the same ZooKeeper. That
+//! commit also keeps the highest controller epoch that any broker has seen. An empty ZooKeeper would otherwise start
+//! counting again, and brokers would reject the controller after a rollback.
+//!
+//! MIGRATION is committed only after ZooKeeper has been written in full (`pump_undoing`). Brokers reconnect to
+//! ZooKeeper when they see it, and an Apache Kafka broker that starts in migration mode reads its configs and ACLs
+//! there. With a partial copy, it would apply its default retention to topics whose configs are missing.
 
 use kedge_metadata_state::{
     image::ZkMigrationState,

@@ -101,12 +101,20 @@ impl Voters {
         self.0.len() / 2 + 1
     }
 
-    /// The voter that says that it leads. A Kedge leader comes first, because after a `take` the former leader resigns only later.
+    /// The voter that says that it leads.
+    ///
+    /// A Kedge leader comes before an Apache Kafka one, because after a `take` the former leader resigns only later.
     pub fn leader(&self) -> Option<Leader> {
-        let leading = self.kedge().filter(|(id, status)| !is_passive(status) && status.leader_id == Some(*id));
-        let kedge = leading.max_by_key(|(_, status)| status.epoch).map(|(id, _)| Leader::Kedge(id));
+        let kedge = self.latest_kedge_leader().map(Leader::Kedge);
         let apache = self.0.iter().find(|(_, voter)| matches!(voter, Voter::ApacheKafka { is_leader: true, .. }));
         kedge.or(apache.map(|(id, _)| Leader::ApacheKafka(*id)))
+    }
+
+    /// A deposed leader may not have noticed yet, so several Kedge voters can say that they lead. An epoch has at most
+    /// one leader, and the highest epoch is the latest.
+    fn latest_kedge_leader(&self) -> Option<BrokerId> {
+        let leading = self.kedge().filter(|(id, status)| !is_passive(status) && status.leader_id == Some(*id));
+        leading.max_by_key(|(_, status)| status.epoch).map(|(id, _)| id)
     }
 
     fn check_size(&self) -> Result<(), Problem> {

@@ -1,10 +1,12 @@
-//! What of security a quorum holds after a copy. Pure.
+//! Which ACLs, quotas, SCRAM users and delegation tokens the quorum has after a copy. Pure.
 
 use kedge_metadata_state::{Image, image::SecurityImage};
 
-/// ACLs, quotas, SCRAM users and tokens. In its first copy a quorum keeps what it was given before, as Kafka's has it: its nodes may
-/// log in by a user that `kafka-storage format --add-scram` made. Later all that it holds has been in ZooKeeper too, and what ZooKeeper
-/// has lost since has to go.
+/// Where both stores have an entry, ZooKeeper's wins.
+///
+/// In its first copy, a quorum also keeps the entries that only it has, as in Apache Kafka: its nodes may authenticate
+/// as a user that `kafka-storage format --add-scram` created. In a later copy it keeps none. Dual-write had put all of
+/// them into ZooKeeper, so an entry that is missing there was deleted after the rollback, and must not come back.
 pub(super) fn target(raft: &Image, tree: &Image) -> SecurityImage {
     let has_copied = raft.sidecar.migration.as_ref().is_some_and(|facts| facts.has_copied);
     let mut target = if has_copied { SecurityImage::default() } else { raft.security.clone() };

@@ -1,12 +1,36 @@
-//! The driver's shell: one task per controller process that feeds [`crate::decide::Driver`] and carries out what it says.
+//! The I/O around the driver: one task in each controller process, which feeds [`crate::decide::Driver`] with events
+//! and carries out its actions.
 //!
-//! - [`ports`]: what it needs of the process. [`handle`]: how it is asked. [`crash_points`]: where a test lets it die.
-//! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `commands`:
-//!   previews. `undo`: the checks before an undo. `monitoring`: the history and the guard rails.
+//! # What the driver relies on
 //!
-//! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the order they were given, each in
-//! a task of its own, so that a slow ZooKeeper never keeps the runtime from hearing of a deposition. What the quorum
-//! committed is told before any reply: the feed holds it by then, and is looked at first.
+//! **Requests to one store run one at a time, in the order in which they were issued.** There is one queue for
+//! ZooKeeper and one for the metadata log (`begin_works`). A request that has started keeps its queue until it ends,
+//! even if the driver has stopped waiting for it or the term is over. Otherwise an abandoned write could reach
+//! ZooKeeper after the read that was meant to find out what ZooKeeper holds. Each request runs in its own task, so a
+//! ZooKeeper that hangs delays neither a commit nor the news of a deposition.
+//!
+//! **A commit is delivered before the reply to it.** The controller publishes the new image in the feed before it
+//! answers, and `run` reads the feed before it handles any reply or command. With the reply first, the driver would
+//! build its next commit on the facts from before the last one, and revert it. The feed holds only the latest image.
+//! That is enough, because the driver works with differences between images.
+//!
+//! **The pause is in force before the next request starts.** [`Action::Freeze`] is the first action of its event, and
+//! `act` waits for it. A rollback's last write to ZooKeeper would otherwise race with further elections.
+//!
+//! **A term's end is never missed.** The feed counts the terms, so the driver is deposed and elected again even if the
+//! runtime has seen nothing in between (`follow_feed`). Requests that have not started are then dropped. Replies carry
+//! tickets, so that of an earlier term matches nothing.
+//!
+//! **A claim is used only in its own ZooKeeper.** When an undo names another one, `follow_undo` replaces the connection
+//! before the driver sees that commit.
+//!
+//! # Modules
+//!
+//! - [`ports`]: what the runtime needs of the process. [`handle`]: how others send it requests.
+//! - `works`: carries out one [`Work`]. `fleet`: finds out the state of the brokers and controllers.
+//! - `board` and `progress`: the status and its timeline. `monitoring`: the history and the guard rails.
+//! - `commands`: previews. `undo`: the checks before an undo.
+//! - [`crash_points`]: the places at which a test can kill the process.
 
 mod board;
 mod commands;
@@ -55,30 +79,30 @@ use crate::{
 
 /// Requests that may wait.
 const COMMANDS_MAX: usize = 64;
-/// Pause between two looks at the fleet.
+/// The pause between two queries of the brokers and controllers.
 const FLEET_INTERVAL: Duration = Duration::from_secs(1);
-/// How long what a preview has read of the tree is kept for the command that may follow.
+/// How long what a preview has read from ZooKeeper is kept for the command that may follow.
 const PREVIEW_KEPT: Duration = Duration::from_secs(120);
 /// Shortest sleep before a tick: a driver that is overdue and waits for a commit asks for one at once.
 const TICK_MIN: Duration = Duration::from_millis(20);
 /// Longest sleep before a tick.
 const TICK_MAX: Duration = Duration::from_secs(3600);
 
-/// What a runtime is made of.
+/// The arguments of [`start`].
 #[derive(Clone)]
 pub struct MigrationConfig {
     /// The cluster; commands for another one are refused.
     pub cluster_id: String,
     /// The driver's settings.
     pub settings: Settings,
-    /// Everything outside.
+    /// The quorum, ZooKeeper and the brokers.
     pub ports: Ports,
-    /// What the quorum tells.
+    /// The term and the latest committed image.
     pub feed: watch::Receiver<Feed>,
 }
 
-/// Starts the runtime. The task ends when every handle and the feed's sender are gone; if it panics, the driver met what it
-/// must not live with, and the process has to go.
+/// Starts the runtime. The task ends when the handles or the feed's sender are gone. It panics only if one of the
+/// driver's invariants is broken, and the process must then exit.
 pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
     let (sender, requests) = mpsc::channel(COMMANDS_MAX);
     let driver = Driver::new(config.settings);
@@ -129,20 +153,20 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
     (handle, tokio::spawn(runtime.run()))
 }
 
-/// What runs one after the other.
+/// An item of a [`Lane`].
 enum Job {
     Work(Ticket, Work),
     CloseMirror,
 }
 
-/// Works of one kind.
+/// The queue of one store, which runs one job at a time.
 #[derive(Default)]
 struct Lane {
     waiting: VecDeque<Job>,
     is_busy: bool,
 }
 
-/// A work that has ended.
+/// A job that has ended.
 struct Done {
     is_for_the_log: bool,
     reply: Option<(Ticket, Reply)>,
@@ -164,9 +188,9 @@ struct MigrationRuntime {
     can_hold: CanHold,
     /// The undo for whose ZooKeeper the worker's ports were opened.
     undo: Option<UndoFacts>,
-    /// The term that the driver knows of.
+    /// The number of the term that the driver knows of. See [`Feed::terms`].
     terms: u64,
-    /// How many changes of the term the driver has heard of; none while it does not lead.
+    /// How many changes of that term the driver has seen. None while this node does not lead.
     heard: Option<u64>,
     requests: mpsc::Receiver<Request>,
     board: Arc<Mutex<Board>>,
@@ -175,18 +199,19 @@ struct MigrationRuntime {
     works: JoinSet<Done>,
     fleet_timer: Interval,
     gathering: JoinSet<Fleet>,
-    /// Looks at `/brokers/ids`; a ZooKeeper that does not answer must not keep the rest of the fleet from being seen.
+    /// The read of `/brokers/ids`. It is a separate task, so that the brokers are still queried while ZooKeeper does
+    /// not answer.
     inspecting: JoinSet<Result<TreeControl, String>>,
     /// What was last seen under `/brokers/ids`, each with its address.
     ephemerals: BTreeMap<BrokerId, Vec<Endpoint>>,
-    /// Why the last such look failed.
+    /// Why the last such read failed.
     zookeeper_silence: Option<String>,
-    /// The broker that held `/controller` at the last look, and its epoch.
+    /// The broker that held `/controller` at the last read, and its epoch.
     zookeeper_controller: Option<(BrokerId, i32)>,
     /// See [`Fleet::other_cluster_id`].
     other_cluster_id: Option<String>,
     followers: usize,
-    /// When the tree was last read for a preview.
+    /// When ZooKeeper was last read for a preview.
     previewed_at: Option<Instant>,
     /// The start of the driver's clock.
     started: Instant,
@@ -211,7 +236,7 @@ impl MigrationRuntime {
                         Ok(done) => done,
                         // The process ends.
                         Err(error) if error.is_cancelled() => return,
-                        // It would keep its lane for ever.
+                        // The job would never release its lane.
                         Err(error) => std::panic::resume_unwind(error.into_panic()),
                     };
                     self.follow_feed().await;
@@ -267,7 +292,7 @@ impl MigrationRuntime {
         until.map_or(TICK_MAX, Duration::from_millis).max(TICK_MIN)
     }
 
-    /// Tells the driver what the quorum has become.
+    /// Tells the driver of a new term, the end of one, or a new commit.
     async fn follow_feed(&mut self) {
         let feed = self.feed.borrow_and_update().clone();
         let is_new = feed.terms != self.terms;
@@ -300,8 +325,8 @@ impl MigrationRuntime {
         }
     }
 
-    /// Changes to the ZooKeeper of a new undo before the driver hears of it. A work keeps the mirror that it began with, so that no
-    /// claim is ever used in another ZooKeeper than its own.
+    /// Changes to the ZooKeeper of a new undo before the driver hears of it. A running job keeps the connection that it
+    /// began with, so that no claim is ever used in another ZooKeeper than its own.
     fn follow_undo(&mut self, image: &Image) {
         let latest = kedge_metadata_state::undo::facts(image);
         let addresses = |undo: &UndoFacts| (undo.zookeeper_connect.clone(), undo.replaced.clone());
@@ -327,7 +352,7 @@ impl MigrationRuntime {
         self.zookeeper_controller = None;
     }
 
-    /// What was not begun yet will not be; what was begun elsewhere may still be answered, to nobody.
+    /// Drops the jobs that have not started. A running one may still reply, and the driver ignores that.
     async fn depose(&mut self) {
         self.heard = None;
         self.zookeeper.waiting.clear();
@@ -341,7 +366,7 @@ impl MigrationRuntime {
         self.board.lock().is_active = false;
     }
 
-    /// One event: the driver's actions, and the places a test may let the process die at.
+    /// Passes one event to the driver, carries out its actions, and passes the crash points.
     async fn tell(&mut self, event: Event) {
         let (before, now) = (self.driver.state(), self.now());
         let actions = self.driver.handle(event, self.monotonic_now());
@@ -351,7 +376,7 @@ impl MigrationRuntime {
         for action in actions {
             self.act(action).await;
         }
-        // After the thaw: it takes time to free a large tree.
+        // Freeing the znodes of a large cluster takes time, so this comes after the controller has resumed.
         if before != after && matches!(after, DriverState::Dual | DriverState::Prepared | DriverState::Standby) {
             self.worker.ports.second_reader.forget();
         }
@@ -370,7 +395,7 @@ impl MigrationRuntime {
     async fn act(&mut self, action: Action) {
         let kraft_epoch = self.worker.kraft_epoch;
         match action {
-            // Nothing else is begun before it holds.
+            // Awaited here, so that no later action starts before the pause is in force.
             Action::Freeze => {
                 let now = self.now();
                 self.board.lock().frozen(now);
@@ -407,7 +432,7 @@ impl MigrationRuntime {
                     Answer::Unknown => self.board.lock().note("the outcome of the command is unknown", now),
                 }
                 if let Some(waiting) = self.commands.remove(&command_number).and_then(|pending| pending.answer) {
-                    // Whoever asked may have given up.
+                    // The caller may have timed out.
                     let _ = waiting.send(answer);
                 }
             }
@@ -500,7 +525,7 @@ impl MigrationRuntime {
     }
 
     async fn gathered(&mut self, mut fleet: Fleet) {
-        // Once the mirror is closed nobody looks any more.
+        // After the finalization ZooKeeper is not read, so an earlier failure is out of date.
         fleet.zookeeper_silence =
             self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != MigrationState::Final);
         fleet.zookeeper_controller = self.zookeeper_controller;

@@ -1,6 +1,31 @@
-//! The source of a broker whose authority is a KRaft quorum: an observer of the metadata log, over the controller listener.
+//! The metadata source under a KRaft quorum: an observer that fetches the metadata log over the controller listener. A
+//! combined node uses it too, and it works the same under Kedge and Apache Kafka controllers.
 //!
-//! Combined nodes observe the same way: one path, and the same one that Apache's quorum is followed on.
+//! A broker deletes or sets aside the replicas that its metadata lacks. So this source delivers only committed records,
+//! in order, with each metadata transaction as a whole, and only from the log to which the broker's directories belong.
+//! [`super::observer`] ensures the first three: it holds batches back until the high watermark has passed them. This
+//! module ensures the last, with [`super::log_check`].
+//!
+//! The cluster ID does not identify a log, because controllers that are formatted again get the same one. Epochs and
+//! offsets do not either, because a new log soon has the same ones. Each log therefore has an ID of its own, which is
+//! checked in this order:
+//!
+//! - A starting broker delivers nothing until the check has accepted the log (`deliver`). It does not announce the
+//!   leader before that either (`announce_leader`), because it would then register with the wrong quorum, and be given
+//!   partitions there.
+//! - The ID is stored in the log directories before the events are delivered, so that a broker with partitions from
+//!   this log knows it after a crash. A slow or failed disk delays that by `STORE_TIMEOUT` at most, and the next start
+//!   tries again.
+//! - A running broker asks for the ID on every new connection (`connect`), since a new process at the same address may
+//!   have another log. It accepts its own, or a recovery of it that has every change that it has applied. An Apache
+//!   Kafka controller cannot be asked, so there only the records and the epochs are checked.
+//!
+//! If the leader lacks records that were committed, the source ends with [`SourceFault::Diverged`] and does not start
+//! again from the beginning, which would apply the loss to the broker's replicas. A response that is merely damaged is
+//! fetched again. A broker whose fetches keep failing while its heartbeats succeed asks to be fenced (`stall.rs`).
+//!
+//! `log/tests.rs` runs this source against scripted controllers. See also
+//! `docs/decisions/0036-the-id-of-a-metadata-log.md`.
 
 use std::{
     collections::BTreeSet,
@@ -52,7 +77,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(2000);
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// How long a voter is waited for before the next one is asked as well, while no leader is known: far more than an answer takes.
 const VOTER_HEAD_START: Duration = Duration::from_millis(200);
-/// Pause after an answer that was damaged: what is damaged on the leader's disk comes the same way again.
+/// The pause after a damaged response. If the damage is on the leader's disk, the next response has it too.
 const DAMAGE_BACKOFF: Duration = Duration::from_millis(200);
 /// Pause after a log has been read to its end and is not this broker's.
 const OTHER_LOG_BACKOFF: Duration = Duration::from_millis(500);
@@ -83,7 +108,7 @@ pub struct ObserverConfig {
     pub directory_id: Uuid,
     /// Where the voters are. The observer keeps this up to date.
     pub voters: Controllers,
-    /// The way to them.
+    /// Opens the connections to them.
     pub connector: SharedConnector,
     /// Which log this broker follows.
     pub log_id_files: Arc<LogIdFiles>,
@@ -153,7 +178,8 @@ impl LogSource {
                 follower.config.metrics.load_errors.fetch_add(1, Ordering::Relaxed);
                 let reason = fault.to_string();
                 let end = match fault {
-                    // On the way, or on that leader's disk: another connection may bring it whole (KAFKA-18723).
+                    // The damage happened in transit or on that leader's disk, so another fetch may succeed
+                    // (KAFKA-18723).
                     ObserverFault::Damaged { .. }
                     | ObserverFault::Snapshot { .. }
                     | ObserverFault::SnapshotFooter(_) => {
@@ -228,15 +254,16 @@ struct Follower {
     strangers: BTreeSet<BrokerId>,
 }
 
-/// Voters that answered from a leader epoch below the highest that was seen, or from another log, since the log went on.
+/// The voters that have answered from another log, or with a leader epoch below the highest that was seen, since the
+/// last successful fetch.
 ///
-/// One may be a leader that was deposed and does not hear of it. Of a majority at least one would know the highest epoch there was: if
-/// none does, the controllers were formatted anew.
+/// One such voter may be a deposed leader. But any majority has a voter that knows the latest epoch, so if a majority
+/// is behind, the controllers were formatted again.
 #[derive(Debug, Default)]
 struct VotersBehind(BTreeSet<BrokerId>);
 
 impl VotersBehind {
-    /// Takes one in. True for the one that makes them a majority.
+    /// Adds a voter. Returns true for the one that makes them a majority.
     fn are_most_with(&mut self, voter_id: BrokerId, n_voters: usize) -> bool {
         self.0.insert(voter_id) && self.0.len() == n_voters / 2 + 1
     }
@@ -429,7 +456,7 @@ impl Follower {
     }
 
     async fn send(&self, event: SourceEvent) {
-        // If nobody listens any more, this task is about to be aborted.
+        // This fails only if the source was dropped, which aborts this task.
         let _ = self.events.send(event).await;
     }
 
@@ -475,7 +502,8 @@ impl Follower {
         }
     }
 
-    /// Asks the voters who leads, in turn and soon all at once: one that is frozen holds nobody up. The first answer counts.
+    /// Asks the voters who leads, in turn and soon all at once, so that one that hangs causes no delay. The first
+    /// answer counts.
     async fn ask_voters(&mut self) -> Option<(FetchResponse, (BrokerId, NodeConnection))> {
         let voters = self.config.voters.candidates_in_turn();
         let mut to_ask = voters.iter();

@@ -1,6 +1,23 @@
 //! Holds the events of a metadata log back until it is known to be this broker's log. Pure.
 //!
-//! Only the log's content decides, so this works under Apache Kafka controllers too.
+//! [`super::log`] explains why. Only the log's content decides, so this works under Apache Kafka controllers too. A
+//! broker whose directories name no log and that has no stored position follows any log. Otherwise the events are
+//! replayed into a private image, which is delivered only once two checks have passed, in this order
+//! (`Pending::accepts`):
+//!
+//! 1. If the log has the same origin as the one that the previous process followed, it must have everything that this
+//!    process applied ([`StoredPosition::coverage`]). This comes first because an old copy of the log, such as a
+//!    restored backup, has the right ID. The broker would accept it at that record, and later set aside the topics that
+//!    were created since the backup.
+//! 2. The log has the ID that the log directories name. That accepts it at once. If the ID is missing or differs, the
+//!    decision waits for the end of the log, where `ExpectedLog::is_recognized_in` looks for other evidence. An earlier
+//!    decision could refuse the right log, whose ID or registration comes later.
+//!
+//! A refusal changes nothing on the broker, which tries the next controller. After the acceptance, `note_id` still
+//! fails if the log continues with an ID that the broker cannot follow.
+//!
+//! While a migration can be rolled back, the directories name no log, because the controllers may be formatted again.
+//! The boot rule and the check before a switch protect the broker in that time.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -29,7 +46,13 @@ pub(super) struct ExpectedLog {
 }
 
 impl ExpectedLog {
-    /// Whether a complete log is this broker's, although its directories do not name it.
+    /// Whether a log that was read to its end is this broker's, although it does not have the ID that the directories
+    /// name.
+    ///
+    /// Without a stored ID, the log must have a registration with one of the directories, or one of their topics. With
+    /// one, the log must have such a registration or the same origin, must not have an earlier ID, and must not be
+    /// waiting for a copy. A broker without partitions has nothing to lose, and also accepts the recovery of another
+    /// log.
     fn is_recognized_in(&self, image: &Image, broker_id: BrokerId) -> bool {
         let registration = image.cluster.brokers.get(&broker_id);
         let is_registered =

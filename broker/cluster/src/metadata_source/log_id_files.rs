@@ -75,8 +75,7 @@ impl LogIdFiles {
 
     /// None if the broker may follow any log.
     pub(super) fn expected(&self) -> Option<ExpectedLog> {
-        // A directory that was offline can still name an earlier log.
-        let id = self.stored.lock().values().max().cloned();
+        let id = self.latest_stored_id();
         let has_log = id.is_some() || !self.topic_ids.is_empty();
         (has_log && !self.can_roll_back()).then(|| ExpectedLog {
             id,
@@ -84,6 +83,13 @@ impl LogIdFiles {
             topic_ids: self.topic_ids.clone(),
             is_empty: self.is_empty,
         })
+    }
+
+    /// The ID that counts if the directories disagree. One that was offline while the broker changed to a later log,
+    /// for example after a recovery, still names the earlier one. A broker never goes back to an earlier log, so the
+    /// latest ID wins.
+    fn latest_stored_id(&self) -> Option<MetadataLogId> {
+        self.stored.lock().values().max().cloned()
     }
 
     /// The blocking work that makes the files name this log, unless they do already.

@@ -1,7 +1,10 @@
-//! Port 2: a broker's stream of metadata. Two forms: `log` follows the quorum's metadata log as an observer, `rpc` (with
-//! ZooKeeper mode) is fed by LeaderAndIsr, UpdateMetadata and StopReplica. `switch` is the one source of a broker that may change
-//! between the two while it serves, `join` its standing with the quorum. `log_check` and `log_id_files` keep a broker from following
-//! another metadata log than its own. `lineage` notes the history of that log, for a recovery of the quorum.
+//! A broker's stream of metadata, the [`MetadataSource`].
+//!
+//! - [`log`] follows the quorum's metadata log as an [`observer`]. `log_check` and [`log_id_files`] keep it from
+//!   following another log than its own, and `lineage` notes that log's history for a recovery of the quorum.
+//! - [`rpc`] is the source in ZooKeeper mode. It is fed by LeaderAndIsr, UpdateMetadata and StopReplica requests.
+//! - [`switch`] is the source of a broker that may change between the two while it runs, and [`join`] keeps such a
+//!   broker registered with the quorum.
 
 mod applied_log;
 pub mod controllers;

@@ -1,11 +1,46 @@
-//! The source of a broker that may change its authority while it serves: ZooKeeper's pushes, or the quorum's log (Fwd5, Back6).
+//! The metadata source of a broker that can switch between a ZooKeeper controller's requests (*pushes*) and the
+//! quorum's metadata log while it runs (Fwd5 and Back6).
 //!
-//! The publisher follows one [`SwitchingSource`] for as long as the process lives. While pushes rule, the log is observed into an image
-//! of its own and nothing of it is applied; once the switch is due the whole image is handed on as one event, the link is
-//! exchanged, and the log's events follow. Nothing is torn down: connections, partitions and coordinators stay, and equal leader epochs
-//! change nothing in them.
+//! # What it guarantees
 //!
-//! `kedge_metadata_store::membership` decides when a switch is due.
+//! The publisher follows one [`SwitchingSource`] for the life of the process. It gets events from one store at a time,
+//! and a switch reaches it as one complete image. Connections, partitions and coordinators are not torn down: they
+//! react to changed leader epochs, and a switch itself changes none. The first source is chosen by the boot rule
+//! (`migration/src/switch.rs`).
+//!
+//! # When it switches
+//!
+//! While the broker follows pushes, it replays the metadata log into a separate image, and publishes none of it.
+//! `Membership::is_switch_due` requires both stores to agree. To switch to the log, that log must say MIGRATION or
+//! later, and no broker may be known to hold `/controller`. To switch back, the log must say that it is no longer
+//! authoritative, and a broker must hold `/controller`.
+//!
+//! Each condition prevents a loss. Before the copy, the log lacks topics, and the broker would set their replicas aside
+//! as strays (the planted bug `SwitchDoesNotWait`). The state counts only once the log has been read to its end,
+//! because its history may have the MIGRATION of an earlier attempt. And `/controller` alone does not show a rollback:
+//! if an operator deletes it, a broker can take it and push ISRs from a ZooKeeper that lags behind the quorum.
+//!
+//! Before it follows the log, the broker also checks that the new image removes none of its replicas or configs, and
+//! lowers no leader epoch ([`SwitchRules`]). If it would, the broker keeps its source and reports why. The switch back
+//! has no such check, because it starts from the broker's own image.
+//!
+//! # The order of a switch
+//!
+//! 1. Record the new source on disk. If the broker followed the log first and then crashed, its file would say
+//!    ZooKeeper. Without a voter to ask and without `/controller`, it would then start on outdated metadata.
+//! 2. Stop the old source, so that none of its events can follow the new image and overwrite it with an older state.
+//! 3. Queue the whole image, and replace the link to the controller together with the broker epoch. The two stores
+//!    number broker epochs differently, so an epoch must never be used with the other store's link. In a rollback, the
+//!    link is replaced before pushes are accepted, because they are checked against its epoch.
+//! 4. Tell the membership, which registers the same process with its new source. If that came before step 3, the epoch
+//!    in the response would be stored with the old link and lost.
+//!
+//! A crash between any two steps is harmless, because only the file survives it, and the boot rule does not trust that
+//! file alone. A push that arrives before the switch back is held briefly, or left unanswered so that the controller
+//! sends it again (`RpcInlet`, and the planted bug `EarlyPushIsRefused`).
+//!
+//! Brokers switch independently, so for a moment some follow each store. That is safe because the old controller is
+//! fenced by then, and a broker that lags only has older metadata. `switch/tests.rs` has a test for each condition.
 
 mod observed;
 mod witness;
@@ -38,7 +73,7 @@ use super::{
 };
 use crate::membership::SharedMembership;
 
-/// What this broker's session last said of the tree.
+/// What this broker's ZooKeeper session last saw of `/controller`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeView {
     /// Who `/controller` names.
@@ -48,37 +83,38 @@ pub struct TreeView {
 }
 
 impl TreeView {
-    /// A broker rules the tree.
+    /// Whether a broker is known to be the controller.
     pub fn is_ruled_by_broker(&self) -> bool {
         self.is_current && self.controller.broker_id().is_some()
     }
 }
 
-/// Whether the source may change, as `kedge_migration::switch` has it.
+/// The check before a switch. `kedge_migration::switch` implements it.
 pub trait SwitchRules: Send + Sync {
     /// What a change from one image to the other would break on this broker: code and text. `copied` is the log's image
     /// at the end of the copy, if it is known.
     fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String>;
 }
 
-/// The ZooKeeper side of a broker that may change.
+/// The ZooKeeper side of a broker that can switch.
 #[async_trait]
 pub trait TreeSide: Send + Sync {
-    /// What the session says of the tree.
+    /// What the session sees of `/controller`.
     fn tree(&self) -> watch::Receiver<TreeView>;
     /// The link, and this broker's epoch there.
     fn link(&self) -> (Arc<dyn ControllerLink>, i64);
-    /// Everything the tree says from now on, from its present content on: configs may have changed while nobody listened.
+    /// Reads everything from ZooKeeper again, and follows its changes. Configs may have changed while the broker
+    /// followed the metadata log.
     async fn follow_again(&self);
     /// The migration is finalized: the session ends.
     async fn close(&self);
 
-    /// The log is in this state, which is not POST_MIGRATION, and its last undo named this ZooKeeper. Connects again if the session was
-    /// closed, or is with another ZooKeeper.
+    /// The metadata log is in this state, which is not POST_MIGRATION, and its last undo named this ZooKeeper. Connects
+    /// again if the session was closed, or is with another ZooKeeper.
     async fn stay_connected(&self, state: ZkMigrationState, undo_zookeeper: Option<&str>);
 }
 
-/// The quorum's side of a broker that may change: there once the broker is armed.
+/// The quorum's side of a broker that can switch. It exists once the broker has the migration settings.
 #[derive(Clone)]
 pub struct QuorumSide {
     /// Starts an observer at the log's beginning.
@@ -105,11 +141,11 @@ pub struct SwitchParts {
     pub inlet: RpcInlet,
     /// ZooKeeper.
     pub tree: Arc<dyn TreeSide>,
-    /// The quorum, once armed.
+    /// The quorum, once the broker has the migration settings.
     pub quorum: watch::Receiver<Option<QuorumSide>>,
-    /// What must hold.
+    /// The check before a switch to the metadata log.
     pub rules: Arc<dyn SwitchRules>,
-    /// Writes down where this node's metadata comes from, before it does.
+    /// Records the metadata source on disk. It is called before the switch.
     pub remember: Arc<dyn Fn(Authority) + Send + Sync>,
     /// For status and tests.
     pub progress: Arc<SwitchProgress>,
@@ -123,16 +159,16 @@ impl SwitchParts {
     }
 }
 
-/// How far the log has been read.
+/// How far the metadata log has been read.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
-    /// Counts the readings: what an earlier one saw says nothing of the log that is there now.
+    /// Counts the reads from the beginning. An offset of an earlier one may belong to another log.
     number: u64,
     /// Offset of the last record seen, followed or not; −1 before the first.
     offset: i64,
 }
 
-/// What others may see of it.
+/// The state of a [`SwitchingSource`], for heartbeats and the status.
 #[derive(Debug)]
 pub struct SwitchProgress {
     switches: AtomicU64,
@@ -153,17 +189,18 @@ impl SwitchProgress {
         self.switches.load(Ordering::Acquire)
     }
 
-    /// How far the log has been seen: what heartbeats say while the broker does not follow it yet.
+    /// How far the metadata log has been read. Heartbeats report this while the broker does not follow the log yet.
     pub fn observed_offset(&self) -> i64 {
         self.reading.borrow().offset
     }
 
-    /// The quorum does not know what this broker read: a log that is not followed is read anew, from its beginning.
+    /// Starts again at the beginning of a metadata log that is not followed yet, because the quorum may have been
+    /// replaced.
     pub fn read_anew(&self) {
         self.reading.send_modify(|reading| *reading = Reading { number: reading.number + 1, offset: -1 });
     }
 
-    /// A reading begins; answers with its number.
+    /// Begins a new read from the beginning, and returns its number.
     pub(super) fn begin_reading(&self) -> u64 {
         let mut number = 0;
         self.reading.send_if_modified(|reading| {
@@ -183,7 +220,7 @@ impl SwitchProgress {
         });
     }
 
-    /// What keeps it from changing.
+    /// The problems that block a switch.
     pub fn blocked(&self) -> Vec<String> {
         self.blocked.lock().clone()
     }
@@ -193,14 +230,14 @@ impl SwitchProgress {
     }
 }
 
-/// What a followed log has said of the move.
+/// What the metadata log says about the migration, while the broker follows it.
 struct FollowedLog {
     reading: u64,
     zk_migration_state: ZkMigrationState,
     /// The ZooKeeper that the last undo named.
     undo_zookeeper: Option<String>,
     metadata_offset: i64,
-    /// Its present end was reached once: what it says of the move is not history.
+    /// Its end was reached once, so the state is not that of an earlier attempt.
     is_caught_up: bool,
 }
 
@@ -270,7 +307,8 @@ impl SwitchingSource {
         SwitchingSource::new(parts, Following::ZooKeeper { pushes, observed })
     }
 
-    /// A broker that boots under the quorum (`docs/decisions/0005-the-boot-rule.md`), by the word of a log that was read to its end.
+    /// A broker that starts on the metadata log, which the boot rule has read to its end
+    /// (`docs/decisions/0005-the-boot-rule.md`).
     pub fn on_log(parts: SwitchParts, log: LogWitness) -> SwitchingSource {
         let Observed { source, image, stamp, .. } = *log.observed;
         let reading = parts.progress.begin_reading();
@@ -303,7 +341,8 @@ impl SwitchingSource {
                         return None;
                     }
                     if let SourceEvent::Fault(SourceFault::Unreadable(_)) = event {
-                        // This broker serves on under ZooKeeper, and must not follow a log that has nothing more to say.
+                        // The broker stays on ZooKeeper. If it switched to a log that it cannot read, it would get no
+                        // further metadata.
                         *observed = None;
                         return None;
                     }
@@ -350,7 +389,7 @@ impl SwitchingSource {
         }
     }
 
-    /// Fwd5.
+    /// Switches to the metadata log if that is due and safe (Fwd5).
     async fn follow_log_if_due(&mut self) {
         let Following::ZooKeeper { observed: Some(observed), .. } = &self.following else { return };
         let state = observed.image.features.zk_migration_state;
@@ -392,7 +431,8 @@ impl SwitchingSource {
         self.update_connection().await;
     }
 
-    /// Back6, and the end of the mirror.
+    /// Switches back to ZooKeeper if that is due (Back6). Also ends or reopens the ZooKeeper session after a
+    /// finalization or an undo.
     async fn follow_tree_if_due(&mut self) {
         self.update_connection().await;
         let Following::Log { log, .. } = &self.following else { return };
@@ -405,7 +445,8 @@ impl SwitchingSource {
         crash_points::hit(crash_points::BROKER_BEFORE_TREE);
         may_block(|| (self.parts.remember)(Authority::ZooKeeper));
         let _ = source.stop().await;
-        // What is queued of the log is applied first: the base is the image after it.
+        // Pushes apply on top of the last image from the metadata log, which must include the events that are still
+        // queued.
         let mut delta = Delta::new(&self.parts.image.load().image);
         for event in self.queued.drain(..) {
             match event {
@@ -420,7 +461,8 @@ impl SwitchingSource {
         // The link comes first: requests that wait at the inlet are checked against its broker epoch.
         let (link, value) = self.parts.tree.link();
         self.parts.link.store(Linked { link, broker_epoch: BrokerEpoch { authority: Authority::ZooKeeper, value } });
-        // A registration that was answered in between found the other authority here.
+        // A ZooKeeper registration that was answered just before the store above could not record its epoch, because
+        // the link was still the quorum's.
         self.parts.link.registered(Authority::ZooKeeper, self.parts.tree.link().1);
         let pushes = RpcSource::start_again(&self.parts.inlet, &base);
         let stamp = pushes.stamp();
@@ -480,7 +522,7 @@ async fn next_observed(observed: &mut Option<Box<Observed>>) -> SourceEvent {
     }
 }
 
-/// A change of what the tree says; waits for ever once nobody says any more.
+/// Waits for a change of `/controller`, and for ever if the session's task has ended.
 async fn changed(tree: &mut watch::Receiver<TreeView>) {
     if tree.changed().await.is_err() {
         std::future::pending::<()>().await;

@@ -61,8 +61,10 @@ fn listeners(tree: &Tree, broker_id: BrokerId) -> Vec<Endpoint> {
     tree::read_broker(tree, broker_id).map(|registration| registration.broker.listeners).unwrap_or_default()
 }
 
-/// The claim, without `/migration`. The fence moves only by a write of ours, so that nobody is deposed whom the caller did
-/// not see.
+/// Takes `/controller` and raises `/controller_epoch`. `/migration` is written separately.
+///
+/// The expected dataVersion advances only with a write of this call, so it deposes no controller that the caller has
+/// not seen.
 pub(super) async fn seize(
     zk: &Arc<dyn Zk>,
     controller_id: BrokerId,
@@ -127,10 +129,11 @@ pub(super) async fn seize(
     Err(ClaimError::Raced("/controller changed during every attempt".to_owned()))
 }
 
-/// `/migration` under the claim: created if absent, else written over with what it says and who writes now, because its
-/// dataVersion is sure only after a write of ours (reads of different znodes are not ordered). Fenced by
-/// `/controller_epoch`: a claim that is over must leave nothing in a tree that a broker rules again. Answers with its dataVersion,
-/// and with the last mark that somebody else left there.
+/// Writes this leader's ID and epoch into `/migration`, and keeps the position there. Creates the znode if it is
+/// absent. Returns its new dataVersion, and the position that a former leader had recorded.
+///
+/// The write fences the former leader. It checks `/controller_epoch`, so that a claim that is over leaves no
+/// `/migration` in a cluster that has been rolled back.
 pub(super) async fn own_migration_znode(
     zk: &Arc<dyn Zk>,
     claim: &Claim,

@@ -1,4 +1,20 @@
-//! A broker's attempt at `/controller`.
+//! A broker's attempt to become the controller in ZooKeeper mode.
+//!
+//! This is Apache Kafka's protocol, so that brokers of both programs can take part in one election. One multi creates
+//! the ephemeral `/controller` and increments `/controller_epoch`, on condition of the dataVersion that was read. At
+//! most one broker can succeed for each version. The new dataVersion is the fence of the winner's term: every write of
+//! that term checks it, so all writes of the previous controller fail from this moment, even if that one still believes
+//! that it is active. The winner must load the metadata only after it has won, or it could miss its predecessor's last
+//! writes.
+//!
+//! If the response is lost, the attempt reads `/controller` after a `sync`, and recognizes its own by the owning
+//! session. The broker ID would not do, because the znode of this broker's previous process can still exist. Without
+//! that check, the broker would hold `/controller` and never act as the controller.
+//!
+//! A quorum's `/controller` is persistent, so no broker wins while a migration holds the role.
+//!
+//! On ZooKeeper 3.4 the create and the increment are two requests, in that order, and the term starts only after the
+//! second. In the opposite order, a broker that loses the election would fence the winner.
 
 use std::sync::Arc;
 
@@ -16,7 +32,7 @@ use crate::{
 pub(super) enum Claim {
     Won(FenceKey),
     Taken,
-    /// Leader epoch of the quorum that holds the cluster.
+    /// A quorum holds the role, with this leader epoch.
     KRaftRules(i32),
     Undecodable(String),
 }
@@ -27,7 +43,7 @@ pub(super) async fn claim(zk: &Arc<dyn Zk>, armed: &mut Armed, candidate: &Candi
     loop {
         let mut tree = Tree::new();
         let mut reader = Reader { zk, armed: Some(armed) };
-        // After a lost reply the server this session is on now must have seen what the last one applied.
+        // After a lost response the session may be on another server, which must first catch up with the previous one.
         zk.sync().await?;
         let paths = [(znodes::CONTROLLER.to_owned(), true), (znodes::CONTROLLER_EPOCH.to_owned(), false)];
         reader.read_paths(&mut tree, &paths).await?;
@@ -80,7 +96,7 @@ pub(super) async fn claim(zk: &Arc<dyn Zk>, armed: &mut Armed, candidate: &Candi
                 });
                 return Ok(Claim::Won((controller_epoch + 1, set.expect("the multi sets the epoch"))));
             }
-            // Somebody moved, or the reply was lost: look again.
+            // Another broker was first, or the response was lost. The next read shows which.
             Err(error) if matches!(error.error, ZkError::NodeExists | ZkError::BadVersion | ZkError::Unknown(_)) => {}
             Err(error) => return Err(error.error),
         }

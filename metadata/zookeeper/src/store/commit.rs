@@ -1,5 +1,28 @@
-//! Units into fenced multis; what became of each. Elections go many at once, small topics as many as a multi holds, everything else
-//! one after the other.
+//! The commits of a ZooKeeper-mode controller: writes each unit as fenced multis, and reports its outcome.
+//!
+//! A unit is reported as committed, and its records are published, only after ZooKeeper has applied its last multi.
+//! Brokers are told only of published records. In the opposite order, a broker could act on an election that the next
+//! controller never finds, and that controller would give the same leader epoch to another replica.
+//!
+//! The controller is not the only writer in this mode. Old leaders change their ISRs themselves, and brokers and tools
+//! write configs. A unit must not be applied if it was decided on metadata that has changed since, or the controller
+//! could elect a replica that has just left the ISR. There are three places where such a change can be, and each has
+//! its check:
+//!
+//! - Only ZooKeeper has it. The multi then fails its version check. `commit_unit` reads the znodes again, and plans
+//!   again only if their content is unchanged. Otherwise it reports a conflict.
+//! - The store has read it, but the controller had not applied it when it decided. The versions then match, so
+//!   [`super::unseen`] reports the conflict.
+//! - The store may have missed it, because a watch was lost. `commit` then refuses everything until the metadata is
+//!   loaded again and the controller has seen that.
+//!
+//! If a response is lost for good, or ZooKeeper fails after a part of the commit was applied, the error is `Unknown`,
+//! and the controller must load the metadata before it decides again. A unit that needs several multis is not atomic. A
+//! crash or a conflict can leave its first multis applied, which [`crate::plan`] makes harmless.
+//!
+//! For speed, consecutive units that are independent are written together ([`super::runs`]): elections in parallel, and
+//! small topics in one multi. Those that fail together are tried again one by one, so each gets its own outcome.
+//! `tests/it/active_controller_model.rs` and the contract suite test these rules.
 
 use std::collections::BTreeSet;
 
@@ -93,7 +116,8 @@ impl Actor {
         Err(UnitError::Unavailable("the metadata in ZooKeeper changes faster than it can be read".to_owned()))
     }
 
-    /// The units at the head that go together, at least one. Those that do not apply so are tried alone.
+    /// Commits the first units that can be written together, and at least one. Those that fail together are tried
+    /// alone.
     async fn commit_run(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<Outcome>, UnitError> {
         let elections = count_elections(units);
         let small_topics = count_small_topics(&self.image, units);
@@ -136,7 +160,8 @@ impl Actor {
         plan(PlanInput { before, after, touched, records, shadow, controller_epoch: key.0, mode: PlanMode::Authority })
     }
 
-    /// Whether they applied, all or none: in one multi. A znode that is not known fails the deletion of its topic.
+    /// Writes units in one multi, and returns whether it was applied. A topic's deletion fails here if it has a znode
+    /// that the shadow lacks.
     async fn apply_at_once(&mut self, key: FenceKey, units: &[Unit]) -> Result<bool, UnitError> {
         let zk = self.zk.clone().ok_or(UnitError::Fenced)?;
         let planned = self.plan_together(key, units).map(|(planned, _)| planned);
@@ -150,8 +175,8 @@ impl Actor {
         }
     }
 
-    /// Which of them applied: an operation each, written in any order. What somebody else has written meanwhile fails its multi, and
-    /// with it some neighbours.
+    /// Writes elections in any order, and returns which of them were applied. An external write fails the whole multi
+    /// that has its partition.
     async fn apply_elections(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<bool>, UnitError> {
         let Some((planned, after)) = self.plan_together(key, units) else { return Ok(vec![false; units.len()]) };
         let zk = self.zk.clone().ok_or(UnitError::Fenced)?;
@@ -217,7 +242,7 @@ fn unit_error(error: ExecuteError, applied_any: bool) -> UnitError {
     }
 }
 
-/// What a unit was about, as it stands: absolute records.
+/// The current state of everything that a unit touched, as records that do not depend on an earlier state.
 fn present_content(image: &Image, touched: &Touched) -> Vec<Record> {
     let mut now = Vec::new();
     for partition in &touched.partitions {

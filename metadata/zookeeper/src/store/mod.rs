@@ -520,11 +520,16 @@ impl Actor {
             let path = znodes::topic_path(name);
             let Some(node) = self.shadow.get(&path) else { continue };
             let Ok(mut topic) = znodes::TopicZnode::decode(&node.data) else { continue };
-            let known = self.image.topics.by_name.get(name).copied().or_else(|| self.id_before_the_term(name));
-            topic.topic_id = Some(known.unwrap_or(found.topic_id));
+            topic.topic_id = Some(self.id_to_restore(name).unwrap_or(found.topic_id));
             ops.push(Op::set(path, topic.encode(), Some(node.stat.zk_version)));
         }
         self.fenced_write(ops).await.is_ok()
+    }
+
+    /// The ID that a topic had before an old tool dropped it from the znode. It wins over a derived one, because the
+    /// replicas' logs carry it. This store's image is asked first, and then what the process knew as a broker.
+    fn id_to_restore(&self, topic_name: &str) -> Option<TopicId> {
+        self.image.topics.by_name.get(topic_name).copied().or_else(|| self.id_before_the_term(topic_name))
     }
 
     /// A topic with a `state` had a controller, so it had an id; one without is new, whatever its name was before.

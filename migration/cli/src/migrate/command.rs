@@ -140,7 +140,9 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
         let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
         return preview(&controllers, &active, command, own_part, out).await;
     }
-    // Check for problems first. The quorum would find them too, but only after the settings are sent and the command is committed.
+    // A problem that blocks the preview blocks the command too, with the same exit code, before any broker gets the
+    // migration settings. The quorum would find it as well, but only after the settings are sent and the command is
+    // committed.
     let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_arm).await?;
     // Print these warnings, because the operator may have skipped preflight, and no later step shows them.
     let warnings = [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED];
@@ -299,7 +301,12 @@ struct OwnPart {
     will_arm: bool,
 }
 
-/// Prints the steps of a command and its problems. Exit code 0, or 3 if a problem blocks the command.
+/// Prints the steps of a command and its problems, and exits as the command would: with 0 if it would be accepted, and
+/// with 3 if it would be refused.
+///
+/// If a preview always exited with 0, a script with `kedge migrate start && …` would continue on a cluster that cannot
+/// be migrated. The preview would also disagree about the same problem with `preflight` and with the command itself.
+/// For the same reason, [`start`] with `--execute` first runs the checks of its preview.
 async fn preview(
     controllers: &Controllers,
     active: &Active,

@@ -1,6 +1,22 @@
 //! The restart of one node, or of several at once. Pure.
 //!
-//! Each part looks at what the node does now, so an interrupted restart continues with the same code. No process is ever killed.
+//! Each part looks at what the node does now, so an interrupted restart continues with the same code, and a node that
+//! already runs the wanted setup is not stopped again. No process is ever killed: a node that does not exit ends the
+//! run. [`super`] has the main argument. The order is:
+//!
+//! 1. Write the node's new files, while it still runs. A mistake in them then costs no downtime.
+//! 2. Wait until the cluster can do without the node. This comes last before the stop, so that its result is fresh.
+//! 3. Stop the node, and start it once its process has exited. The host stores the intent before either.
+//! 4. Wait until the node is in sync, has kept the same process for the quiet period, and the canary can write.
+//! 5. Mark the restart as complete.
+//!
+//! Until step 5, every run finishes or reverts this restart before it stops the next node. If the mark came earlier,
+//! the next run could stop a second replica while this one is still catching up, or roll a program that crashes through
+//! the whole cluster.
+//!
+//! A stopped broker counts as in sync for a while, so the check of step 2 does not see the other nodes of the same
+//! batch. They may therefore share no partition with it, and it must not be a voter (`can_join`). A step with
+//! [`Pace::Together`] needs no such care, because its nodes serve no clients or the downtime is planned.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -136,7 +136,7 @@ impl Runbook<'_> {
         self.say(HOW_TO_RESTART);
     }
 
-    /// `end` is the irreversible step until which this way back is open.
+    /// `end` is the irreversible step before which these steps can be taken back.
     pub(super) fn introduce_way_back(&mut self, end: &Step) {
         self.heading(match end.name {
             StepName::Finalize => "Roll back",

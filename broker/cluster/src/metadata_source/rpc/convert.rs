@@ -365,8 +365,7 @@ fn update_partition(upserts: &mut Upserts, topic_id: TopicId, state: &UpdateMeta
     let known = upserts.image().topics.partition(&topic_id, state.partition_index).cloned();
     let mut partition = match &known {
         Some(known) => {
-            let order = (state.leader_epoch, state.zk_version).cmp(&(known.leader_epoch, known.partition_epoch));
-            if order.is_lt() {
+            if is_outdated(state.leader_epoch, state.zk_version, known) {
                 return;
             }
             PartitionImage::clone(known)
@@ -400,6 +399,13 @@ fn update_partition(upserts: &mut Upserts, topic_id: TopicId, state: &UpdateMeta
     partition.partition_epoch = state.zk_version;
     // A record that does not fit was named when it was left out.
     let _ = put_partition(upserts, at, known.as_deref(), &partition);
+}
+
+/// Whether a partition's state in an UpdateMetadata request is older than the known one, which LeaderAndIsr may have
+/// brought first. The leader epoch decides, and the partition epoch only within one leader epoch: the two stores count
+/// partition epochs separately, so a later leader epoch can come with a lower one.
+fn is_outdated(leader_epoch: i32, partition_epoch: i32, known: &PartitionImage) -> bool {
+    (leader_epoch, partition_epoch) < (known.leader_epoch, known.partition_epoch)
 }
 
 /// The list is a replacement. An empty one says nothing: a controller always knows at least the broker it runs on.

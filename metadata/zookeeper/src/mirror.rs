@@ -51,12 +51,12 @@ use kedge_metadata_state::{
     image::TopicImage,
 };
 use kedge_metadata_store::{
-    Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan, Outcome,
-    PartitionPad, Position, Progress, TreeControl, TreeListing,
+    Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, Mirror, MirrorPlan, Outcome, PartitionPad,
+    Position, Progress, TreeControl, TreeListing,
 };
 use tokio::sync::Mutex;
 
-use self::control::{inspect, own_migration_znode, read_control, seize};
+use self::control::{ClaimOrigin, inspect, own_migration_znode, read_control, seize};
 use crate::{
     executor::{ExecuteError, FenceCheck, execute},
     follow::FollowedConnector,
@@ -369,7 +369,7 @@ impl Mirror for ZooKeeperMirror {
         create_top_level(&*zk).await.map_err(claim_error)?;
         let mut claim = seize(&zk, controller_id, kraft_epoch, controller_epoch_zk_version).await?;
         let former_mark;
-        (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
+        (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim, ClaimOrigin::Seized).await?;
         state.foreign.claimed(claim.controller_epoch_zk_version, kraft_epoch, former_mark);
         Ok(claim)
     }
@@ -397,12 +397,6 @@ impl Mirror for ZooKeeperMirror {
             }
             _ => {}
         }
-        if let Ok(MigrationZnode::Content { progress, .. }) = tree::read_migration(&tree)
-            && progress.kraft_controller_epoch > kraft_epoch.0
-        {
-            // A later leader of this quorum has inherited it already.
-            return Err(ClaimError::Superseded { kraft_controller_epoch: progress.kraft_controller_epoch });
-        }
         let mut claim = Claim {
             zk_controller_epoch,
             controller_epoch_zk_version,
@@ -411,7 +405,7 @@ impl Mirror for ZooKeeperMirror {
             controller_id,
         };
         let former_mark;
-        (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
+        (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim, ClaimOrigin::Inherited).await?;
         // Earlier leaders have written under this claim, and their writes must not be reported as external.
         state.foreign.forget();
         state.foreign.claimed(claim.controller_epoch_zk_version, kraft_epoch, former_mark);

@@ -129,6 +129,16 @@ pub(super) async fn seize(
     Err(ClaimError::Raced("/controller changed during every attempt".to_owned()))
 }
 
+/// How a leader has got its claim.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClaimOrigin {
+    /// It has raised `/controller_epoch`, which orders it among the leaders. An epoch in `/migration` may be that of
+    /// an earlier quorum, and says nothing.
+    Seized,
+    /// It shares `/controller_epoch` with other leaders, so only the epoch in `/migration` orders them.
+    Inherited,
+}
+
 /// Writes this leader's ID and epoch into `/migration`, and keeps the position there. Creates the znode if it is
 /// absent. Returns its new dataVersion, and the position that a former leader had recorded.
 ///
@@ -137,6 +147,7 @@ pub(super) async fn seize(
 pub(super) async fn own_migration_znode(
     zk: &Arc<dyn Zk>,
     claim: &Claim,
+    origin: ClaimOrigin,
 ) -> Result<(i32, Option<FormerMark>), ClaimError> {
     let mut former_mark = None;
     for _ in 0..ATTEMPTS_MAX {
@@ -147,6 +158,11 @@ pub(super) async fn own_migration_znode(
                 let progress = if data.is_empty() { Ok(znodes::NO_PROGRESS) } else { znodes::decode_migration(&data) };
                 let progress =
                     progress.map_err(|problem| ClaimError::Refused(format!("{}: {problem}", znodes::MIGRATION)))?;
+                // Checked on the version that is overwritten. After an earlier read, a deposed leader could stall and
+                // then fence its successor.
+                if origin == ClaimOrigin::Inherited && progress.kraft_controller_epoch > claim.kraft_epoch.0 {
+                    return Err(ClaimError::Superseded { kraft_controller_epoch: progress.kraft_controller_epoch });
+                }
                 if progress.kraft_controller_epoch != claim.kraft_epoch.0 && progress.kraft_metadata_offset >= 0 {
                     former_mark =
                         Some(FormerMark { mzxid: stat.mzxid, metadata_offset: progress.kraft_metadata_offset });

@@ -378,6 +378,22 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
     }
 }
 
+/// A deposed leader stalls after it has read `/migration`, and its successor inherits the claim meanwhile. If it went on, it could
+/// write its older image after the successor's comparison.
+#[tokio::test]
+async fn a_deposed_leader_does_not_inherit_the_claim_after_its_successor() {
+    for creates_in_multi in [true, false] {
+        let (cluster, _broker, _) = ruled(creates_in_multi).await;
+        seize(&open_mirror(&cluster, 3000), 3000, 2).await.expect("seized");
+        let inherited = znodes::encode_migration(&mirrored_up_to(50, 3002, 4));
+        cluster.edit_after_read(3001, znodes::MIGRATION, vec![Op::set(znodes::MIGRATION, inherited.clone(), None)]);
+
+        let late = open_mirror(&cluster, 3001).inherit_claim(3001, KRaftEpoch(3)).await;
+        assert_eq!(late, Err(ClaimError::Superseded { kraft_controller_epoch: 4 }));
+        assert_eq!(data_at(&cluster, znodes::MIGRATION).map(String::into_bytes), Some(inherited));
+    }
+}
+
 /// Each write of a claim with its request or its reply lost: the claim holds, and holds once.
 #[tokio::test]
 async fn a_claim_survives_each_lost_message() {

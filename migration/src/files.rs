@@ -1,4 +1,5 @@
-//! What secures a node or guides a controller, and stands in files alone: no copy carries it, so it has to be there on every node before. Pure.
+//! Compares the settings that are only in the nodes' own files, such as those for security. The migration does not copy
+//! them, so every node must have them beforehand. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,16 +12,17 @@ use crate::{codes, readiness::Problem};
 pub const SHARED_SECRETS: [&[&str]; 2] =
     [&["password.encoder.secret"], &["delegation.token.secret.key", "delegation.token.master.key"]];
 
-/// What a node says of its own files. There is no secret in it: a digest of one byte tells that two nodes differ, and proves no guess.
+/// What a node reports of its own files. It has no secret: a digest of one byte can show that two nodes differ, but
+/// confirms no guess.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileSecurity {
-    /// `authorizer.class.name` is set: it judges by ACLs.
+    /// `authorizer.class.name` is set.
     pub has_authorizer: bool,
     /// `allow.everyone.if.no.acl.found`.
     pub allows_without_acl: bool,
     /// `super.users`.
     pub super_users: BTreeSet<String>,
-    /// `authorizer.zookeeper.url`, its hosts in order; none where ACLs are in the cluster's own tree.
+    /// `authorizer.zookeeper.url`, with its hosts sorted. None if the ACLs are with the rest of the metadata.
     pub acl_place: Option<String>,
     /// `zookeeper.set.acl`.
     pub owns_znodes: bool,
@@ -40,14 +42,14 @@ impl FileSecurity {
     }
 }
 
-/// Somebody who does not let a node in.
+/// A connection that a node has tested, and that has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClosedWay {
     /// Such as `controller 3000`.
     pub to: String,
-    /// What the node was told, or has against the other's certificate.
+    /// The error that the node got, or what is wrong with the other's certificate.
     pub why: String,
-    /// It logged in, and lacks ClusterAction.
+    /// It has authenticated, and lacks ClusterAction.
     pub is_denied: bool,
 }
 
@@ -58,7 +60,7 @@ pub struct Files {
     pub brokers: BTreeMap<BrokerId, FileSecurity>,
     /// Of controllers.
     pub controllers: BTreeMap<BrokerId, FileSecurity>,
-    /// Where each broker does not get in with the stores and passwords of its file.
+    /// The connections that fail for each broker, with the keystores and passwords of its file.
     pub closed_to_brokers: BTreeMap<BrokerId, Vec<ClosedWay>>,
     /// The same for each controller.
     pub closed_to_controllers: BTreeMap<BrokerId, Vec<ClosedWay>>,
@@ -92,7 +94,7 @@ impl Files {
     }
 }
 
-/// What would change with the move, or end it half-way.
+/// Reports the settings that the migration would change, or that would stop it half-way.
 pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     let policy = |files: &FileSecurity| match (files.has_authorizer, files.allows_without_acl) {
         (false, _) => "no authorizer (all requests are allowed)",
@@ -162,7 +164,7 @@ fn changed_settings(files: &Files) -> Vec<String> {
     changed.collect()
 }
 
-/// Which nodes look for ACLs where, if not all in one place.
+/// Where each node looks for ACLs, unless all look in the same place.
 pub fn acl_places(said: impl Iterator<Item = (String, Option<String>)>) -> Problem {
     let named = said.map(|(node, place)| (node, place.unwrap_or_else(|| "zookeeper.connect".to_owned())));
     Problem::new(codes::ACL_PLACE_DIFFERS, differing(named))
@@ -172,7 +174,7 @@ fn told(digest: Option<&String>) -> String {
     digest.map_or("none".to_owned(), |digest| format!("digest {digest}"))
 }
 
-/// Who says what, if they do not all say the same.
+/// Each node's value, unless all have the same.
 fn differing(said: impl Iterator<Item = (String, String)>) -> Vec<String> {
     let mut by_word: BTreeMap<String, Vec<String>> = BTreeMap::new();
     said.for_each(|(node, word)| by_word.entry(word).or_default().push(node));
@@ -242,7 +244,7 @@ pub(crate) mod tests {
         files
     }
 
-    /// S6 of Kafka's own move: the policy changed without a word when the brokers were restarted.
+    /// In Apache Kafka's own migration, the authorization policy can change unnoticed when the brokers restart.
     #[test]
     fn what_would_change_with_the_move_is_named() {
         let files = nodes_that_disagree();

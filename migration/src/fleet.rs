@@ -108,31 +108,31 @@ pub struct BrokerStatus {
     /// Why the quorum's latest LeaderAndIsr, UpdateMetadata or StopReplica request to it failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push_failure: Option<String>,
-    /// Registered with the quorum, as a migrating broker or as one that follows the log.
+    /// Registered with the quorum, as a migrating broker or as one that follows the metadata log.
     pub is_registered: bool,
     /// That registration belongs to an earlier process, although the running one is registered in ZooKeeper and may have roles.
     /// The quorum accepts the running process only when the earlier session has expired.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_registration: bool,
-    /// Knows the voters and may follow the move.
+    /// It has the migration settings.
     pub is_armed: bool,
     /// Sends heartbeats and is not fenced.
     pub is_alive: bool,
-    /// It has read the quorum's log to where it was registered, or further: what the quorum decides reaches it.
+    /// It has read the metadata log at least up to its own registration, so the quorum's decisions reach it.
     pub has_read_log: bool,
     /// Its ephemeral is under `/brokers/ids`.
     pub has_ephemeral: bool,
     /// The running process says that it has not registered in ZooKeeper. A znode with its id is an earlier process's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_zookeeper_registration: bool,
-    /// Its metadata comes from the log.
+    /// Its metadata comes from the metadata log.
     pub follows_log: bool,
     /// Highest ZooKeeper controller epoch from which it has accepted a request, if it says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zk_controller_epoch: Option<i32>,
     /// Why this controller cannot ask it, with the address that it asked; none if it answers, or has no address.
     pub unreachable: Option<String>,
-    /// What answers at its address is no Kedge of this version.
+    /// What answers at its address is not this version of Kedge.
     pub is_foreign: bool,
     /// It is running with `process.roles=broker`, so it cannot go back to ZooKeeper.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -193,10 +193,10 @@ impl BrokerStatus {
     }
 }
 
-/// Every broker and controller that the move has to do with.
+/// The brokers and controllers that take part in the migration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fleet {
-    /// Brokers that are registered in the tree or with the quorum, or that hold a replica.
+    /// Brokers that are registered in ZooKeeper or with the quorum, or that hold a replica.
     pub brokers: BTreeMap<BrokerId, BrokerStatus>,
     /// Voters, and whether each registered as ready for a migration.
     pub controllers: BTreeMap<BrokerId, bool>,

@@ -1,7 +1,8 @@
-//! What Kedge's own tools and nodes ask of a Kedge node beside Kafka's APIs: who it is, arming, the move. Pure.
+//! The requests that Kedge's tools and nodes send to a Kedge node beside Kafka's APIs. Pure.
 //!
-//! Both ways JSON. Requests and answers are tagged from outside (`{"status": {…}}`): a tag inside makes serde read the rest into
-//! a buffer first, which turns the integer keys of our maps into strings that are refused. How it travels is the server's affair (`broker/net/src/node_api.rs`).
+//! Requests and responses are JSON, and are externally tagged (`{"status": {…}}`). With an internal tag, serde would
+//! buffer the rest first, which turns the integer keys of maps into strings that it then rejects.
+//! `broker/net/src/node_api.rs` has the transport.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,21 +38,22 @@ use crate::{
 pub enum NodeRequest {
     /// Any node: who it is.
     Describe,
-    /// A broker: who speaks versions that Apache Kafka 4 has dropped.
+    /// A broker: the clients that use API versions which Apache Kafka 4 has dropped.
     Census,
-    /// Any node of a move: log in to others as it would then, and say who does not let it.
+    /// Any node: connect and authenticate to others as in a migration, and report the failures.
     Try(Ways),
-    /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
+    /// A ZooKeeper-mode broker: take the migration settings, and register with the quorum.
     Arm(ArmCommand),
     /// A ZooKeeper-mode broker: take the controller role in its own process, or give it up.
     ControllerRole(RoleCommand),
-    /// An armed broker (Back1): read the tree, since a take-over is to come.
+    /// The successor in a rollback (Back1): read ZooKeeper now, so that the takeover is faster.
     ReadAhead,
-    /// An armed broker (Back5): take the tree's `/controller` over in its own session.
+    /// The successor in a rollback (Back5): take `/controller`, in its own session.
     TakeOver {
         /// The cluster meant.
         cluster_id: String,
-        /// Highest controller epoch in any `state` of the tree, if the quorum knows it: the broker need not read them all.
+        /// The highest controller epoch in any `state` znode, if the quorum knows it. The broker then need not read
+        /// them all.
         highest_stamp: Option<i32>,
         /// The dataVersion of `/controller_epoch` under the claim that the broker may replace. It keeps a late request from
         /// replacing the claim of a later migration.
@@ -66,9 +68,9 @@ pub enum NodeRequest {
         /// `host:port` by listener name.
         addresses: BTreeMap<String, String>,
     },
-    /// A controller: the state of the move.
+    /// A controller: the state of the migration.
     Status,
-    /// The active controller: what stands in the way of a command, or carry it out.
+    /// The active controller: preview a command, or carry it out.
     #[serde(rename = "order")]
     Command {
         /// The cluster meant; a command for another one is refused.
@@ -79,9 +81,9 @@ pub enum NodeRequest {
         #[serde(rename = "order")]
         command: Command,
     },
-    /// The active controller: let the second reader compare tree and quorum.
+    /// The active controller: compare ZooKeeper with the quorum, through the second reader.
     Verify,
-    /// The active controller, whoever rules: what it does to spread the partitions, and commands for that.
+    /// The active controller, in either mode: the status and the commands of automatic rebalancing.
     Balance(Ask),
     /// The active controller: what in the cluster's metadata would break under Apache Kafka 4.
     HandoverCluster,
@@ -101,7 +103,7 @@ pub enum NodeRequest {
 }
 
 impl NodeRequest {
-    /// The rights on the cluster of which whoever asks needs one.
+    /// The permissions on the cluster, of which the sender needs one.
     pub fn rights(&self) -> &'static [Operation] {
         match self {
             // A node asks for the status to show it on its dashboard.
@@ -118,7 +120,7 @@ impl NodeRequest {
             | NodeRequest::HandoverBroker
             | NodeRequest::HandoverVoter
             | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
-            // What a command would do is as much as its problems say of every node.
+            // A preview reveals details of every node, so it needs the same permission as the command.
             NodeRequest::Arm(_)
             | NodeRequest::ControllerRole(_)
             | NodeRequest::Command { .. }
@@ -146,7 +148,7 @@ pub struct OldClient {
     pub last_seen_ms: i64,
 }
 
-/// What a broker must know to follow a move.
+/// The migration settings for a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArmCommand {
     /// The cluster meant.
@@ -158,7 +160,7 @@ pub struct ArmCommand {
     pub is_on_brokers: bool,
 }
 
-/// Whom a node is to try.
+/// The connections that a node has to test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ways {
     /// Controllers, with their addresses. A node that knows the voters takes its own.
@@ -170,7 +172,7 @@ pub struct Ways {
 }
 
 impl Ways {
-    /// The controllers, for a node that knows these voters: it shows its password to no others.
+    /// The controllers to test for a node that knows these voters. It sends its password to no others.
     pub fn controllers_among(&self, voters: &BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, String> {
         let mut known = if voters.is_empty() { &self.controllers } else { voters }.clone();
         known.retain(|node_id, _| self.controllers.contains_key(node_id));
@@ -186,12 +188,12 @@ pub enum NodeReply {
     Described(Box<NodeDescription>),
     /// To [`NodeRequest::Census`].
     Census {
-        /// Those that it has heard since its start.
+        /// Those that it has seen since its start.
         clients: Vec<OldClient>,
     },
     /// To [`NodeRequest::Try`].
     Tried {
-        /// Those who do not let it in.
+        /// The connections that have failed.
         closed: Vec<ClosedWay>,
     },
     /// To [`NodeRequest::ControllerRole`].
@@ -203,11 +205,11 @@ pub enum NodeReply {
         /// What was done.
         text: String,
     },
-    /// What a command would do, and what stands in its way.
+    /// What a command would do, and its problems.
     Preview {
         /// One line each.
         steps: Vec<String>,
-        /// What stands in its way.
+        /// The problems.
         problems: Vec<ProblemView>,
     },
     /// To [`NodeRequest::Verify`].
@@ -228,7 +230,7 @@ pub enum NodeReply {
         /// Its node id and address, if known.
         leader: Option<(BrokerId, String)>,
     },
-    /// A command whose outcome is not known: it may be a fact, become one, or be lost with its leader. It may be given again.
+    /// The outcome of a command is not known: it may be committed, or be lost with its leader. It can be sent again.
     Unknown {
         /// Why.
         text: String,
@@ -256,7 +258,7 @@ pub struct ProblemView {
     pub title: String,
     /// What to do.
     pub fix: String,
-    /// It stops the move.
+    /// It blocks the migration.
     pub is_blocking: bool,
     /// How many there are.
     pub count: usize,
@@ -312,7 +314,7 @@ impl From<&Problem> for ProblemView {
 pub enum MetadataAuthority {
     /// Pushes of a ZooKeeper controller.
     ZooKeeper,
-    /// The quorum's log.
+    /// The quorum's metadata log.
     KRaft,
 }
 
@@ -335,7 +337,7 @@ pub struct NodeDescription {
     pub is_controller: bool,
     /// Where its metadata comes from; none for a controller.
     pub authority: Option<MetadataAuthority>,
-    /// It knows the voters and may follow a move.
+    /// It has the migration settings.
     pub is_armed: bool,
     /// Log directories whose `meta.properties` is not of version 0.
     pub meta_properties_v1: usize,
@@ -343,9 +345,9 @@ pub struct NodeDescription {
     pub metadata_versions: (i16, i16),
     /// `reserved.broker.max.id`: ids above it are generated. None where `broker.id.generation.enable` is false.
     pub reserved_broker_max_id: Option<BrokerId>,
-    /// Lines that stand for `port`, `host.name` and their like in its file, which Apache Kafka 3.x drops.
+    /// The replacements for `port`, `host.name` and similar keys in its file, which Apache Kafka 3.x has dropped.
     pub old_listener_lines: Vec<String>,
-    /// What secures it and stands in its files alone.
+    /// The settings that are only in its own files.
     pub files: FileSecurity,
     /// The incarnation ID with which this process registers with the quorum. Only a broker that can migrate reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -373,7 +375,8 @@ pub struct NodeDescription {
     pub voters_on_brokers: BTreeMap<BrokerId, String>,
     /// Changes of the metadata source since the process started.
     pub source_switches: u64,
-    /// Offset of the last record of the quorum's log that it has read, −1 before the first. Under ZooKeeper none is applied.
+    /// Offset of the last record of the metadata log that it has read, −1 before the first. In ZooKeeper mode it
+    /// applies none of them.
     pub metadata_offset: i64,
     /// What keeps it from changing its source.
     pub blocked: Vec<ProblemView>,
@@ -384,13 +387,13 @@ pub struct NodeDescription {
 pub struct TimelineEntry {
     /// When, ms since 1970.
     pub at_ms: i64,
-    /// The operator's word then.
+    /// The state at that time.
     pub state: MigrationState,
     /// What happened.
     pub text: String,
 }
 
-/// The state of the move, from one controller.
+/// The state of the migration, from one controller.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MigrationStatus {
     /// Version of this document.
@@ -401,9 +404,9 @@ pub struct MigrationStatus {
     pub node_id: BrokerId,
     /// The active controller and its address, if known.
     pub leader: Option<(BrokerId, String)>,
-    /// It answered itself; only then is the rest worth anything.
+    /// This node is the active controller. Only then are the following fields current.
     pub is_active: bool,
-    /// The one word, with its reason: `joining`, `holding(…)`, `blocked(KM…)`.
+    /// The state, with its reason: `joining`, `holding(…)`, `blocked(KM…)`.
     pub state: MigrationState,
     /// The cluster was created in KRaft mode and has no migration. `state` is then `zk`.
     pub is_created_in_kraft: bool,
@@ -415,17 +418,17 @@ pub struct MigrationStatus {
     pub generation: u32,
     /// Why nothing happens, if nothing does.
     pub waiting: Option<String>,
-    /// What stops the move.
+    /// The problems that block the migration.
     pub blocked: Vec<ProblemView>,
-    /// Why the last rollback was given up, while the quorum rules on.
+    /// Why the last rollback was abandoned, in `dual`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<ProblemView>,
     /// After a rollback: what is missing until a ZooKeeper controller is in charge of every broker.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rollback_pending: Vec<String>,
-    /// Writes to the tree under the quorum that were not the mirror's.
+    /// The external writes to ZooKeeper.
     pub foreign_writes: ForeignWrites,
-    /// Records the mirror is behind; none while it is not known, or there is none.
+    /// By how many records ZooKeeper is behind. None while that is not known, and without dual-write.
     pub mirror_lag: Option<i64>,
     /// Why ZooKeeper does not answer the active controller; none if it does, or is not asked any more.
     pub zookeeper_silence: Option<String>,
@@ -440,9 +443,9 @@ pub struct MigrationStatus {
     pub log_end_offset: i64,
     /// Brokers by id.
     pub brokers: BTreeMap<BrokerId, BrokerStatus>,
-    /// Those of them that are dead and were accepted so.
+    /// Those that the operator has declared dead.
     pub left_behind: BTreeSet<BrokerId>,
-    /// Voters, and whether each is ready for a move.
+    /// Voters, and whether each is ready for a migration.
     pub controllers: BTreeMap<BrokerId, bool>,
     /// The voters run in the processes of ZooKeeper-mode brokers, as `kedge migrate prepare` sets them up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -451,11 +454,11 @@ pub struct MigrationStatus {
     pub silent_controllers: BTreeSet<BrokerId>,
     /// Voters that have not registered yet: whether they are ready is not known.
     pub unregistered_controllers: BTreeSet<BrokerId>,
-    /// The last copy: records, entries and how long the controller was frozen for it, ms.
+    /// The last copy.
     pub copy: Option<CopyView>,
-    /// What it does now, as far as that can be counted.
+    /// The progress of the current step, if it can be counted.
     pub progress: Option<ProgressView>,
-    /// Works of the move that failed on this controller since its process started. They are tried again.
+    /// The driver's requests that have failed on this controller since its process started. They are tried again.
     pub faults: FaultsView,
     /// What happened, oldest first, bounded.
     pub timeline: Vec<TimelineEntry>,
@@ -493,14 +496,14 @@ impl MigrationStatus {
         }
     }
 
-    /// Brokers that take their metadata from the log, of how many that are not left behind.
+    /// Brokers that take their metadata from the metadata log, of how many that are not left behind.
     pub fn brokers_on_the_log(&self) -> (usize, usize) {
         let on_the_log = self.brokers.values().filter(|broker| broker.follows_log).count();
         (on_the_log, self.brokers.keys().filter(|broker_id| !self.left_behind.contains(broker_id)).count())
     }
 }
 
-/// How far the move is with what it does now.
+/// The progress of the migration's current step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgressView {
     /// What is counted, such as `brokers ready` or `records copied`.
@@ -515,12 +518,12 @@ pub struct ProgressView {
     pub eta_ms: Option<i64>,
 }
 
-/// Failed works, by what they were for.
+/// The driver's failed requests, by store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultsView {
-    /// Claims, reads and writes of the tree, comparisons, hand-overs.
+    /// Claims, reads and writes of ZooKeeper, comparisons, and transfers of the controller role.
     pub zookeeper: u64,
-    /// Commits to the quorum's log.
+    /// Commits to the metadata log.
     pub quorum: u64,
 }
 

@@ -1,7 +1,7 @@
-//! What stands in the way of a move: preflight, and the same checks again before the claim. Pure.
+//! The checks of `kedge migrate preflight`, which run again before the claim. Pure.
 //!
-//! [`Findings`] are gathered elsewhere (tree, quorum, brokers), reads only; [`check`] judges them. Everything is
-//! reported at once, never the first problem alone.
+//! [`Findings`] are gathered elsewhere, from ZooKeeper, the quorum and the brokers, without changing anything.
+//! [`check`] judges them, and reports all problems at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,14 +23,14 @@ pub const RESERVED_BROKER_MAX_ID: BrokerId = 1000;
 /// Places named in the one line of a problem; the count says how many there are.
 const PLACES_SHOWN: usize = 20;
 
-/// A broker, as seen from the tree, from the quorum and by asking it.
+/// A broker, as seen from ZooKeeper, from the quorum and by asking it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerFindings {
     /// Its ephemeral is under `/brokers/ids`.
     pub has_ephemeral: bool,
-    /// It is a Kedge of this version; none if it could not be asked.
+    /// It runs this version of Kedge. None if it could not be asked.
     pub is_kedge_of_this_version: Option<bool>,
-    /// It knows the voters and may follow the move.
+    /// It has the migration settings.
     pub is_armed: bool,
     /// Its id was given by `broker.id.generation`.
     pub has_generated_id: bool,
@@ -38,7 +38,7 @@ pub struct BrokerFindings {
     pub meta_properties_v1: usize,
     /// Lowest and highest metadata.version it supports, if it said so.
     pub metadata_versions: Option<(i16, i16)>,
-    /// Lines that stand for listener keys in its file which Apache Kafka 3.x drops.
+    /// The replacements for the listener keys in its file that Apache Kafka 3.x has dropped.
     pub old_listener_lines: Vec<String>,
 }
 
@@ -88,9 +88,9 @@ pub struct Findings {
     pub replicas: BTreeMap<BrokerId, usize>,
     /// Partitions whose ISR is not full, with the replicas that are not in it, or that have no leader, with those that could lead.
     pub under_replicated: Vec<(String, Vec<BrokerId>)>,
-    /// What cannot be carried.
+    /// What cannot be migrated.
     pub uncarried: Uncarried,
-    /// What stands in the files of nodes alone.
+    /// The settings that are only in the nodes' own files.
     pub files: Files,
     /// Offsets below `/consumers`, by group; only preflight looks.
     pub consumer_offsets: BTreeMap<String, usize>,
@@ -98,7 +98,7 @@ pub struct Findings {
     pub quorum: Option<QuorumFindings>,
     /// Dead brokers that the operator accepts.
     pub without_brokers: BTreeSet<BrokerId>,
-    /// Brokers need not be armed yet: `start` does it (preflight before the command).
+    /// The brokers need not have the migration settings yet, because `start` will send them.
     pub arming_follows: bool,
 }
 
@@ -120,7 +120,7 @@ impl Problem {
         Problem { code, count: places.len(), places }
     }
 
-    /// The move does not go on with it.
+    /// Whether it blocks the migration.
     pub fn is_blocking(&self) -> bool {
         codes::row(self.code).severity == Severity::Block
     }
@@ -259,7 +259,7 @@ fn quorum(findings: &Findings, problems: &mut Vec<Problem>) {
     }
 }
 
-/// What cannot be copied from a tree that was listed, as far as there is any.
+/// The problems that keep the metadata which was read from ZooKeeper from being copied.
 pub fn check_listed(uncarried: &Uncarried, topics_without_id: &[String]) -> Vec<Problem> {
     let mut problems = vec![Problem::new(codes::TOPIC_WITHOUT_ID, topics_without_id.iter().cloned())];
     carry(uncarried, &mut problems);
@@ -272,11 +272,15 @@ fn carry(uncarried: &Uncarried, problems: &mut Vec<Problem>) {
     problems.push(Problem::new(codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs.iter().cloned()));
 }
 
-/// Whether `/migration` was written under this log: its (epoch, offset) must lie in the log's epoch table, and it must
-/// not be older than the version the facts are bound to. Of what lies before the log's start, in a snapshot, only the epoch
-/// can be judged: the tree of a cluster that rests for long says an offset that is in a snapshot by now.
+/// Whether `/migration` was written by the quorum that has this metadata log.
 ///
-/// `epochs` are the leader epochs of the log with the offset each starts at, ascending; `end_offset` is the log's end.
+/// Its epoch and offset must be a position in the log, and its dataVersion must not be below the one that the facts
+/// have recorded, which would mean that ZooKeeper was restored or the znode created again. For a position before the
+/// log's start, only the epoch can be checked. That case is normal on a cluster that has been idle since its last
+/// snapshot.
+///
+/// `epochs` are the leader epochs of the log, each with its first offset, in ascending order. `end_offset` is the log's
+/// end.
 pub fn is_our_progress(
     progress: &Progress,
     zk_version: i32,
@@ -304,7 +308,7 @@ pub fn is_our_progress(
 pub(crate) mod tests {
     use super::*;
 
-    /// Three live, armed Kedge brokers and a quorum that is ready.
+    /// Three live Kedge brokers with the migration settings, and a quorum that is ready.
     pub(crate) fn clean() -> Findings {
         let broker = BrokerFindings {
             has_ephemeral: true,
@@ -349,7 +353,7 @@ pub(crate) mod tests {
         check_with(|_| (), &[]);
     }
 
-    /// The line is short; whoever repairs them has the list.
+    /// The line names only some places, but the operator needs all of them.
     #[test]
     fn every_place_of_a_problem_is_kept() {
         let problem = Problem::new(codes::BAD_ZNODES, (0..2_000).map(|number| format!("/brokers/topics/t{number}")));

@@ -1,8 +1,8 @@
 //! Where the driver of one controller process stands. Pure.
 //!
 //! Three things are kept apart: what the quorum agreed on (`MigrationFacts` of the sidecar, beside Kafka's
-//! ZkMigrationState), what this process is doing about it ([`DriverState`], memory only, derived anew from the facts at
-//! every election), and the word an operator reads ([`MigrationState`]).
+//! ZkMigrationState), what this process is doing about it ([`DriverState`], memory only, derived again from the facts
+//! at every election), and the word an operator reads ([`MigrationState`]).
 //!
 //! ```text
 //!                        start            ready             clean            Fwd2          Fwd2
@@ -40,13 +40,13 @@ use crate::codes::{self, Code};
 /// What the driver of this process is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DriverState {
-    /// Not the active controller, or nothing to drive: writes nothing anywhere.
+    /// This node is not the active controller, or the cluster has no migration. The driver does nothing.
     Standby,
     /// The quorum exists (PRE_MIGRATION); waits for the command to start. Fwd0.
     Prepared,
-    /// Ordered; waits for brokers and controllers to be ready, and for no hold. Fwd1.
+    /// `start` was accepted. Waits until the brokers and controllers are ready, and there is no hold. Fwd1.
     Joining,
-    /// Reads the tree while the ZooKeeper controller still rules.
+    /// Reads ZooKeeper while its controller is still active.
     Staging,
     /// Commits the facts that say the claim may be made.
     Starting,
@@ -58,13 +58,13 @@ pub enum DriverState {
     Committing,
     /// A commit's outcome is not known: loads what the quorum holds, then resumes from it.
     Settling,
-    /// The quorum rules, the tree follows. Fwd4 to Fwd6.
+    /// The quorum is authoritative, and writes its changes to ZooKeeper too. Fwd4 to Fwd6.
     Dual,
     /// Commits `rolling-back` with the successor. Back1.
     GoingBack,
-    /// The quorum still decides: the second reader reads everything, dataVersions are raised. Back1.
+    /// Before the pause: the second reader reads everything, and dataVersions are raised. Back1.
     ReadingAhead,
-    /// Frozen; waits until the tree holds everything. Back2, Back3.
+    /// Paused. Waits until ZooKeeper has every change. Back2, Back3.
     Flushing,
     /// Bumps the leader epoch of partitions whose partition epoch and dataVersion differ. Back3.
     Evening,
@@ -72,27 +72,28 @@ pub enum DriverState {
     Padding,
     /// The second reader compares everything. Back3.
     Proving,
-    /// Commits PRE_MIGRATION: the tree's content counts from here on. Back4.
+    /// Commits PRE_MIGRATION, which makes ZooKeeper authoritative. Back4.
     Returning,
     /// A broker's own session takes `/controller`. Back5, Back6.
     Transferring,
     /// Commits `prepared`: the attempt is over. Back7.
     Ending,
-    /// The way back could not be finished in time: commits `dual` again.
+    /// The rollback could not be completed. Commits `dual` again.
     Abandoning,
-    /// The second reader reads everything while the quorum still decides.
+    /// The second reader reads everything, before the pause of the finalization.
     ClosingAhead,
-    /// Frozen for the end; waits until the tree holds everything.
+    /// Paused for the finalization. Waits until ZooKeeper has every change.
     ClosingFlush,
     /// The second reader compares everything a last time.
     ClosingProof,
     /// Commits POST_MIGRATION.
     Finalizing,
-    /// The mirror is closed.
+    /// Dual-write has ended.
     Final,
     /// Commits the start of an undo.
     StartingUndo,
-    /// Claims the ZooKeeper that the undo names, and writes the metadata to it. The log still says POST_MIGRATION.
+    /// Claims the ZooKeeper that the undo names, and writes the metadata to it. The metadata log still says
+    /// POST_MIGRATION.
     Undoing,
     /// Commits MIGRATION.
     Reopening,
@@ -104,8 +105,8 @@ pub enum DriverState {
 
 use DriverState::*;
 
-/// Every move that is not "deposed" (to [`Standby`], from anywhere) and not a resumption (from [`Standby`] or
-/// [`Settling`], see [`resumed`]).
+/// The allowed transitions. A deposition leads to [`Standby`] from any state, and is not listed. The rows of
+/// [`Standby`] and [`Settling`] have the states that [`resumed`] returns.
 pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (Prepared, &[Joining, Settling]),
     (Joining, &[Staging, Ending, Settling]),
@@ -140,7 +141,8 @@ pub const MOVES: &[(DriverState, &[DriverState])] = &[
 ];
 
 impl DriverState {
-    /// The next state. An illegal move is a bug that must not be lived with: two controllers may be the price.
+    /// Checks a transition, and returns the next state. An illegal one panics, because continuing could lead to two
+    /// active controllers.
     #[must_use]
     pub fn move_to(self, next: DriverState) -> DriverState {
         let allowed = MOVES.iter().find(|(from, _)| *from == self).expect("every state is in the table").1;
@@ -148,7 +150,7 @@ impl DriverState {
         next
     }
 
-    /// The controller must not decide anything while the driver is here.
+    /// Whether metadata changes must be paused in this state.
     pub fn is_frozen(self) -> bool {
         matches!(
             self,
@@ -173,7 +175,7 @@ impl DriverState {
         matches!(self, Prepared | Dual | Final)
     }
 
-    /// On the way back, and the quorum may still keep the cluster.
+    /// Whether a rollback is in progress that can still be abandoned.
     pub fn is_before_transfer(self) -> bool {
         matches!(self, ReadingAhead | Flushing | Evening | Padding | Proving)
     }
@@ -214,7 +216,7 @@ impl DriverState {
         }
     }
 
-    /// The operator's word for it.
+    /// The state that an operator sees.
     pub fn word(self) -> MigrationState {
         match self {
             Standby => MigrationState::Zk,
@@ -233,7 +235,7 @@ impl DriverState {
     }
 }
 
-/// Where a new leader goes on, by what the quorum agreed on. None if the two contradict each other.
+/// The state in which a new leader continues. None if the committed phase and ZkMigrationState contradict each other.
 pub fn resumed(image: &Image) -> Option<DriverState> {
     let phase = image.sidecar.migration.as_ref().map(|facts| facts.phase);
     let state = resumed_in(phase, image.features.zk_migration_state)?;
@@ -244,7 +246,7 @@ fn resumed_in(phase: Option<MigrationPhase>, zk_migration_state: ZkMigrationStat
     use MigrationPhase as P;
     use ZkMigrationState as Z;
     match (phase, zk_migration_state) {
-        // Born in KRaft, or an observer's empty log: nothing to drive.
+        // Created in KRaft mode, or the metadata log is still empty. There is no migration.
         (None, Z::None | Z::Zk) => Some(Standby),
         (None | Some(P::Prepared), Z::PreMigration) => Some(Prepared),
         (Some(P::Joining), Z::PreMigration) => Some(Joining),
@@ -270,7 +272,7 @@ pub(crate) fn is_created_in_kraft(image: &Image) -> bool {
 /// The state that the commands, the API, the metrics, the log and the report show (`docs/GLOSSARY.md`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum MigrationState {
-    /// ZooKeeper rules and no quorum answers for a move.
+    /// ZooKeeper is authoritative, and no quorum is prepared for a migration.
     #[default]
     Zk,
     /// Quorum up, nothing claimed.
@@ -279,17 +281,17 @@ pub enum MigrationState {
     Joining,
     /// The cluster is claimed and being copied.
     Copying,
-    /// The quorum rules, ZooKeeper is a mirror.
+    /// The quorum is authoritative, and ZooKeeper holds a copy.
     Dual,
-    /// The mirror is closed.
+    /// Dual-write has ended.
     Final,
-    /// An operator holds the next gate.
+    /// The migration is on hold, for this reason.
     Holding(String),
-    /// A `KM` code stops the move.
+    /// A `KM` code blocks the migration.
     Blocked(String),
-    /// On the way back to `prepared`.
+    /// A rollback is in progress, which ends in `prepared`.
     RollingBack,
-    /// On the way from `final` to `dual`.
+    /// An undo is in progress, which leads from `final` to `dual`.
     Undoing,
 }
 
@@ -345,7 +347,7 @@ impl<'de> Deserialize<'de> for MigrationState {
 }
 
 impl MigrationState {
-    /// The word without its reason.
+    /// The name of the state, without its reason.
     pub fn name(&self) -> &'static str {
         match self {
             MigrationState::Zk => "zk",
@@ -366,7 +368,8 @@ impl MigrationState {
         matches!(self, MigrationState::Blocked(text) if codes::find(text).is_some_and(|row| row.code == code))
     }
 
-    /// Exit code of `kedge migrate status --exit-code`: 0 moving, 10 holding, 11 blocked, 12 rolling back, 13 undoing, 20 done.
+    /// Exit code of `kedge migrate status --exit-code`: 0 in progress, 10 holding, 11 blocked, 12 rolling back, 13
+    /// undoing, 20 done.
     pub fn exit_code(&self) -> i32 {
         match self {
             MigrationState::Holding(_) => 10,

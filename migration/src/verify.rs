@@ -1,11 +1,12 @@
-//! Tree and quorum compared by a second reader. Pure.
+//! Compares the metadata in ZooKeeper with the quorum's. Pure.
 //!
-//! The tree comes as a [`TreeSummary`], read and decoded by other code than the store's (`metadata/tree-reader`), the
-//! quorum as an image. The proof is JSON with a count and a hash of each class on each side.
+//! ZooKeeper's comes as a [`TreeSummary`], read and decoded by other code than the store's (`metadata/tree-reader`),
+//! and the quorum's as an image. The proof is JSON with a count and a hash of each class on each side.
 //!
 //! The hash is FNV-1a, 64 bits, over the canonical JSON of each object, one object a line, sorted by name: the same on
-//! every machine and in every version of this program. It proves agreement between honest sides, not against forgery. What a proof
-//! hides is hidden from the hash too, or it would tell who guesses right: two classes that differ in passwords alone have one hash.
+//! every machine and in every version of this program. It proves agreement between honest sides, not against forgery.
+//! What a proof hides is hidden from the hash too, because it could confirm a guess. Two classes that differ only in
+//! passwords therefore have the same hash.
 
 mod security;
 
@@ -29,7 +30,7 @@ pub use self::security::{AclWords, TokenSummary, credential_digest, entity_name}
 /// Differences listed in a proof; the count says how many there are.
 pub const DIFFERENCES_MAX: usize = 1000;
 
-/// The tree, without versions, stamps and other things that only ZooKeeper has.
+/// The metadata in ZooKeeper, without dataVersions, controller epochs and whatever else only ZooKeeper has.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TreeSummary {
     /// `/cluster/id`. An image has none, so it is compared by [`Proof::for_cluster`].
@@ -64,7 +65,7 @@ pub struct TopicSummary {
     pub partitions: BTreeMap<i32, PartitionSummary>,
 }
 
-/// What both authorities hold of a partition.
+/// What both stores hold of a partition.
 #[derive(Clone, Debug, Default, Eq, Serialize, Deserialize)]
 pub struct PartitionSummary {
     /// Assigned brokers, in order.
@@ -141,7 +142,7 @@ pub enum Verdict {
     Equal,
     /// Something differs.
     Different,
-    /// A side could not be read or changed while it was read, or the mirror was behind.
+    /// A side could not be read or changed while it was read, or dual-write was behind.
     NotComparable,
 }
 
@@ -174,7 +175,7 @@ pub struct ObjectDifference {
     pub class: String,
     /// Its name.
     pub name: String,
-    /// What the tree says; null if it has no such object. Secrets are not shown.
+    /// What ZooKeeper has; null if it has no such object. Secrets are not shown.
     pub zookeeper: Value,
     /// What the quorum says.
     pub kraft: Value,
@@ -210,7 +211,8 @@ pub struct Proof {
 }
 
 impl Proof {
-    /// The same comparison, made before the mirror had written everything. Differences are still listed, but prove nothing.
+    /// The same comparison, made before dual-write had written everything. Differences are still listed, but prove
+    /// nothing.
     pub fn with_lagging_mirror(mut self) -> Proof {
         if self.verdict == Verdict::Different {
             self.verdict = Verdict::NotComparable;
@@ -279,8 +281,8 @@ pub fn are_equal(tree: &TreeSummary, image: &Image) -> bool {
     tree.unreadable.is_empty() && *tree == TreeSummary { cluster_id: tree.cluster_id.clone(), ..summarize(image) }
 }
 
-/// Compares the tree with the quorum's image. `moved` says that the log grew between the two reads; a difference may
-/// then be nothing but that, so it is not called one.
+/// Compares ZooKeeper's metadata with the quorum's image. `moved` says that the metadata log grew during the read. That
+/// may explain a difference, so the two are then reported as not comparable.
 pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
     let quorum = summarize(image);
     let mut classes = BTreeMap::new();

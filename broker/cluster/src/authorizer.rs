@@ -1,7 +1,7 @@
 //! The authorizer of a node: the rules of `kedge_authorizer` on the ACLs that the node knows, and the audit log.
 //!
-//! Its lines are those of Kafka's `StandardAuthorizer`, under Kafka's logger: what was denied at INFO, what was allowed at DEBUG, and what
-//! nobody has asked for by name at TRACE.
+//! Its lines are those of Kafka's `StandardAuthorizer`, under Kafka's logger: what was denied at INFO, what was allowed
+//! at DEBUG, and what the client has not asked for by name at TRACE.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -43,7 +43,7 @@ impl AclAuthorizer {
         }
     }
 
-    /// While they are, `allow.everyone.if.no.acl.found` lets nobody in.
+    /// While they are, `allow.everyone.if.no.acl.found` allows nothing.
     pub fn set_acls_elsewhere(&self, are_elsewhere: bool) {
         self.are_acls_elsewhere.store(are_elsewhere, Ordering::Release);
     }
@@ -57,7 +57,7 @@ impl AclAuthorizer {
 
     /// Follows the ACLs of an image. Costs what has changed.
     pub fn update(&self, SecurityImage { acls, .. }: &SecurityImage) {
-        // Cheap: the index is made of persistent maps. Nobody who decides waits for the change.
+        // Cheap: the index is made of persistent maps. No request waits for the change.
         let mut next = self.acls.read().clone();
         if next.by_id().ptr_eq(acls) {
             return;

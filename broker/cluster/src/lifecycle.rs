@@ -69,7 +69,7 @@ pub enum LifecycleError {
 /// The lifecycle's shared parts.
 #[derive(Debug)]
 pub struct Lifecycle {
-    /// The way to the controller, and the broker epoch.
+    /// The link to the controller, and the broker epoch.
     pub link: Arc<LinkCell>,
     /// How far metadata has been applied.
     pub image: Arc<ImageCell>,

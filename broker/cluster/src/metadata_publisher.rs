@@ -1,8 +1,10 @@
-//! Delta → image cell, replicas, coordinators: one task, so everybody hears of changes in one order.
+//! Applies each metadata change to the image, the replicas and the coordinators. It is one task, so they all see the
+//! changes in the same order.
 //!
-//! Nothing is published before the source has caught up once: a broker that acted on half a log would take replicas it
-//! does not know yet for strays. Replicas and coordinators wait longer, until the image shows this process's own registration: the
-//! roles in an earlier image belong to the previous process, whose logs may have been longer.
+//! Nothing is published before the source has caught up once: a broker that acted on half of the metadata log would
+//! take replicas it does not know yet for strays. Replicas and coordinators wait longer, until the image shows this
+//! process's own registration: the roles in an earlier image belong to the previous process, whose logs may have been
+//! longer.
 
 use std::{
     collections::BTreeMap,
@@ -29,7 +31,7 @@ use crate::{
     metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits, metrics::MetadataMetrics},
 };
 
-/// Who hears of metadata.
+/// The parts of a broker that follow its metadata.
 #[derive(Debug)]
 pub struct Publisher {
     /// This broker.
@@ -44,9 +46,9 @@ pub struct Publisher {
     pub groups: Arc<GroupCoordinator>,
     /// Transactional ids of this broker.
     pub transactions: Arc<TransactionCoordinator>,
-    /// Who decides what clients may do, if anybody does.
+    /// The authorizer, if there is one.
     pub authorizer: Option<Arc<AclAuthorizer>>,
-    /// What its clients may take.
+    /// The clients' quotas.
     pub quotas: Arc<Quotas>,
     /// Set once replicas and coordinators have taken their first roles.
     pub is_loaded: watch::Sender<bool>,
@@ -61,7 +63,7 @@ pub struct Publisher {
 impl Publisher {
     /// Follows a source until it has a fault that [stops the node](SourceFault::stops_node).
     pub async fn follow(self, mut source: Box<dyn MetadataSource>) {
-        // A broker on ZooKeeper starts with what the tree holds, and no delta brings that again.
+        // A ZooKeeper-mode broker starts with the quotas that it has read from ZooKeeper, and no delta repeats them.
         self.quotas.follow(&self.image.load().image.security);
         let mut pending: Option<(Delta, SourceStamp)> = None;
         let mut has_caught_up = false;
@@ -143,9 +145,9 @@ impl Publisher {
         let Some((delta, stamp)) = pending.take() else { return };
         let before = self.image.load().image;
         let (image, touched) = delta.apply();
-        // An image that is the same stays the same to whoever compares them.
+        // An unchanged image keeps its `Arc`, so that a comparison of pointers shows that.
         let after = if touched.is_empty() { before.clone() } else { Arc::new(image) };
-        // Before anybody sees what the rules are about.
+        // The ACLs are in force before any request can see the resources that they protect.
         if let Some(authorizer) = &self.authorizer {
             authorizer.update(&after.security);
         }

@@ -75,7 +75,7 @@ impl Predecessor {
     }
 }
 
-/// Who looks.
+/// What the detection needs of the broker.
 pub struct Peers {
     pub broker_id: BrokerId,
     pub predecessor: Option<Predecessor>,
@@ -89,13 +89,14 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Asks each broker that comes while ZooKeeper rules. `is_ready` is set when metadata is `loaded` and the oldest peer version is in force.
+    /// Asks each broker that registers while ZooKeeper is authoritative. `is_ready` is set when the metadata is
+    /// `loaded` and the oldest peer version is in force.
     pub async fn run(mut self, mut loaded: watch::Receiver<bool>, is_ready: watch::Sender<bool>) {
         let _ = loaded.wait_for(|loaded| *loaded).await;
         while self.image.load().image.dialect.authority == Authority::ZooKeeper && !self.read_notes().await {
             sleep(PAUSE).await;
         }
-        // Guessed anew until every other broker has answered.
+        // Guessed again until every other broker has answered.
         let mut guessed = self.predecessor.as_ref().map(|it| (self.broker_id, it.releases.clone()));
         guessed
             .take_if(|(own_id, _)| oldest_peer_version::noted(&self.image.load().image).any(|(id, _)| id == *own_id));

@@ -80,7 +80,7 @@ impl ZkConnector for Ensemble {
     }
 }
 
-/// An ensemble whose tree is known to exist. A chroot that is missing stays missing: nothing is found there.
+/// An ensemble in which nothing is created on connecting. If its chroot is missing, no znode is found.
 #[derive(Clone, Debug)]
 pub struct ExistingTree(pub Ensemble);
 
@@ -102,7 +102,8 @@ impl Ensemble {
         let mut before_3_5 = is_before_3_5(asked_first);
         let (mut client, mut connection) = self.open(before_3_5, None, until).await?;
         if asked_first.is_none() && is_before_3_5(self.server_version().await) {
-            // Nobody served yet when they were asked, and now one does. A client learns its server's version at its birth.
+            // No server was up when they were asked for their version, and now one is. A client learns its server's
+            // version when it connects.
             before_3_5 = true;
             (client, connection) = self.open(before_3_5, None, until).await?;
         }
@@ -241,7 +242,7 @@ impl Ensemble {
     }
 }
 
-/// What does not say is taken for newer: `srvr` can be switched off only there.
+/// A server that does not report its version counts as newer, because `srvr` can be disabled only from 3.5 on.
 fn is_before_3_5(version: Option<(u32, u32)>) -> bool {
     version.is_some_and(|version| version < (3, 5))
 }
@@ -336,7 +337,7 @@ impl Session {
     }
 
     fn watched(&self, connection: u64, subject: Subject, path: &str, seen: Seen, watcher: OneshotWatcher) {
-        // Without a keeper the session is over, which was told.
+        // This fails only if the keeper has ended. The session is then over, and that was reported.
         let _ = self.new_watches.send(NewWatch { subject, path: path.to_owned(), seen, watcher, connection });
     }
 }
@@ -456,8 +457,8 @@ impl Zk for Session {
 
     async fn close(&self) {
         self.link.send_replace(Link::Over);
-        // A process that ends right after would not have told the servers: what the session owns would stand until it expires.
-        // Without a connection there is nobody to tell.
+        // Without this wait, a process that exits next would not have told the servers, and its ephemeral znodes would
+        // stay until the session expires.
         let _ = timeout(CLOSE_TIMEOUT, self.link.closed()).await;
     }
 }

@@ -1,8 +1,9 @@
-//! What has changed in a tree since it was read: whoever has read all of it once reads on only what changed.
+//! Finds the znodes that have changed since they were read, so that a reader of all metadata need not read it all
+//! again.
 //!
-//! One watch for everything (persistent and recursive, ZooKeeper 3.6 and newer), in a session of its own. Its events are lost
-//! with the connection (ZOOKEEPER-4698), and an older server ends the session that asks for it: both read as "not known", and
-//! then the whole tree is read as ever.
+//! It uses one persistent, recursive watch (ZooKeeper 3.6 and later), in a session of its own. The watch's events are
+//! lost with the connection (ZOOKEEPER-4698), and an older server ends the session that asks for it. In both cases the
+//! changes count as unknown, and the caller reads everything.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ use crate::{
 /// Most changed paths that are remembered; beyond it reading everything is as good.
 const CHANGED_MAX: usize = 250_000;
 
-/// What is told of, each with everything below it: whatever a store reads, but short-lived notices.
+/// The paths whose changes are reported, each with everything below it: all that a store reads, except for the
+/// short-lived notifications.
 const FOLLOWED: [&str; 20] = [
     znodes::BROKER_IDS,
     znodes::BROKER_SEQUENCE,
@@ -45,7 +47,7 @@ const FOLLOWED: [&str; 20] = [
     znodes::MIGRATION,
 ];
 
-/// Hears of changes from its making on.
+/// Collects the changes from its creation on.
 #[async_trait]
 pub trait Changes: Send {
     /// Paths that were created, written or deleted since the last call and before this one. None if any may have been missed:
@@ -53,7 +55,7 @@ pub trait Changes: Send {
     async fn take(&mut self) -> Option<BTreeSet<String>>;
 }
 
-/// Where a tree can be followed.
+/// An ensemble whose changes can be followed.
 #[async_trait]
 pub trait Follow: Send + Sync {
     /// None where the servers cannot tell, or do not answer.
@@ -90,7 +92,7 @@ impl Follow for Ensemble {
 
 type Answer = oneshot::Sender<BTreeSet<String>>;
 
-/// The way to [`listen`], which ends with it, and its session too.
+/// The handle of [`listen`]. Dropping it ends that task and its session.
 struct Listener {
     ask: mpsc::Sender<Answer>,
 }
@@ -104,7 +106,7 @@ impl Changes for Listener {
     }
 }
 
-/// Collects paths until one may have been missed, or nobody asks any more.
+/// Collects paths until one may have been missed, or the handle is dropped.
 async fn listen(client: Client, mut watcher: PersistentWatcher, mut asked: mpsc::Receiver<Answer>) {
     let mut changed = BTreeSet::new();
     loop {

@@ -1,4 +1,5 @@
-//! A tree that is read and decoded whole once, and from then on where [`crate::follow`] says that it has changed.
+//! A copy of the znodes that is read and decoded in full once, and afterwards only where [`crate::follow`] reports a
+//! change.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,7 +14,7 @@ use crate::{
 /// See the module.
 #[derive(Default)]
 pub(crate) struct Followed {
-    /// What changes in the tree that the shadow was read from; none if that is not told.
+    /// The changes since the shadow was read. None if the servers do not report them.
     pub(crate) changes: Option<Box<dyn Changes>>,
     pub(crate) shadow: Tree,
     /// The shadow as it was decoded last, and the topics that have changed since.
@@ -21,7 +22,7 @@ pub(crate) struct Followed {
 }
 
 impl Followed {
-    /// Brings the shadow up to date. Answers with the paths that it read, or none if that was everything.
+    /// Brings the shadow up to date. Returns the paths that it read, or none if that was everything.
     pub(crate) async fn refresh(
         &mut self,
         zk: &Arc<dyn Zk>,
@@ -45,13 +46,13 @@ impl Followed {
         Ok(())
     }
 
-    /// Reads the wanted paths that have changed, and answers with them. If that is not known, nothing is read.
+    /// Reads the wanted paths that have changed, and returns them. If that is not known, nothing is read.
     pub(crate) async fn read_changes(
         &mut self,
         zk: &Arc<dyn Zk>,
         is_wanted: fn(&str) -> bool,
     ) -> Result<Option<BTreeSet<String>>, ZkError> {
-        // After a read that failed nothing is known of what it was to read.
+        // If this read fails, its changes are lost, so the next one must read everything.
         let Some(mut changes) = self.changes.take() else { return Ok(None) };
         let Some(mut changed) = changes.take().await else { return Ok(None) };
         changed.retain(|path| is_wanted(path));

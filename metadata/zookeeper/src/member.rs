@@ -1,7 +1,7 @@
-//! [`ZooKeeperMember`]: what a ZooKeeper-mode broker that does not rule does in the tree.
+//! [`ZooKeeperMember`]: what a ZooKeeper-mode broker does in ZooKeeper without being the controller.
 //!
-//! A task owns the session. When it ends, another is opened and the broker hears [`Notice::SessionRenewed`]: it registers
-//! again, and the controller and all configs are told anew.
+//! A task owns the session. When that ends, the task opens another and sends [`Notice::SessionRenewed`]. The broker
+//! then registers again, and is sent the controller and all configs again.
 
 mod configs;
 mod isr_memberships;
@@ -54,7 +54,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Topics or brokers that are read in one call, so that each call ends well within [`CALL_TIMEOUT`].
 const ENTITIES_PER_CALL: usize = 5_000;
 
-/// A broker that does not rule, in a session of its own.
+/// A broker's own access to ZooKeeper, in a session of its own.
 #[derive(Debug)]
 pub struct ZooKeeperMember {
     commands: mpsc::Sender<Command>,
@@ -69,7 +69,7 @@ enum Command {
     CurrentSecurity(bool, oneshot::Sender<Result<Arc<SecurityImage>, MemberError>>),
     Configs(Vec<ConfigResource>, oneshot::Sender<Result<Vec<EntityConfigs>, MemberError>>),
     Controller(oneshot::Sender<Result<ControllerZnode, MemberError>>),
-    /// For what needs nothing of the task but that.
+    /// For a call that needs only the session.
     Session(oneshot::Sender<Option<Arc<dyn Zk>>>),
     Write(Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
 }
@@ -173,8 +173,8 @@ pub(crate) async fn create_missing(zk: &dyn Zk, paths: &[&str]) -> Result<(), Zk
     Ok(())
 }
 
-/// The next number for a broker without an id (`KafkaZkClient.generateBrokerSequenceId`), from 1. One whose answer was lost is
-/// nobody's.
+/// The next number for a broker without an id (`KafkaZkClient.generateBrokerSequenceId`), from 1. A number whose
+/// response was lost stays unused.
 pub async fn next_broker_sequence(zk: &dyn Zk) -> Result<i32, ZkError> {
     create_top_level(zk).await?;
     let written = zk.multi(vec![Op::set(znodes::BROKER_SEQUENCE, Vec::new(), None)]).await;
@@ -340,7 +340,7 @@ impl Actor {
         let mut told = None;
         loop {
             if self.session.is_none() {
-                // Commands wait meanwhile; their callers' patience is theirs.
+                // Commands wait meanwhile. Their callers have their own timeouts.
                 match self.connector.connect().await {
                     Ok(session) => {
                         told = None;
@@ -413,7 +413,8 @@ impl Actor {
             }
             ZkEvent::Connected(connected) => {
                 self.tell(Notice::Connected(connected));
-                // Watches go on in the next connection. Who rules is said again: it was in doubt meanwhile.
+                // The watches continue on the next connection. The controller is reported again, because it was in
+                // doubt meanwhile.
                 self.shadow.remove("/");
                 if connected && !self.streams.is_empty() {
                     let read = self.read_controller().await;
@@ -450,7 +451,8 @@ impl Actor {
                 self.shadow = Tree::new();
                 self.security = None;
                 self.streams.push(sender);
-                // Who rules at once, the configs when they are read: of many topics that takes longer than a call may.
+                // The controller is reported at once. The configs follow later, because reading those of many topics
+                // can take longer than a call may.
                 let _ = self.read_controller().await;
                 let _ = reply.send(notices);
                 self.read_all_soon();
@@ -548,7 +550,7 @@ impl Actor {
         Ok(())
     }
 
-    /// Every entity is read. What may be denied is known before topics are looked at one by one.
+    /// Reads every entity. The ACLs come first, so that they are in force before the slow read of the topics' configs.
     async fn read_all_configs(&mut self) -> Result<(), ZkError> {
         self.list_notices(znodes::CONFIG_CHANGES).await?;
         self.follow_security().await;
@@ -563,7 +565,7 @@ impl Actor {
         Ok(())
     }
 
-    /// The notices that are there are old news: what they are about is read after them.
+    /// The existing notifications are marked as handled, because everything that they name is read afterwards.
     async fn list_notices(&mut self, list: &str) -> Result<(), ZkError> {
         let zk = self.zk()?;
         let names = Reader { zk: &zk, armed: Some(&mut self.armed) }.list(list).await?;

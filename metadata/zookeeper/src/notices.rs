@@ -1,4 +1,4 @@
-//! Change notices: numbered znodes that every broker reads and nobody answers. Pure.
+//! Change notifications: sequential znodes that every broker reads. Pure.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -18,13 +18,13 @@ pub(crate) fn expired_times(now_ms: i64, newest_notice_ms: i64) -> Range<i64> {
 pub(crate) struct Handled(BTreeMap<String, i32>);
 
 impl Handled {
-    /// Those that are there now say nothing new: all that they may be about is read after them.
+    /// Marks the existing notifications as handled. The caller then reads everything that they may name.
     pub(crate) fn all(&mut self, list: &str, names: &[String]) {
         let last = names.iter().filter_map(|name| znodes::sequence_number(name)).max();
         self.0.insert(list.to_owned(), last.unwrap_or(-1));
     }
 
-    /// The same for every list of a tree that was just read.
+    /// The same for every list among the znodes that were just read.
     pub(crate) fn all_in(&mut self, tree: &Tree) {
         znodes::NOTICES.iter().for_each(|list| self.all(list, &tree.children(list)));
     }

@@ -33,7 +33,7 @@ pub(crate) async fn write(zk: &dyn Zk, path: &str, number: i64) -> Result<(), Me
         }
         match zk.create(path, &data, CreateKind::Persistent).await {
             Ok(_) => return Ok(()),
-            // Another writer was first, or somebody removes the path now: set again.
+            // Another writer was first, or the path is being removed: set again.
             Err(ZkError::NodeExists | ZkError::NoNode) => {}
             Err(error) => return Err(error.into()),
         }

@@ -84,8 +84,8 @@ fn holder(tree: &Tree) -> Result<Holder, znodes::Malformed> {
     Ok(if controller.kraft_controller_epoch < 0 { Holder::Broker(node_id) } else { Holder::Quorum(node_id) })
 }
 
-/// Creates, changes or deletes the lock. `zk_version` is that of the lock as it was read, if there was one. Returns false if somebody
-/// else has written `/controller` since.
+/// Creates, changes or deletes the lock. `zk_version` is that of the lock as it was read, if there was one. Returns
+/// false if another client has written `/controller` since.
 pub async fn replace_lock(
     connector: &dyn ZkConnector,
     zk_version: Option<i32>,

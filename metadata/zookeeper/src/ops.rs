@@ -1,4 +1,4 @@
-//! Operations on znodes and what becomes of them: the words that plans, the model and every client share. Pure.
+//! Operations on znodes and their results, which the plans, the model and every client share. Pure.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Reading the tree through a session: many reads in flight, watches first, and what a refresh of single paths needs.
+//! Reads znodes through a session, with many requests in flight, and sets the watches on them.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -21,11 +21,11 @@ const WATCHED_LISTS: [&str; 4] =
     [znodes::BROKER_IDS, znodes::DELETE_TOPICS, znodes::ISR_NOTICES, znodes::LOG_DIR_NOTICES];
 const WATCHED_ZNODES: [&str; 3] = [znodes::CONTROLLER, znodes::REASSIGN_PARTITIONS, znodes::PREFERRED_ELECTION];
 
-/// These znodes, with everything below them if asked, in a session of its own. Of a partition only `state` is asked for: Kafka keeps
-/// nothing else there, and partitions are nearly all of a large tree.
+/// These znodes, with everything below them if asked, in a session of its own. Of a partition only `state` is asked
+/// for: Kafka keeps nothing else there, and partitions are nearly all of a large cluster's znodes.
 ///
 /// # Errors
-/// ZooKeeper does not answer, or does not let whoever asks read.
+/// ZooKeeper does not answer, or denies the read.
 pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_deep: bool) -> Result<Tree, ZkError> {
     let (zk, _events) = connector.connect().await?;
     zk.sync().await?;
@@ -42,7 +42,7 @@ pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_dee
     read.map(|()| tree)
 }
 
-/// Which paths have a watch that has not fired yet. A path is armed before, or by, the read it belongs to.
+/// The paths with a watch that has not fired yet. A watch is set before, or by, the read that it belongs to.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Armed(BTreeSet<String>);
 
@@ -69,8 +69,9 @@ pub(crate) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// The whole tree, watches armed before or by the first read of each path. What is watched is what Kafka's controller
-    /// watches; a `state` is watched only while it does not exist. Topics are not watched yet: that takes a request for each.
+    /// Reads all of Kafka's znodes, and sets the watches that Kafka's controller sets, each before or with the first
+    /// read of its path. A `state` is watched only while it does not exist. Topics are not watched yet, because that
+    /// takes a request for each.
     pub(crate) async fn read_all(&mut self) -> Result<Tree, ZkError> {
         let mut tree = Tree::new();
         let topics = self.read_watched(&mut tree).await?;
@@ -90,8 +91,8 @@ impl Reader<'_> {
         Ok(tree)
     }
 
-    /// The first part of that, which does not grow with the topics: brokers, requests and notices, into the tree in place of what it
-    /// held. Answers with the names of the topics.
+    /// The part of that which does not grow with the topics: brokers, requests and notifications. They replace what
+    /// `tree` held. Returns the names of the topics.
     pub(crate) async fn read_watched(&mut self, tree: &mut Tree) -> Result<Vec<String>, ZkError> {
         self.zk.sync().await?;
         let parents = WATCHED_LISTS.into_iter().chain(znodes::NOTICES);
@@ -129,7 +130,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Topics with everything that hangs below them, into the tree in place of what it held.
+    /// Reads topics with everything below them. They replace what `tree` held.
     pub(crate) async fn read_topics(&mut self, tree: &mut Tree, topic_names: &[String]) -> Result<(), ZkError> {
         self.read_topics_by(get_watched, tree, topic_names).await
     }
@@ -176,7 +177,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Single znodes, into the tree in place of what it held. The flag says whether each is watched.
+    /// Reads single znodes, which replace what `tree` held. The flag says whether each is watched.
     pub(crate) async fn read_paths(&mut self, tree: &mut Tree, paths: &[(String, bool)]) -> Result<(), ZkError> {
         let reads = paths.iter().map(|(path, watched)| (Read::Data(path.clone()), *watched)).collect();
         self.run(tree, reads).await.map(drop)
@@ -230,7 +231,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Runs reads, many at once. Data goes into the tree (absent znodes are removed from it), lists are returned.
+    /// Runs reads, many at once. Data goes into `tree` (absent znodes are removed from it), lists are returned.
     async fn run(&mut self, tree: &mut Tree, reads: Vec<Wanted>) -> Result<Vec<(String, Vec<String>)>, ZkError> {
         let (watched, unwatched): (Vec<Wanted>, Vec<Wanted>) = reads.into_iter().partition(|read| self.arms(read));
         let unwatched: Vec<Read> = unwatched.into_iter().map(|(read, _)| read).collect();
@@ -257,7 +258,7 @@ impl Reader<'_> {
             let (reads, answers) = outcome(finished).await;
             n_running -= reads.len();
             let answers = answers.inspect_err(|_| {
-                // Whether the watches of what was in flight stand is unknown; arming again is harmless.
+                // It is unknown whether the reads in flight have set their watches. Setting one again is harmless.
                 self.armed.iter_mut().for_each(|armed| armed.clear());
             })?;
             for (read, found) in reads.into_iter().zip(answers) {
@@ -276,7 +277,7 @@ impl Reader<'_> {
         Ok(lists)
     }
 
-    /// The read sets a watch: its path is armed from here on. One that is armed already needs no second watch.
+    /// Whether this read has to set a watch, in which case its path counts as watched from here on.
     fn arms(&mut self, (read, watched): &Wanted) -> bool {
         let (Read::Data(path) | Read::Children(path)) = read;
         *watched && self.armed.as_mut().is_some_and(|armed| armed.0.insert(path.clone()))

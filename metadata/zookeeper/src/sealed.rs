@@ -1,4 +1,5 @@
-//! Passwords among brokers' configs: encoded in the tree, as Kafka keeps them there, and plain for whoever reads it through this.
+//! Encodes the passwords in brokers' dynamic configs as Kafka stores them in ZooKeeper, and decodes them for the
+//! reader.
 
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ fn may_hold_passwords(path: &str) -> bool {
 }
 
 impl SealedSession {
-    /// What cannot be decoded stays as it is: whoever reads it knows it by that.
+    /// A value that cannot be decoded stays encoded, which is how the reader recognizes it.
     fn open(&self, path: &str, data: Vec<u8>) -> Vec<u8> {
         let Some(mut config) = config_at(path, &data, |_, value| is_encoded(value)) else { return data };
         for (key, value) in config.iter_mut().filter(|(_, value)| is_encoded(value)) {

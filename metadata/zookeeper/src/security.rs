@@ -19,7 +19,7 @@ use crate::{
     znodes::{self, Subject},
 };
 
-/// Everything that the tree holds, and the znodes that cannot be read.
+/// Everything that ZooKeeper holds, and the znodes that cannot be read.
 pub(crate) fn read(tree: &Tree) -> (SecurityImage, Vec<BadContent>) {
     let (mut security, mut bad) = (SecurityImage::default(), Vec::new());
     for path in znodes::SECURITY_ROOTS.iter().flat_map(|root| tree.below(root)) {
@@ -33,7 +33,7 @@ pub(crate) fn read(tree: &Tree) -> (SecurityImage, Vec<BadContent>) {
     (security, bad)
 }
 
-/// It is a list of ACLs: without it nobody knows what is denied.
+/// Whether the znode is a list of ACLs, without which it is unknown what is denied.
 pub(crate) fn hides_acls(bad: &BadContent) -> bool {
     matches!(Subject::at(&bad.place), Ok(Some(Subject::Acls { .. })))
 }
@@ -57,7 +57,7 @@ pub(crate) fn paths(subjects: &BTreeSet<Subject>) -> BTreeSet<String> {
     paths
 }
 
-/// What is known, with some subjects as the tree has them now. One that cannot be read stays as it was.
+/// What is known, with some subjects as ZooKeeper has them now. One that cannot be read stays as it was.
 pub(crate) fn reread(known: &SecurityImage, tree: &Tree, subjects: &BTreeSet<Subject>) -> SecurityImage {
     let (mut found, mut is_read) = (SecurityImage::default(), BTreeSet::new());
     for subject in subjects {
@@ -101,7 +101,7 @@ pub(crate) fn reread_alone(known: &SecurityImage, tree: &Tree, subjects: &BTreeS
     if subjects.iter().all(is_read) { found } else { reread(known, tree, subjects) }
 }
 
-/// What differs between two images, as far as the tree has a place for it.
+/// What differs between two images, as far as ZooKeeper has a place for it.
 pub(crate) fn changed(before: &SecurityImage, after: &SecurityImage) -> BTreeSet<Subject> {
     fn differing<'a, K: Ord, V: PartialEq>(before: &'a OrdMap<K, V>, after: &'a OrdMap<K, V>) -> Vec<(&'a K, &'a V)> {
         let sides = before.diff(after).flat_map(|item| match item {
@@ -155,7 +155,8 @@ fn contents<'a>(security: &SecurityImage, subjects: &'a BTreeSet<Subject>) -> BT
     contents
 }
 
-/// What leads the tree from one image to another: each znode as the second image wants it, then the notice that makes brokers read it.
+/// The operations that turn one image into another: each znode with the second image's content, and then the
+/// notification that makes brokers read it.
 pub(crate) fn plan(before: &SecurityImage, after: &SecurityImage, shadow: &Tree) -> Multi {
     let subjects = changed(before, after);
     let mut plan = SecurityPlan { tree: shadow.clone(), ops: Vec::new() };
@@ -166,7 +167,7 @@ pub(crate) fn plan(before: &SecurityImage, after: &SecurityImage, shadow: &Tree)
 }
 
 struct SecurityPlan {
-    /// The tree after the operations so far.
+    /// The znodes after the operations so far.
     tree: Tree,
     ops: Multi,
 }
@@ -174,7 +175,7 @@ struct SecurityPlan {
 impl SecurityPlan {
     fn write(&mut self, subject: &Subject, mut content: SecurityImage, subjects: &BTreeSet<Subject>) {
         let Some(path) = subject.path() else { return };
-        // The tree has no ids of its own.
+        // ZooKeeper stores no IDs of ACLs.
         content.acls = content
             .acls
             .into_iter()
@@ -219,7 +220,7 @@ impl SecurityPlan {
         }
     }
 
-    /// A resource type that nobody had ACLs for, or a user with nothing but clients.
+    /// A parent is missing for the first ACL of a resource type, and for a user that has only quotas of its clients.
     fn create_parents(&mut self, path: &str) {
         for parent in parents(path) {
             if !self.tree.contains(parent) {

@@ -48,7 +48,7 @@ impl Part {
             Reader { zk, armed: None }.walk(&mut tree, root).await?;
         }
         let (found, unreadable) = security::read(&tree);
-        // An unreadable user cannot log in, but an unreadable ACL may be a DENY.
+        // An unreadable user cannot authenticate, but an unreadable ACL may be a DENY.
         if let Some(bad) = unreadable.iter().find(|bad| security::hides_acls(bad)) {
             return Err(ZkError::Refused(bad.to_string()));
         }

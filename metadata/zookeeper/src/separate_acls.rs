@@ -33,9 +33,9 @@ pub const NO_ACLS_THERE: &str =
 
 /// Sessions of a cluster whose ACLs may be stored separately.
 pub struct SeparateAcls<C: ?Sized> {
-    /// The way to the cluster's tree.
+    /// The connector to the cluster's main ensemble.
     pub tree: Arc<C>,
-    /// The way to its ACLs; none where they are in that tree.
+    /// The connector to the ensemble with its ACLs. None if they are in the main one.
     pub acls: Option<Arc<dyn FollowedConnector>>,
 }
 
@@ -132,7 +132,7 @@ async fn open(connector: &dyn FollowedConnector, may_begin: bool) -> Result<(Arc
     Ok((zk, events))
 }
 
-/// In the cluster's own tree its controller does this.
+/// In the main ensemble, the controller does this.
 async fn purge_notices(zk: &dyn Zk, list: &str) -> Result<(), MultiError> {
     let names = zk.children(list, false).await?;
     let Some(newest) = names.last() else { return Ok(()) };
@@ -153,7 +153,7 @@ struct Session {
     acls: watch::Receiver<Present>,
 }
 
-/// Nothing was written. What befalls the session for ACLs must not read as the fate of the cluster's.
+/// Nothing was written. A failure of the session for ACLs must not look like one of the main session.
 fn refusal(error: ZkError) -> ZkError {
     match error {
         ZkError::NoNode | ZkError::NodeExists | ZkError::BadVersion | ZkError::NotEmpty => error,
@@ -177,7 +177,7 @@ fn of_write(error: ZkError) -> ZkError {
 }
 
 impl Session {
-    /// The session for ACLs, on a server that is not behind: nothing in the cluster's tree orders what is read there.
+    /// The session for ACLs, after a `sync`. Nothing in the main ensemble orders the reads from this one.
     async fn acls(&self) -> Result<Arc<dyn Zk>, ZkError> {
         let mut present = self.acls.clone();
         let synced = async {
@@ -212,7 +212,8 @@ impl Session {
                 Err(MultiError { failed_op, error }) if error.is_definite() && !has_written => {
                     return Err(MultiError { failed_op: failed_op.map(|at| step[at]), error });
                 }
-                // With an operation, so that nobody settles it by its znodes: they do not show whether the fences held.
+                // The error names an operation, so that the caller does not infer the outcome from the znodes. They do
+                // not show whether the fences held.
                 Err(failed) => {
                     return Err(MultiError { failed_op: Some(step[0]), error: ZkError::Unknown(failed.to_string()) });
                 }

@@ -1,7 +1,7 @@
-//! What became of a multi whose answer was lost, by what its znodes are now.
+//! Finds out from its znodes whether a multi was applied whose response was lost.
 //!
-//! Whatever a session sent is settled once it answers again: requests of one connection are served in order, and when a session
-//! has another connection nothing of the last one applies any more.
+//! Once a session answers again, each of its earlier requests has either been applied or never will be. The requests of
+//! one connection are served in order, and the servers reject those of a session's previous connection.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub(crate) enum Settled {
     Lost,
 }
 
-/// None if the znodes do not tell: somebody else has written them since, or the session does not answer.
+/// None if the znodes do not show it, because another client has written them since or the session does not answer.
 pub(crate) async fn settle(zk: &dyn Zk, ops: &[Op]) -> Option<Settled> {
     zk.sync().await.ok()?;
     let mut results = Vec::with_capacity(ops.len());
@@ -50,7 +50,7 @@ pub(crate) async fn settle(zk: &dyn Zk, ops: &[Op]) -> Option<Settled> {
 enum Verdict {
     Applied,
     Lost,
-    /// Somebody else wrote it.
+    /// Another client has written it.
     Unclear,
     /// It leaves no trace under a name that is known.
     Silent,

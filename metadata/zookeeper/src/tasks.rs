@@ -1,11 +1,12 @@
-//! What became of a task of ours.
+//! Waits for the results of this crate's tasks.
 
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinError,
 };
 
-/// Its outcome; a panic goes on here. Nobody cancels a task but a runtime that shuts down, and then whoever waits for it is next.
+/// The result of a task, whose panic is passed on. A task is canceled only when the runtime shuts down, which cancels
+/// the caller next.
 pub(crate) async fn outcome<T>(ended: Result<T, JoinError>) -> T {
     match ended {
         Ok(outcome) => outcome,
@@ -31,7 +32,7 @@ mod tests {
 
     use super::*;
 
-    /// Two of 46 brokers that stopped ended with a panic.
+    /// A broker that stops must not end with a panic.
     #[tokio::test]
     async fn whoever_waits_for_a_cancelled_task_does_not_panic() {
         let task = tokio::spawn(std::future::pending::<()>());
@@ -40,7 +41,7 @@ mod tests {
         assert!(tokio::time::timeout(Duration::from_millis(20), waiting).await.is_err());
     }
 
-    /// A controller that resigned while the process ended met a store that had ended before it.
+    /// A controller may resign while the process ends, after the store's task has ended.
     #[tokio::test]
     async fn whoever_asks_a_cancelled_task_does_not_panic() {
         let (commands, mut taken) = mpsc::channel::<oneshot::Sender<()>>(1);

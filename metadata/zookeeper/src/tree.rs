@@ -1,4 +1,4 @@
-//! The tree as this process last knew it, and the image it stands for. Pure.
+//! The znodes as this process last read or wrote them, and the image that they represent. Pure.
 //!
 //! [`Tree`] is the shadow that plans take their versions from; [`read_image`] decodes all of it and collects every bad
 //! znode instead of stopping at the first.
@@ -106,7 +106,7 @@ impl Tree {
         }
     }
 
-    /// The tree as if these were its only topics, without a look at the others.
+    /// A copy with only these topics. Its cost does not depend on the others.
     pub(crate) fn with_topics(&self, topic_names: &BTreeSet<String>) -> Tree {
         // '0' follows '/': from `path/` to `path0` is all that lies below `path`.
         let below = |path: &str| format!("{path}/")..format!("{path}0");
@@ -127,7 +127,7 @@ impl Tree {
     }
 }
 
-/// What a tree stands for.
+/// The decoded content of a [`Tree`].
 #[derive(Clone, Debug)]
 pub struct ReadTree {
     /// Everything that could be read.
@@ -139,13 +139,13 @@ pub struct ReadTree {
     pub unusable: Vec<BadContent>,
     /// Topics that no controller has given an id yet. They are not in the image.
     pub topics_without_id: Vec<String>,
-    /// What this version cannot carry.
+    /// What this version cannot migrate.
     pub uncarried: Uncarried,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
 }
 
-/// Decodes the whole tree.
+/// Decodes all znodes.
 pub fn read_image(tree: &Tree) -> ReadTree {
     let mut image = Image::empty(Dialect::ZOOKEEPER);
     let mut reader = Reader { tree, bad: Vec::new() };
@@ -215,8 +215,8 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     ReadTree { image, bad: reader.bad, unusable, topics_without_id, uncarried, highest_stamp: highest_stamp(tree) }
 }
 
-/// What was decoded before with these topics decoded anew, if that says as much as decoding everything. `part` was read from a tree
-/// without the other topics.
+/// Merges topics that were decoded again into an earlier result. None if that could differ from decoding everything.
+/// `part` was decoded from znodes without the other topics.
 pub fn merged(known: &ReadTree, part: ReadTree, topic_names: &BTreeSet<String>) -> Option<ReadTree> {
     let is_plain =
         |read: &ReadTree| read.bad.is_empty() && read.unusable.is_empty() && read.topics_without_id.is_empty();
@@ -257,7 +257,7 @@ pub fn highest_stamp(tree: &Tree) -> i32 {
     stamps.max().unwrap_or(-1).max(-1)
 }
 
-/// What `/migration` holds. Empty data is no content, as a hand or a crash may leave it.
+/// What `/migration` holds. Empty data is no content, and can be left by a manual edit or a crash.
 pub fn read_migration(tree: &Tree) -> Result<MigrationZnode, znodes::Malformed> {
     match tree.get(znodes::MIGRATION) {
         None => Ok(MigrationZnode::Absent),
@@ -269,7 +269,7 @@ pub fn read_migration(tree: &Tree) -> Result<MigrationZnode, znodes::Malformed> 
     }
 }
 
-/// Who rules, by `/controller`.
+/// The holder of the controller role, according to `/controller`.
 pub fn read_controller(tree: &Tree) -> Result<ControllerZnode, znodes::Malformed> {
     match tree.get(znodes::CONTROLLER) {
         Some(node) => znodes::decode_controller(&node.data),
@@ -283,7 +283,8 @@ pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::
     znodes::decode_broker(broker_id, node.stat.czxid, &node.data)
 }
 
-/// What an old tool asked to move. What cannot be read is passed over, as by Kafka, and left where it is.
+/// The reassignments that an old tool has requested. As in Kafka, a request that cannot be decoded is skipped and left
+/// in place.
 pub fn read_requests(tree: &Tree) -> Vec<ReassignmentRequest> {
     let Some(node) = tree.get(znodes::REASSIGN_PARTITIONS) else { return Vec::new() };
     znodes::decode_reassignment(&node.data).unwrap_or_else(|problem| {

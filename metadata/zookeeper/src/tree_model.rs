@@ -47,7 +47,7 @@ pub struct Fired {
     pub path: String,
 }
 
-/// The tree.
+/// The znodes, sessions and watches of one ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeModel {
     /// Persistent, because every multi works on a clone.
@@ -66,7 +66,7 @@ impl Default for TreeModel {
 }
 
 impl TreeModel {
-    /// A tree with nothing but its root.
+    /// A ZooKeeper with only the root znode.
     pub fn new() -> TreeModel {
         let root = ModelNode { data: Vec::new(), stat: Stat::default(), children_created: 0 };
         TreeModel {
@@ -155,7 +155,7 @@ impl TreeModel {
         self.nodes.iter().filter(|(path, _)| *path != "/")
     }
 
-    /// Everything in it, as a reader of the whole tree would know it.
+    /// Everything in it, as a reader of all znodes would know it.
     pub fn known(&self) -> Tree {
         let mut tree = Tree::new();
         for (path, node) in self.nodes() {

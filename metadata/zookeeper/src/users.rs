@@ -1,4 +1,5 @@
-//! SCRAM users, read and written by a tool: brokers that log in to each other by SCRAM need theirs before the first of them starts.
+//! SCRAM users, read and written by a tool: brokers that authenticate to each other by SCRAM need theirs before the
+//! first of them starts.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,7 +16,7 @@ use crate::{
     znodes::{self, Subject},
 };
 
-/// How often a change is made again because somebody else wrote meanwhile.
+/// How often a change is made again because another client has written meanwhile.
 const WRITES_MAX: usize = 10;
 
 /// Why users are not read or changed.
@@ -24,7 +25,7 @@ pub enum UsersError {
     /// ZooKeeper said so.
     #[error(transparent)]
     ZooKeeper(#[from] ZkError),
-    /// The tree is a quorum's mirror, or what is left of one.
+    /// A quorum holds the controller role, so ZooKeeper has only a copy of the users.
     #[error("this cluster has a KRaft controller: use --bootstrap-server instead")]
     QuorumRules,
     /// The user has no credential of this mechanism to delete.
@@ -35,7 +36,8 @@ pub enum UsersError {
     Other(String),
 }
 
-/// Who rules, unless it is a quorum. The epoch first: a claim after this read changes it, one before shows in `/controller`.
+/// Reads who the controller is, and fails if it is a quorum. The epoch is read first. A claim after this read then
+/// fails the write's check, and an earlier one shows in `/controller`.
 async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, UsersError> {
     zk.sync().await?;
     let mut found = Tree::new();

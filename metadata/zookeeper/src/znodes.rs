@@ -1,12 +1,13 @@
-//! Every znode of Kafka's tree: its path, how it is written and how it is read (Kafka's `ZkData`). Pure.
+//! Every znode of Kafka: its path, how it is written and how it is read (Kafka's `ZkData`). Pure.
 //!
-//! Documents are written byte for byte as Apache Kafka 3.9 writes them, key order included (`tests/fixtures` holds a tree
-//! that a real cluster wrote). [`StateZnode`] can have one more key. Readers take whatever Kafka's own take:
-//! unknown keys are ignored, integers must be integers, strings must be strings. A reader's error says what is wrong; the caller adds the path.
+//! Documents are written byte for byte as Apache Kafka 3.9 writes them, key order included (`tests/fixtures` holds the
+//! znodes that a real cluster wrote). [`StateZnode`] can have one more key. Readers take whatever Kafka's own take:
+//! unknown keys are ignored, integers must be integers, strings must be strings. A reader's error says what is wrong;
+//! the caller adds the path.
 //!
-//! **Null data.** Kafka creates structural znodes with null data, which zookeeper-client can neither write nor tell from
-//! empty data. Empty is as good everywhere (nobody reads it) but at `/latest_producer_id_block`, where an Apache broker
-//! would parse it and fail every producer-id request: Kedge never creates that znode without a block in it.
+//! **Null data.** Kafka creates structural znodes with null data, which zookeeper-client can neither write nor tell
+//! from empty data. Empty is as good everywhere (it is never read) but at `/latest_producer_id_block`, where an Apache
+//! broker would parse it and fail every producer-id request: Kedge never creates that znode without a block in it.
 
 mod json;
 mod offline_lock;

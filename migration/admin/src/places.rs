@@ -1,4 +1,4 @@
-//! Where a command finds the controllers, the brokers and ZooKeeper, and how it logs in.
+//! Where a command finds the controllers, the brokers and ZooKeeper, and how it authenticates.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 

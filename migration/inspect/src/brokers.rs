@@ -1,4 +1,4 @@
-//! Asks each registered broker for its identity and version, and sends the brokers the migration settings ("arms" them).
+//! Asks each registered broker for its identity and version, and sends the brokers the migration settings.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,9 +18,9 @@ use tokio::task::JoinSet;
 
 use crate::apache;
 
-/// One question to a broker.
+/// The timeout of one request to a broker.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Arming: the broker writes a file and registers with the quorum.
+/// The timeout for sending the migration settings. The broker writes a file and registers with the quorum.
 const ARM_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A registered broker, as it answered.
@@ -35,7 +35,7 @@ pub struct AskedBroker {
 }
 
 impl AskedBroker {
-    /// It is a Kedge of this version.
+    /// Whether it runs this version of Kedge.
     pub fn is_ours(&self) -> bool {
         self.answer.as_ref().is_ok_and(|node| node.kedge_version == KEDGE_VERSION)
     }
@@ -46,7 +46,7 @@ impl AskedBroker {
     }
 }
 
-/// How a tool can log in, by security protocol, the one that it prefers first.
+/// A tool's connectors by security protocol, the preferred one first.
 pub type Connectors = Vec<(String, SharedConnector)>;
 
 /// Asks every registered broker who it is, all at once.
@@ -59,7 +59,8 @@ pub async fn ask_brokers(connectors: &Connectors, summary: &Summary) -> BTreeMap
     asked.join_all().await.into_iter().collect()
 }
 
-/// By the first protocol that it has listeners for, at one after the other: they may know different users.
+/// Uses the first protocol for which the broker has listeners. It tries each of them, because they may know different
+/// users.
 async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &BrokerSummary) -> AskedBroker {
     let mut silences = Vec::new();
     for (protocol, connector) in connectors {
@@ -89,7 +90,7 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
     }
 }
 
-/// What [`crate::tree::findings`] wants to know of them.
+/// Their descriptions, for [`crate::tree::findings`].
 pub fn descriptions(brokers: &BTreeMap<BrokerId, AskedBroker>) -> BTreeMap<BrokerId, Option<NodeDescription>> {
     let described = |asked: &AskedBroker| asked.answer.as_ref().ok().map(|node| (**node).clone());
     brokers.iter().map(|(broker_id, asked)| (*broker_id, described(asked))).collect()
@@ -100,13 +101,13 @@ pub fn apache_findings(brokers: &BTreeMap<BrokerId, AskedBroker>) -> BTreeMap<Br
     brokers.iter().filter_map(|(broker_id, asked)| Some((*broker_id, asked.apache.clone()?))).collect()
 }
 
-/// A plain listener if there is one: it is the only kind that can be spoken to without keys.
+/// Prefers a plaintext listener, because only that needs no keys.
 pub(crate) fn address_of(broker: &BrokerSummary) -> Option<String> {
     let plain = broker.endpoints.iter().find(|endpoint| endpoint.security_protocol == "PLAINTEXT");
     plain.or_else(|| broker.endpoints.first()).map(|endpoint| endpoint.address())
 }
 
-/// Asks the node at `address` who it is; another one than `broker_id` is as good as none.
+/// Asks the node at `address` who it is. An answer from another node than `broker_id` is an error.
 pub async fn describe(
     connector: &SharedConnector,
     broker_id: BrokerId,
@@ -148,10 +149,11 @@ pub enum ArmError {
     Call(BrokerId, kedge_net::node_api::NodeCallError),
 }
 
-/// Arms every broker, one after the other, and answers with those that were not armed for this quorum yet.
+/// Sends the migration settings to one broker after the other. Returns the brokers that did not have them for this
+/// quorum yet.
 ///
 /// # Errors
-/// What every broker that refused, or could not be asked, said; the others are armed.
+/// The reason of each broker that refused or could not be asked. The others have the settings.
 pub async fn arm_brokers(
     brokers: &BTreeMap<BrokerId, AskedBroker>,
     command: &ArmCommand,

@@ -5,7 +5,7 @@ use kedge_migration::node_api::{MetadataAuthority, NodeDescription};
 use kedge_net::node_api::KEDGE_VERSION;
 use kedge_tree_reader::{RawNode, RawTree, Summary, summarize};
 
-/// A tree of these znodes, as the reader finds it.
+/// These znodes, as the second reader decodes them.
 pub fn summary(nodes: &[(&str, &str)]) -> Summary {
     summarize(&raw(nodes))
 }
@@ -21,7 +21,7 @@ pub fn raw(nodes: &[(&str, &str)]) -> RawTree {
     RawTree { nodes: nodes.iter().map(|(path, data)| ((*path).to_owned(), node(data))).collect() }
 }
 
-/// A Kedge broker of this version that serves from ZooKeeper and is not armed.
+/// A Kedge broker of this version that is in ZooKeeper mode and lacks the migration settings.
 pub fn kedge(node_id: BrokerId) -> NodeDescription {
     NodeDescription {
         node_id,

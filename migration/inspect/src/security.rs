@@ -7,7 +7,7 @@ use kedge_tree_reader::{DecodeError, Summary, summary::is_scram, unescaped};
 /// Name of the default entity in a path.
 const DEFAULT_ENTITY: &str = "<default>";
 
-/// Adds ACLs, quotas, SCRAM users and tokens. Returns what makes no sense.
+/// Adds ACLs, quotas, SCRAM users and tokens. Returns the entries that cannot be decoded.
 pub(crate) fn add(summary: &Summary, tree: &mut verify::TreeSummary) -> Vec<BadContent> {
     let mut bad = Vec::new();
     for acl in &summary.acls {

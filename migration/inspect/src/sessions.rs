@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Some 50,000 connections.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
-/// Sessions by the address that they come from; and the servers that do not tell, with why.
+/// The number of sessions by client address, and the servers that did not report theirs, each with the reason.
 pub async fn by_address(ensemble: &Ensemble) -> (BTreeMap<String, usize>, BTreeMap<String, String>) {
     let (mut sessions, mut silent) = (BTreeMap::new(), BTreeMap::new());
     for server in ensemble.connect.split('/').next().unwrap_or_default().split(',') {

@@ -50,7 +50,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Between a pass that failed and the next.
 const PASS_PAUSE: Duration = Duration::from_millis(200);
-/// What Kafka keeps in the tree and a move looks at. An ensemble may hold other programs' trees beside it.
+/// The znodes of Kafka that a migration reads. An ensemble may hold other programs' znodes beside them.
 const ROOTS: [&str; 16] = [
     "/admin",
     "/brokers",
@@ -76,26 +76,26 @@ const BROKER_IDS: &str = "/brokers/ids";
 /// `/config/brokers` name of the default for all brokers.
 const DEFAULT_ENTITY: &str = "<default>";
 
-/// Which client library reads. The decoder is another than the store's either way.
+/// Which client library fetches the znodes. The second reader decodes them in both cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Client {
-    /// The second reader's own, as a proof needs: a request for each znode.
+    /// The second reader's own, which a proof needs. It sends one request for each znode.
     Own,
-    /// The store's, which asks for many znodes in a request. What it fails at is left to the other.
+    /// The store's, which reads many znodes in one request. If it fails, the other one is used.
     Store,
 }
 
-/// The ensemble at `connect` (`host:port,…/chroot`), for somebody who has the keys of a node or of a client.
+/// The ensemble at `connect` (`host:port,…/chroot`), with the settings of a node or of a client.
 ///
 /// # Errors
-/// What the keys lack.
+/// What is wrong with the settings.
 pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, InspectError> {
     let access = Access::read(keys, jvm_options)?;
     let connect = zookeeper_connect(connect)?;
     Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access, metrics: Default::default() })
 }
 
-/// Reads the tree, again after a failed pass as long as `time_limit` lasts.
+/// Reads Kafka's znodes. A pass that fails is repeated until `time_limit` has passed.
 ///
 /// # Errors
 /// Why the last pass failed.
@@ -111,7 +111,7 @@ pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Resul
     read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), time_limit).await
 }
 
-/// What consumers of ZooKeeper's time keep there, and nothing else.
+/// The offsets that old consumers keep in ZooKeeper, and nothing else.
 ///
 /// # Errors
 /// Why the last pass failed.
@@ -187,9 +187,9 @@ async fn read_place(
     }
 }
 
-/// Reads the roots with everything below them, or of a tree that was read before only what has `changed`. A pass lasts as long as
-/// it is answered: every call has a limit of its own. After one that failed there is another as long as `time_limit` lasts,
-/// unless ZooKeeper has refused it.
+/// Reads the roots with everything below them, or only the paths that have `changed` since an earlier read. A pass has
+/// no time limit as a whole, but each call has one. A pass that fails is repeated until `time_limit` has passed, unless
+/// ZooKeeper has refused it.
 async fn read_raw(
     ensemble: &Ensemble,
     client: Client,
@@ -245,8 +245,8 @@ async fn read_as_the_store_does(
     Ok(())
 }
 
-/// Whether any server answers as ZooKeeper does: an operator should not wait for a tree that nobody serves. One that speaks TLS alone
-/// answers nobody without keys.
+/// Whether any server answers as ZooKeeper does, so that an operator does not wait for a wrong address. A server that
+/// speaks only TLS answers no client without keys.
 ///
 /// # Errors
 /// What each server said.
@@ -268,14 +268,15 @@ pub async fn probe(ensemble: &Ensemble) -> Result<(), InspectError> {
     Err(InspectError::Unreachable(problems))
 }
 
-/// ZooKeeper answers `srvr` in any state, if only that the word is switched off; a Kafka broker closes the connection.
+/// ZooKeeper answers `srvr` in any state, if only to say that the command is disabled; a Kafka broker closes the
+/// connection.
 async fn is_zookeeper(server: &str) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(server).await?;
     stream.write_all(b"srvr").await?;
     Ok(stream.read(&mut [0; 64]).await? > 0)
 }
 
-/// What the tree says, as verify compares it.
+/// The metadata in ZooKeeper, in the form that `verify` compares.
 pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
     let mut tree = verify::TreeSummary {
         cluster_id: summary.cluster_id.clone(),
@@ -288,7 +289,7 @@ pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
     }
     for (entity, config) in &summary.configs {
         match entity.split_once('/') {
-            // An orphan of a topic that is not there says nothing.
+            // The config of a topic that does not exist is ignored.
             Some(("topics", name)) if tree.topics.contains_key(name) => {
                 tree.topic_configs.insert(name.to_owned(), config.clone());
             }
@@ -311,7 +312,7 @@ pub(crate) fn topics(summary: &Summary) -> impl Iterator<Item = (&String, &Topic
 
 fn topic_summary(topic: &TopicSummary) -> verify::TopicSummary {
     let partitions = topic.partitions.iter().map(|(index, partition)| {
-        // Without a `state` nobody has been elected yet.
+        // A partition without a `state` has never had a leader.
         let state = partition.state.as_ref();
         let summary = verify::PartitionSummary {
             replicas: partition.replicas.clone(),
@@ -327,8 +328,9 @@ fn topic_summary(topic: &TopicSummary) -> verify::TopicSummary {
     verify::TopicSummary { topic_id: topic.topic_id.clone().unwrap_or_default(), partitions: partitions.collect() }
 }
 
-/// What stands in the tree, beside what its brokers (none where one could not be asked) and the quorum say of
-/// themselves. The caller adds what it alone knows: accepted brokers, whether `/migration` is its own, the time.
+/// The findings from ZooKeeper, from the brokers and from the quorum. A broker that could not be asked has no
+/// description. The caller adds what only it knows: the brokers that the operator has excluded, and whether
+/// `/migration` is its own.
 pub fn findings(
     summary: &Summary,
     brokers: &BTreeMap<BrokerId, Option<NodeDescription>>,
@@ -357,8 +359,8 @@ pub fn findings(
             }
             let isr = partition.state.as_ref().map(|state| state.isr.as_slice()).unwrap_or_default();
             let is_led = partition.state.as_ref().is_some_and(|state| state.leader >= 0);
-            // A replica that a move is filling is not missing yet. Without a leader the ISR stands still: those who are in it are the
-            // ones that died last.
+            // A replica that a reassignment is adding is not missing. The ISR of a partition without a leader does not
+            // change, so its members are the replicas that failed last.
             let is_missing = |id: &&BrokerId| match is_led {
                 true => !isr.contains(id) && !partition.adding_replicas.contains(id),
                 false => isr.is_empty() || isr.contains(id),
@@ -381,7 +383,7 @@ pub fn findings(
 }
 
 fn broker_findings(summary: &Summary, broker_id: BrokerId, description: Option<&NodeDescription>) -> BrokerFindings {
-    // They are counted up from reserved.broker.max.id, which only a Kedge tells.
+    // Generated IDs begin above `reserved.broker.max.id`, which only a Kedge broker reports.
     let generated = RESERVED_BROKER_MAX_ID + 1..=RESERVED_BROKER_MAX_ID.saturating_add(summary.generated_broker_ids);
     BrokerFindings {
         has_ephemeral: summary.brokers.contains_key(&broker_id),
@@ -469,13 +471,14 @@ mod tests {
         let problems: Vec<String> =
             check(&findings(&summary, &brokers, None)).iter().map(ToString::to_string).collect();
         insta::assert_snapshot!(problems.join("\n"));
-        // KM203 is about ids that Kafka drew: a Kedge that runs under such an id was given it, with generation disabled.
+        // KM203 is about IDs that Kafka has generated. A Kedge broker with such an ID was given it, with generation
+        // disabled.
         let brokers = BTreeMap::from([(1, Some(kedge(1))), (1003, Some(kedge(1003)))]);
         let found = check(&findings(&summary, &brokers, None));
         assert!(found.iter().all(|problem| problem.code.to_string() != "KM203"), "{found:?}");
     }
 
-    /// A partition with one replica keeps it in the ISR when its broker dies. Nobody was missing, so no name could explain it.
+    /// A partition with one replica keeps it in the ISR when its broker dies. The finding must still name that broker.
     #[test]
     fn what_a_dead_broker_leaves_without_a_leader_is_accepted_with_it() {
         let leaderless = |isr: &str| format!(r#"{{"controller_epoch":3,"leader":-1,"leader_epoch":4,"isr":[{isr}]}}"#);
@@ -519,7 +522,7 @@ mod tests {
         assert!(problem.contains("127.0.0.1:1: ") && problem.contains("127.0.0.1:2: "), "{problem}");
     }
 
-    /// A hung server, and a broker's port given by mistake, kept an operator waiting for a minute without a word.
+    /// A server that hangs, or a broker's port given by mistake, must fail the probe and not keep the operator waiting.
     #[tokio::test]
     async fn what_accepts_a_connection_need_not_be_zookeeper() {
         let hung = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");

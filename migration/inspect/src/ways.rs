@@ -1,6 +1,7 @@
-//! Tests whether the nodes can connect to each other, authenticate, and pass authorization. A "way" is one such connection.
+//! Tests whether the nodes can connect to each other, authenticate, and pass authorization.
 //!
-//! Keystores, passwords, tickets and ACLs are not compared. Instead, each node opens the connections that it will need in the migration.
+//! Keystores, passwords, tickets and ACLs are not compared. Instead, each node opens the connections that it will need
+//! in the migration.
 
 use std::{collections::BTreeMap, io::ErrorKind, time::Duration};
 
@@ -21,12 +22,12 @@ use tokio::task::JoinSet;
 
 use crate::apache;
 
-/// How long a node may take for each step of letting another one in.
+/// How long a node may take for each step of accepting another's connection.
 const WAY_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a node may take to try all its ways.
+/// How long a node may take to test all its connections.
 const WAYS_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Lets nodes try ways, all at once: what each of those that answer finds closed.
+/// Has all nodes test their connections at once. Returns the failed connections of each node that answers.
 pub async fn ask(
     connector: &SharedConnector,
     nodes: &BTreeMap<BrokerId, String>,
@@ -45,7 +46,7 @@ pub async fn ask(
     asked.join_all().await.into_iter().flatten().collect()
 }
 
-/// Logs in to nodes of one role, all at once, and asks for what only a node may.
+/// Connects to all nodes of one role at once, authenticates, and sends a request that needs a node's permissions.
 pub async fn closed(connector: &SharedConnector, role: &str, nodes: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
     let mut tried = JoinSet::new();
     for (node_id, address) in nodes.clone() {
@@ -85,7 +86,7 @@ async fn try_push(connector: &SharedConnector, to: String, address: &str) -> Opt
     Some(ClosedWay { to, why: error.to_string(), is_denied: matches!(error, ProbeError::NotAuthorized) })
 }
 
-/// Of a node that is down, or no Kedge, other checks tell.
+/// A node that is down, or does not run Kedge, is reported by other checks.
 fn is_turned_away(error: &NodeCallError) -> bool {
     use ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
     match error {

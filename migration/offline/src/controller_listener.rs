@@ -1,6 +1,7 @@
-//! Checks the controller listener of a node's new file before the downtime, because a mistake there leaves the quorum without a leader.
+//! Checks the controller listener of a node's new file before the downtime, because a mistake there leaves the quorum
+//! without a leader.
 //!
-//! A voter logs in to itself, in memory, with the keystores and credentials that the node will use.
+//! A voter authenticates to itself, in memory, with the keystores and credentials that the node will use.
 
 use std::{fs::File, io::ErrorKind};
 

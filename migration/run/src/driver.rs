@@ -108,7 +108,8 @@ fn is_open(problem: &ProblemView) -> bool {
 /// What a plan's hosts say about it.
 pub enum Opened<'a> {
     Unfinished(Box<Driver<'a>>),
-    /// With the last run's message. The cluster is not asked, because the files with which the plan logs in may be gone.
+    /// With the last run's message. The cluster is not asked, because the files with the plan's credentials may be
+    /// gone.
     Finished(String),
 }
 

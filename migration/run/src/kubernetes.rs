@@ -225,7 +225,7 @@ impl Hosts for StatefulSet {
     }
 
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
-        // The way back has to work when a new image does not.
+        // `--back` has to work when a new image does not.
         if check.is_going_back { Ok(BTreeMap::new()) } else { self.check_way_forward(ids, check) }
     }
 

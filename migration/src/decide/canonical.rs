@@ -8,10 +8,10 @@ impl Driver {
     /// When the retry timer of a canonical driver is due, if it is set.
     pub const CANONICAL_RETRY_AT: MonotonicTime = MonotonicTime::from_ms(1);
 
-    /// Sets the clock back to 0, restarts every timer, and forgets how often and why the driver had to retry. Without this, each
-    /// retry would be a new state and the model check would never end.
+    /// Sets the clock back to 0, restarts every timer, and forgets how often and why the driver had to retry. Without
+    /// this, each retry would be a new state and the model check would never end.
     ///
-    /// `outstanding` are the tickets of all works that have not been answered. They are renumbered from 1.
+    /// `outstanding` are the tickets of all requests that have not been answered. They are renumbered from 1.
     pub fn canonicalize<'a>(&mut self, outstanding: impl IntoIterator<Item = &'a mut Ticket>) {
         let (zk_work, log_work) = (self.zk_work, self.log_work);
         self.last_ticket = Ticket::default();

@@ -1,4 +1,4 @@
-//! What goes into the driver and what comes out of it. Pure.
+//! The driver's events and actions. Pure.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -19,7 +19,7 @@ use crate::{
     verify::Verdict,
 };
 
-/// What a driver is given once.
+/// The driver's fixed settings.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// Node id of this controller.
@@ -30,10 +30,10 @@ pub struct Settings {
     pub retry_ms_min: i64,
     /// Longest such wait, ms.
     pub retry_ms_max: i64,
-    /// How often what blocks a start is looked at again, ms.
+    /// How often a blocking problem is checked again, in ms.
     pub recheck_ms: i64,
-    /// How long a tree that follows is trusted before it is listed and compared anew, ms. With the listing itself it stays
-    /// under the minute in which a foreign write has to be found.
+    /// The time between two full comparisons of ZooKeeper during dual-write, in ms. Together with the read itself, it
+    /// stays under the minute in which an external write has to be found.
     pub full_diff_ms: i64,
 }
 
@@ -72,14 +72,14 @@ pub enum Command {
     },
     /// `kedge migrate undo --cancel`.
     CancelUndo,
-    /// Do not pass the next gate.
+    /// `kedge migrate hold`: neither start the copy nor finalize.
     Hold {
-        /// Why.
+        /// The operator's reason.
         reason: String,
     },
-    /// Pass it.
+    /// `kedge migrate resume`: ends a hold.
     Resume,
-    /// `kedge migrate acknowledge`: the foreign writes shown so far are known and need not be shown any longer.
+    /// `kedge migrate acknowledge`: the external writes shown so far are known and need not be shown any longer.
     Acknowledge,
     /// `kedge migrate monitor`.
     Monitor(MonitoringChange),
@@ -158,11 +158,11 @@ impl fmt::Display for Command {
 pub struct Loaded {
     /// The image, the facts in its sidecar.
     pub image: Arc<Image>,
-    /// Where the log stands.
+    /// The end of the metadata log.
     pub at: LogPosition,
 }
 
-/// A quick look at who rules the tree.
+/// The znodes that say which cluster this is and who its controller is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inspection {
     /// `/cluster/id`.
@@ -175,26 +175,26 @@ pub struct Inspection {
     pub controller_epoch_zk_version: Option<i32>,
     /// `/migration`.
     pub migration: MigrationZnode,
-    /// Leader epochs of our log with the offset each starts at.
+    /// The leader epochs of the metadata log, each with its first offset.
     pub log_epochs: Vec<(i32, i64)>,
-    /// End of our log.
+    /// The end offset of the metadata log.
     pub log_end_offset: i64,
     /// See [`crate::runtime::ports::QuorumPort::is_dynamic`].
     pub is_quorum_dynamic: bool,
 }
 
-/// The tree, read under the claim.
+/// The metadata in ZooKeeper, read under the claim.
 #[derive(Clone, Debug)]
 pub struct Listing {
     /// Its image; partition epochs are dataVersions.
     pub tree: Arc<Image>,
-    /// What cannot be carried.
+    /// What cannot be migrated.
     pub uncarried: Uncarried,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
-    /// Topics without an id; those in `tree` are made up.
+    /// The topics without an ID. Their IDs in `tree` are placeholders.
     pub topics_without_id: Vec<String>,
-    /// What others wrote under the claim since it was listed last.
+    /// The external writes since the previous read under this claim.
     pub foreign_writes: Vec<ForeignWrite>,
 }
 
@@ -210,10 +210,10 @@ impl From<TreeListing> for Listing {
     }
 }
 
-/// The tree, read and judged while its controller still rules.
+/// The metadata in ZooKeeper, read and checked before the claim.
 #[derive(Clone, Debug, Default)]
 pub struct Staged {
-    /// What stands in the way, and what does not.
+    /// The input of the checks.
     pub findings: Findings,
     /// Its image, if all of it can be read.
     pub tree: Option<Arc<Image>>,
@@ -244,11 +244,11 @@ pub enum Reply {
     Padded(Result<(), CommitError>),
     /// To [`Work::Verify`], with what differs, or why the two cannot be compared.
     Verified(Verdict, Vec<String>),
-    /// To [`Work::ReadAhead`]; the error says why the tree cannot be read.
+    /// To [`Work::ReadAhead`]; the error says why ZooKeeper cannot be read.
     ReadAhead(Result<(), NoAnswer>),
     /// To [`Work::ListPushes`]: the brokers that had accepted every push.
     PushesListed(BTreeSet<BrokerId>),
-    /// To [`Work::Transfer`]; the tree, not this answer, says who rules.
+    /// To [`Work::Transfer`]. Only `/controller` shows whether the broker has taken over.
     Transferred(Result<(), ClaimError>),
     /// To [`Work::Release`].
     Released(Result<(), ClaimError>),
@@ -260,7 +260,7 @@ pub enum Reply {
     Initialized(Result<(), ClaimError>),
 }
 
-/// Names one work, so that a late reply is not taken for that of another.
+/// Identifies one [`Work`], so that a late reply is not taken for that of another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -276,27 +276,27 @@ pub enum Event {
     },
     /// This node leads no longer.
     Deposed,
-    /// The log grew (outside a transaction, or by a whole one).
+    /// The metadata log has grown, by records outside a transaction or by a whole transaction.
     Committed {
         /// The image after it.
         image: Arc<Image>,
-        /// Where the log stands.
+        /// The end of the metadata log.
         at: LogPosition,
     },
-    /// Brokers and controllers, absolutely.
+    /// The current state of all brokers and controllers.
     Fleet(Fleet),
     /// An operator's command.
     Command {
-        /// Names the order in its [`Action::Answer`].
+        /// Identifies the command in its [`Action::Answer`].
         command_number: u64,
         /// The command.
         command: Command,
     },
-    /// A work has ended.
+    /// A [`Work`] has ended.
     Reply {
-        /// Which.
+        /// Its ticket.
         ticket: Ticket,
-        /// How.
+        /// Its result.
         reply: Reply,
     },
     /// The runtime has something to add to the history, and needs a commit for that.
@@ -305,16 +305,16 @@ pub enum Event {
     Tick,
 }
 
-/// What takes time, and may fail.
+/// A request of the driver that takes time and may fail.
 #[derive(Clone, Debug)]
 pub enum Work {
-    /// Reads the whole tree while its controller still rules.
+    /// Reads all metadata in ZooKeeper, before the claim.
     Stage,
     /// Reads `/cluster/id`, `/controller`, `/controller_epoch` and `/migration`.
     Inspect,
-    /// Asks a majority whether this node still leads. The question is put after the work is given.
+    /// Asks a majority whether this node still leads. An answer from before this request does not count.
     Confirm,
-    /// Deposes whoever rules the tree. Our own applied claim counts as won.
+    /// Claims the controller role, and deposes its holder. Succeeds too if this leader has claimed it already.
     Seize {
         /// Leader epoch of the claim.
         kraft_epoch: KRaftEpoch,
@@ -322,24 +322,24 @@ pub enum Work {
         controller_epoch_zk_version: i32,
     },
     /// Takes over the claim of a former leader of this quorum as it stands: `/controller` and `/controller_epoch` stay,
-    /// `/migration` is written once, which fences the former leader's mirror.
+    /// `/migration` is written once, which fences the former leader's writes.
     InheritClaim {
         /// Leader epoch of this leader.
         kraft_epoch: KRaftEpoch,
     },
-    /// The barrier, then a read of the whole tree under the claim.
+    /// Checks the claim, and then reads all metadata in ZooKeeper.
     Relist {
         /// The claim.
         claim: Claim,
     },
-    /// Commits entries to the log, in order.
+    /// Commits entries to the metadata log, in order.
     Commit {
         /// One entry each.
         batches: Vec<Vec<Record>>,
     },
     /// Learns what the quorum holds after an unknown outcome.
     Reload,
-    /// Mirrors.
+    /// Writes changes to ZooKeeper.
     Apply {
         /// The claim.
         claim: Claim,
@@ -357,17 +357,17 @@ pub enum Work {
     Pad {
         /// The claim.
         claim: Claim,
-        /// Of these.
+        /// The partitions.
         pads: Vec<PartitionPad>,
     },
-    /// Lets the second reader read the whole tree: a [`Work::Verify`] soon after it reads only what has changed.
+    /// Has the second reader read all znodes, so that a [`Work::Verify`] soon afterwards reads only what has changed.
     ReadAhead {
-        /// A broker that is to do the same for its term, beside it. If it does not, the freeze is longer, and that is all.
+        /// A broker that does the same for its term as the controller. If it fails to, the pause is only longer.
         successor: Option<BrokerId>,
     },
-    /// Lets the second reader compare tree and quorum.
+    /// Has the second reader compare ZooKeeper with the quorum.
     Verify,
-    /// Lets a broker's own session take over.
+    /// Asks a broker to take the controller role, in its own session.
     Transfer {
         /// The broker.
         successor: BrokerId,
@@ -408,7 +408,7 @@ pub enum Work {
 }
 
 impl Reply {
-    /// Something failed that is tried again, or was given up: a counter tells operators when that goes on.
+    /// Whether the request has failed. A counter shows operators when that keeps happening.
     pub fn is_fault(&self) -> bool {
         match self {
             Reply::Staged(reply) => reply.is_err(),
@@ -432,39 +432,40 @@ impl Reply {
 }
 
 impl Work {
-    /// Goes to the log; everything else goes to ZooKeeper (or, in the middle of a claim, to the quorum).
+    /// Whether it goes into the queue of the metadata log. Everything else is in ZooKeeper's queue, including the
+    /// confirmation of the leadership, which must stay in order with the rest of a claim.
     pub fn is_for_the_log(&self) -> bool {
         matches!(self, Work::Commit { .. } | Work::Reload)
     }
 }
 
-/// What became of a command. A change of leader takes nothing along that was answered [`Answer::Done`].
+/// The outcome of a command. One that was answered with [`Answer::Done`] survives a failover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// What was requested is a fact that the quorum committed, or already was.
+    /// The quorum has committed the command, or its goal was already reached.
     Done(&'static str),
-    /// Nothing was done: what stands in its way.
+    /// Nothing was done, because of these problems.
     Refused(Vec<Problem>),
     /// Nothing was done: this controller is not active any more. The next one may be asked.
     NotActive,
-    /// Its commit was begun, and whether it applied is not known. Every command may be given again: one that is a fact
-    /// already is answered [`Answer::Done`], or refused with the state that it led to.
+    /// Its commit was begun, and the outcome is not known. Every command may be sent again. One that has taken effect
+    /// is then answered with [`Answer::Done`], or refused with the state that it led to.
     Unknown,
 }
 
-/// What the shell is to do.
+/// What the runtime has to do.
 #[derive(Clone, Debug)]
 pub enum Action {
-    /// The controller decides nothing from now on: it answers NOT_CONTROLLER, heartbeats are acknowledged, nobody is
-    /// fenced, no NoOp is written.
+    /// Pauses metadata changes. The controller answers NOT_CONTROLLER, acknowledges heartbeats, fences no broker and
+    /// writes no NoOpRecord.
     Freeze,
-    /// The controller decides again, if ZkMigrationState lets it.
+    /// Resumes metadata changes, as far as ZkMigrationState allows them.
     Unfreeze,
-    /// Begin this, answer with its ticket.
+    /// Starts a request, whose reply must have its ticket.
     Work {
         /// Its ticket.
         ticket: Ticket,
-        /// The work.
+        /// The request.
         work: Work,
     },
     /// A command's answer.
@@ -487,6 +488,6 @@ pub enum Action {
     Mirrored(Arc<Image>),
     /// Close the ZooKeeper sessions; `/controller` and `/migration` stay as a lock.
     CloseMirror,
-    /// For the log and the timeline.
+    /// A line for the process's log and the timeline.
     Report(String),
 }

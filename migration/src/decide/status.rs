@@ -13,7 +13,7 @@ use crate::{
 /// What an operator sees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// The one word.
+    /// The state.
     pub word: MigrationState,
     /// The quorum was created in KRaft mode, so there is no migration.
     pub is_created_in_kraft: bool,
@@ -21,25 +21,25 @@ pub struct Status {
     pub generation: u32,
     /// Why nothing happens, if nothing does.
     pub waiting: Option<String>,
-    /// What stops the move.
+    /// The problems that block the migration.
     pub blocked: Vec<Problem>,
-    /// Why the last way back was given up, while the quorum rules on.
+    /// Why the last rollback was abandoned, in `dual`.
     pub given_up: Option<Problem>,
     /// See [`crate::rollback::pending`].
     pub rollback_pending: Vec<String>,
-    /// Offsets that the mirror is behind; none while it is not known.
+    /// By how many offsets ZooKeeper is behind. None while that is not known.
     pub mirror_lag: Option<i64>,
-    /// Offset of the log that the tree is known to have reached.
+    /// The offset of the metadata log that ZooKeeper is known to have reached.
     pub mirrored_offset: Option<i64>,
     /// The ZooKeeper that the last undo named.
     pub undo_zookeeper: Option<String>,
     /// The ZooKeeper controller epoch of the claim.
     pub zk_controller_epoch: Option<i32>,
-    /// Dead brokers that the operator accepted: nobody waits for them.
+    /// The brokers that the operator has declared dead. No step waits for them.
     pub left_behind: BTreeSet<BrokerId>,
     /// Brokers that follow the quorum, of how many that are waited for.
     pub brokers_switched: (usize, usize),
-    /// What others wrote into the tree.
+    /// The external writes to ZooKeeper.
     pub foreign_writes: ForeignWrites,
 }
 
@@ -82,7 +82,7 @@ impl Driver {
         }
     }
 
-    /// In `dual` the quorum rules; its brokers follow a moment later, one by one.
+    /// In `dual` the quorum is in control, and the brokers switch to it a moment later, one by one.
     fn followers_awaited(&self) -> Option<String> {
         let without = self.facts().without_brokers;
         let awaited = self.fleet.brokers.iter().filter(|(broker_id, broker)| {
@@ -109,7 +109,7 @@ impl Driver {
         (self.state == DriverState::Dual && !reasons.is_empty()).then(|| reasons.join("; "))
     }
 
-    /// While nobody may decide, and before that, whoever waits is told for what.
+    /// What a pause, or its preparation, is waiting for.
     fn work_awaited(&self) -> Option<String> {
         let is_long = self.state.is_frozen()
             || matches!(

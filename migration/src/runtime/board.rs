@@ -119,14 +119,14 @@ impl Board {
         }
     }
 
-    /// The tree was read under the claim.
+    /// ZooKeeper was read under the claim.
     pub(super) fn relisted(&mut self, topics: usize, partitions: usize) {
         if let Some(copy) = self.copy.as_mut().filter(|copy| copy.frozen_ms.is_none()) {
             (copy.topics, copy.partitions) = (topics, partitions);
         }
     }
 
-    /// The copy is being written: so many records behind this end of the log.
+    /// The copy of this many records begins at this end offset of the metadata log.
     pub(super) fn copying(&mut self, records: usize, log_end_offset: i64, now: TimestampMs) {
         let last = log_end_offset.saturating_add(i64::try_from(records).unwrap_or(i64::MAX));
         let (first, present) = (log_end_offset, log_end_offset);
@@ -143,7 +143,7 @@ impl Board {
         self.note(format!("the pause of metadata changes ended after {frozen_ms} ms"), now);
     }
 
-    /// Whether the mirror has written the log up to this offset.
+    /// Whether dual-write has reached this offset.
     pub(super) fn has_mirrored(&self, offset: i64) -> bool {
         self.status.mirrored_offset.is_some_and(|mirrored| mirrored >= offset)
     }
@@ -244,8 +244,8 @@ pub(super) struct NodeFacts {
     pub(super) now_ms: TimestampMs,
 }
 
-/// The status of a controller whose properties have no `zookeeper.metadata.migration.enable`: what the log says, and that
-/// nothing is driven here.
+/// The status of a controller whose properties have no `zookeeper.metadata.migration.enable`: what the metadata log
+/// says, and that this node runs no driver.
 pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
     let facts = image.sidecar.migration.clone();
     let state = resumed(image);

@@ -1,4 +1,4 @@
-//! Commands from outside: what they would do, what stands in their way, and their answers.
+//! Previews of commands: their steps, and their problems.
 
 use kedge_metadata_state::MonotonicTime;
 
@@ -43,8 +43,8 @@ pub(super) fn steps(command: &Command) -> Vec<String> {
     lines.iter().map(|line| (*line).to_owned()).collect()
 }
 
-/// What the driver would refuse a command with: it is asked on a copy of itself. A command that is a fact already would do
-/// nothing, which a preview says too.
+/// The problems with which the driver would refuse a command, found by trying it on a copy of the driver. For a command
+/// that has taken effect already, the preview says that it would do nothing.
 pub(super) fn refusal(driver: &Driver, command: Command, now: MonotonicTime) -> Vec<Problem> {
     let mut driver = driver.for_preview();
     let event = Event::Command { command_number: u64::MAX, command };

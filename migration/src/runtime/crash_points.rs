@@ -1,5 +1,5 @@
-//! Named places of the move on the active controller, in the order a migration forward and back passes them. A build with
-//! the server's feature `crash-points` can be made to die at each. Pure.
+//! The crash points of the active controller, in the order in which a migration and a rollback pass them. A build with
+//! the server's feature `crash-points` can be made to exit at each. Pure.
 
 use crate::{
     decide::Work,
@@ -56,16 +56,16 @@ pub const NAMES: &[&str] = &[
     "undo-dual",
 ];
 
-/// Before or after a work.
+/// Before or after a [`Work`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// It was given and not begun.
+    /// It was issued, and has not begun.
     Before,
     /// It is done; the driver does not know yet.
     After,
 }
 
-/// The place at a work that was given in this state.
+/// The crash point at a [`Work`] that was issued in this state.
 pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static str> {
     use Side::{After, Before};
     Some(match (state, work, side) {
@@ -111,7 +111,7 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
     })
 }
 
-/// The place at a change of state; `freezes` says that the controller was frozen with it.
+/// The crash point at a change of state. `freezes` says that this change has paused the controller.
 pub fn at_change(before: DriverState, after: DriverState, freezes: bool) -> Option<&'static str> {
     match (before, after) {
         (_, Flushing | Evening) if freezes => Some("back2-frozen"),

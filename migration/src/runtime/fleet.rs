@@ -1,4 +1,5 @@
-//! Who takes part, gathered anew every second: registrations from the log, the rest by asking.
+//! Gathers the state of the brokers and controllers every second, from their registrations in the metadata log and by
+//! asking them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +30,7 @@ fn address_among(ports: &Ports, listeners: &[Endpoint]) -> Option<String> {
     Endpoint::for_nodes(listeners, ports.fleet.listener_name()).map(Endpoint::address)
 }
 
-/// Every broker that is registered with the quorum or in the tree.
+/// Every broker that is registered with the quorum or in ZooKeeper.
 pub(super) fn addresses(
     ports: &Ports,
     image: &Image,
@@ -69,8 +70,8 @@ pub(super) fn quorum_findings(ports: &Ports, image: &Image, cluster_id: &str) ->
     }
 }
 
-/// The fleet as it is now. `ephemerals` is what was last seen under `/brokers/ids`; it stays so while ZooKeeper does not
-/// answer, or is done with.
+/// The fleet as it is now. `ephemerals` is what was last seen under `/brokers/ids`; it stays so while ZooKeeper does
+/// not answer, and after the finalization.
 pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<BrokerId, Vec<Endpoint>>) -> Fleet {
     let described = ports.fleet.describe(addresses(ports, image, ephemerals)).await;
     let mut broker_ids: BTreeSet<BrokerId> = image.cluster.brokers.keys().chain(ephemerals.keys()).copied().collect();

@@ -1,4 +1,4 @@
-//! The way to a running migration runtime ([`super::start`]): status, commands, comparisons.
+//! The handle of a running migration runtime ([`super::start`]), for the status, commands and comparisons.
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,11 +29,11 @@ pub(super) enum Request {
     Command { command: Command, issuer: Issuer, answer: oneshot::Sender<Answer> },
     /// What the driver would refuse it with; none while this controller is not active.
     Preview { command: Command, answer: oneshot::Sender<Option<Vec<Problem>>> },
-    /// What is found before a start.
+    /// The findings for the checks before a start.
     Findings { answer: oneshot::Sender<Result<Box<Findings>, String>> },
     /// The steps and the problems of an undo to this ZooKeeper; none while this controller is not active.
     PreviewUndo { zookeeper_connect: String, answer: oneshot::Sender<Option<(Vec<String>, Vec<Problem>)>> },
-    /// Compare.
+    /// Compares ZooKeeper with the quorum.
     Verify { answer: oneshot::Sender<Result<Proof, String>> },
 }
 
@@ -54,7 +54,7 @@ impl std::fmt::Debug for MigrationHandle {
 }
 
 impl MigrationHandle {
-    /// The state of the move, as this node sees it.
+    /// The state of the migration, as this node sees it.
     pub fn status(&self) -> MigrationStatus {
         let (leader_id, kraft_epoch) = self.ports.quorum.leader();
         let address = |id| self.ports.quorum.voters().get(&id).cloned();
@@ -128,7 +128,7 @@ impl MigrationHandle {
     }
 
     async fn execute(&self, command: Command, issuer: Issuer) -> Option<NodeReply> {
-        // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its term ends.
+        // A finalization reads all znodes first. The driver gives it up if ZooKeeper is silent, or its term ends.
         let time_limit = if command == Command::Finalize { Duration::MAX } else { COMMAND_TIMEOUT };
         let answered = self.ask(|answer| Request::Command { command, issuer, answer });
         Some(match tokio::time::timeout(time_limit, answered).await {
@@ -154,7 +154,7 @@ impl MigrationHandle {
             match self.ask(|answer| Request::Findings { answer }).await? {
                 Ok(mut findings) => {
                     findings.without_brokers = without_brokers.clone();
-                    // The command arms them first.
+                    // The command sends the migration settings first.
                     findings.arming_follows = true;
                     problems = readiness::check(&findings);
                 }

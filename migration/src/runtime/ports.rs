@@ -20,20 +20,20 @@ use crate::{
     verify::{TreeSummary, ZooKeeperClient},
 };
 
-/// A term of this process over the quorum, and how far it has come.
+/// A term of this process as the active controller, and its latest commit.
 #[derive(Clone, Debug)]
 pub struct TermProgress {
     /// Its leader epoch.
     pub kraft_epoch: KRaftEpoch,
     /// The image as last committed, metadata transactions as a whole.
     pub image: Arc<Image>,
-    /// Where the log stands.
+    /// The end of the metadata log.
     pub at: LogPosition,
-    /// How often it was told of a change: a store may commit facts of our own without an offset.
+    /// The number of commits in this term. The offset cannot count them, because a commit of only facts may have none.
     pub changes: u64,
 }
 
-/// What the runtime hears of the quorum: always the latest, nothing in between, so it needs no room.
+/// The quorum's state for the runtime. It has only the latest value, so it needs no queue.
 #[derive(Clone, Debug, Default)]
 pub struct Feed {
     /// How many terms this process has had: a new one may have the epoch of the last, in a quorum of one voter.
@@ -42,12 +42,12 @@ pub struct Feed {
     pub term: Option<TermProgress>,
 }
 
-/// The end at which the controller runtime tells what it committed.
+/// The end of the feed at which the controller runtime publishes its commits.
 #[derive(Debug)]
 pub struct FeedSender {
     feed: watch::Sender<Feed>,
-    /// A term over a log that does not say what it is for begins with its first records: the controller's first decision
-    /// may make it the log of a move.
+    /// A term that has begun on a metadata log without a migration state. It is published with its first commit, which
+    /// may be the one that sets that state.
     begun: parking_lot::Mutex<Option<KRaftEpoch>>,
 }
 
@@ -92,15 +92,16 @@ impl FeedSender {
 /// The quorum, through the controller runtime of this process.
 #[async_trait]
 pub trait QuorumPort: Send + Sync {
-    /// The controller of that term decides nothing from the return on. Nothing happens if it is over.
+    /// Pauses metadata changes in that term. The pause is in force when this returns. Does nothing if the term is over.
     async fn freeze(&self, kraft_epoch: KRaftEpoch);
-    /// It decides again.
+    /// Resumes metadata changes.
     async fn thaw(&self, kraft_epoch: KRaftEpoch);
     /// Commits entries in order. Unless all of it is committed, the term is over when this returns.
     async fn commit(&self, kraft_epoch: KRaftEpoch, batches: Vec<Vec<Record>>) -> CommitReply;
-    /// A majority says, asked after the call, that this process leads in that epoch.
+    /// Whether a majority confirms that this process leads in that epoch. The voters must be asked after this call has
+    /// begun.
     async fn confirm(&self, kraft_epoch: KRaftEpoch) -> bool;
-    /// Leader epochs of the log, each with its first offset, ascending.
+    /// Leader epochs of the metadata log, each with its first offset, ascending.
     fn log_epochs(&self) -> Vec<(i32, i64)>;
     /// End of the committed log.
     fn log_end_offset(&self) -> i64;
@@ -138,7 +139,7 @@ pub trait PushPort: Send + Sync {
 pub struct Silence {
     /// With the address that was asked.
     pub why: String,
-    /// Something answers there that is no Kedge of this version.
+    /// Something answers there that is not this version of Kedge.
     pub is_foreign: bool,
     /// What answers, if it is Apache Kafka 2.4 or later.
     pub apache: Option<ApacheBroker>,
@@ -154,10 +155,9 @@ pub trait FleetPort: Send + Sync {
     fn listener_name(&self) -> &str;
     /// A listener's address from a recent [`crate::node_api::NodeRequest::Announce`] of this broker.
     fn announced_address(&self, broker_id: BrokerId, listener_name: &str) -> Option<String>;
-    /// Adds to the brokers' files those of the controllers, and the ways that any node finds closed.
+    /// Adds to the brokers' files those of the controllers, and the connections that fail for any node.
     async fn meet(&self, brokers: BTreeMap<BrokerId, String>, voters: BTreeMap<BrokerId, String>, files: &mut Files);
-    /// Who is there: [`crate::node_api::NodeRequest::Describe`] to every address at once; where nobody of ours answers, why,
-    /// with the address.
+    /// Sends [`crate::node_api::NodeRequest::Describe`] to all addresses at once.
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described>;
     /// Reads the settings of these Apache Kafka brokers, each at its address.
     async fn inspect_apache_brokers(
@@ -178,20 +178,20 @@ pub trait FleetPort: Send + Sync {
     ) -> Result<(), ClaimError>;
 }
 
-/// The second reader: other code than the store's.
+/// The second reader, which shares no decoder with the ZooKeeper store.
 #[async_trait]
 pub trait SecondReader: Send + Sync {
-    /// What is in the tree and among the brokers, for [`crate::readiness::check`]. The error says why the tree cannot be
-    /// read. It may keep what it has read, as [`Self::followed_summary`] does.
+    /// The findings from ZooKeeper and the brokers, for [`crate::readiness::check`]. The error says why ZooKeeper
+    /// cannot be read. It may keep what it has read, as [`Self::followed_summary`] does.
     async fn findings(
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, NoAnswer>;
-    /// The tree, to be compared: all of it, read anew.
+    /// Reads all metadata in ZooKeeper, for a comparison.
     async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer>;
-    /// The same, but from the second call on only what has changed since is read, until [`Self::forget`]. For the proof in a
-    /// freeze.
+    /// The same, but from the second call on only what has changed since is read, until [`Self::forget`]. For the
+    /// comparison during a pause.
     async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
         self.tree_summary().await
     }
@@ -224,13 +224,13 @@ pub trait UndoPort: Send + Sync {
 pub struct Ports {
     /// The quorum.
     pub quorum: Arc<dyn QuorumPort>,
-    /// The tree.
+    /// ZooKeeper.
     pub mirror: Arc<dyn Mirror>,
     /// The brokers.
     pub fleet: Arc<dyn FleetPort>,
     /// The requests to those brokers that do not read the metadata log.
     pub pushes: Arc<dyn PushPort>,
-    /// The tree, by other code.
+    /// ZooKeeper, through the second reader.
     pub second_reader: Arc<dyn SecondReader>,
     /// Other ensembles.
     pub undo: Arc<dyn UndoPort>,
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!((term(), receiver.borrow().terms), (Some((1, 9)), 1));
         sender.resigned();
         assert_eq!(term(), None);
-        // What a deposed term commits late is nobody's.
+        // A late commit of a term that is over is ignored.
         sender.committed(&image, Position(10));
         assert_eq!(term(), None);
         sender.activated(KRaftEpoch(1), &image, Position(12));

@@ -1,4 +1,4 @@
-//! How far the move is with what it does now, how fast that goes, and how long it still takes. Pure.
+//! The progress of the migration's current step, its rate, and the time that remains. Pure.
 
 use kedge_metadata_state::TimestampMs;
 
@@ -36,7 +36,7 @@ impl Progress {
                 let ready = fleet.brokers.values().filter(|broker| broker.lacks().is_none()).count();
                 counted("brokers ready", 0, count(ready), count(brokers))
             }
-            // Counted by the log itself.
+            // The end of the metadata log shows the progress of the copy.
             (MigrationState::Copying, ..) => before.filter(|before| before.what == COPIED),
             (MigrationState::Dual | MigrationState::RollingBack, Some(mirrored), Some(lag)) if lag > 0 => {
                 counted("records written to ZooKeeper", mirrored, mirrored, mirrored + lag)

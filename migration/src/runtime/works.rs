@@ -1,4 +1,4 @@
-//! The works of the driver, carried out.
+//! Carries out the driver's requests ([`Work`]).
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -26,14 +26,14 @@ use crate::{
 /// How long a rollback waits for Apache Kafka brokers to accept their last pushes. Metadata changes are paused meanwhile.
 const LAST_PUSHES_TIMEOUT: Duration = Duration::from_secs(2);
 const LAST_PUSHES_INTERVAL: Duration = Duration::from_millis(10);
-/// How often a comparison that found a difference is made again, and how long it waits before that: the mirror may just
-/// have been writing.
+/// How often a comparison that found a difference is made again, and how long it waits before that: dual-write may have
+/// been in progress.
 const VERIFY_ATTEMPTS_MAX: u32 = 5;
 const VERIFY_PAUSE: Duration = Duration::from_millis(300);
 /// Differences that a command is answered with; `kedge migrate verify` lists more.
 const DIFFERENCES_TOLD_MAX: usize = 20;
 
-/// What a work is done with.
+/// What is needed to carry out a [`Work`].
 #[derive(Clone)]
 pub(super) struct Worker {
     pub(super) ports: Ports,
@@ -131,7 +131,8 @@ impl Worker {
         }
     }
 
-    /// The store reads the tree for what it will not understand later; the second reader and the brokers say the rest.
+    /// The store reads ZooKeeper too, so that a znode which it cannot decode is found before the claim. The second
+    /// reader and the brokers provide the other findings.
     async fn stage(&self) -> Result<Staged, LoadError> {
         let (mut bad, listing) = match self.ports.mirror.stage().await {
             Ok(listing) => (Vec::new(), Some(listing)),
@@ -202,7 +203,7 @@ impl Worker {
         tokio::try_join!(self.ports.second_reader.followed_summary(), by_successor).map(drop)
     }
 
-    /// In a freeze: a proof is only made of what differs.
+    /// The fast comparison during a pause. A full proof is made only if this finds a difference.
     async fn is_equal(&self) -> bool {
         let Ok(tree) = self.ports.second_reader.followed_summary().await else { return false };
         if tree.cluster_id.as_ref() != Some(&self.cluster_id) {
@@ -215,8 +216,8 @@ impl Worker {
         true
     }
 
-    /// Tree and quorum by the second reader; `is_frozen` lets it read only what changed since it read ahead. The error says why
-    /// the tree cannot be read, or need not be.
+    /// Compares ZooKeeper with the quorum, through the second reader. With `is_frozen`, it reads only what has changed
+    /// since it read ahead. The error says why ZooKeeper cannot be read, or why no comparison applies.
     pub(super) async fn verify(&self, is_frozen: bool) -> Result<Proof, String> {
         let mut attempt = 0;
         loop {
@@ -232,7 +233,7 @@ impl Worker {
                         .to_owned());
                 }
             }
-            // The driver flushes the mirror before it compares in a freeze.
+            // During a pause, the driver has written all outstanding changes before it compares.
             let is_mirrored = is_frozen || self.board.lock().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await,

@@ -1,4 +1,4 @@
-//! Who may do what, and how much, in words that both sides say alike. Pure.
+//! A common form of ACLs, quotas, SCRAM users and delegation tokens, in which both stores can be compared. Pure.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FNV_OFFSET_BASIS, TreeSummary, fnv1a};
 
-/// What this version has no word for.
+/// The name of a code that this version does not know.
 const UNKNOWN: &str = "Unknown";
 
 /// A delegation token.
@@ -34,7 +34,7 @@ pub struct TokenSummary {
     pub expires: i64,
 }
 
-/// An ACL, in the names that the tree has for its parts.
+/// An ACL, in the names that ZooKeeper has for its parts.
 #[derive(Clone, Copy, Debug)]
 pub struct AclWords<'a> {
     /// Type and name, such as `User:ann`.

@@ -59,12 +59,12 @@ mod versions {
     pub(super) const DESCRIBE_QUORUM: RangeInclusive<i16> = 0..=2;
 }
 
-/// The quorum's log.
+/// The quorum's metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// How long a registration is retried before the caller hears of it.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The link to a KRaft quorum. Four ways, so that a slow admin request never holds a heartbeat up.
+/// The link to a KRaft quorum. It has four connections, so that a slow admin request never holds a heartbeat up.
 #[derive(Debug)]
 pub struct KRaftLink {
     broker_id: BrokerId,

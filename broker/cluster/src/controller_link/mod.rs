@@ -34,7 +34,7 @@ async fn create_topics(
     let mut input = decode_budget::for_request(ApiKey::CREATE_TOPICS, Decoder::new(body));
     let request = CreateTopicsRequest::decode(context.api_version, &mut input);
     let request = request.map_err(|error| unreadable(&error))?;
-    // Who does not rule says so of every topic.
+    // A node that is not the active controller answers NOT_CONTROLLER for every topic.
     let code = |response: &CreateTopicsResponse| {
         let of_first = response.topics.first().map_or(ErrorCode::NONE.0, |topic| topic.error_code);
         if of_first == ErrorCode::NOT_CONTROLLER.0 { of_first } else { ErrorCode::NONE.0 }

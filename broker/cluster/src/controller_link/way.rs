@@ -1,7 +1,8 @@
 //! A connection to whichever node is the controller, one request in flight, as Kafka's NodeToControllerChannelManager.
 //!
-//! What could not be sent is tried again until the deadline, and so is what a node answered that does not rule (any more).
-//! A request stops waiting for its controller once the broker knows of a new one, because the old one may hang.
+//! What could not be sent is tried again until the deadline, and so is a request that reached a node which is not the
+//! active controller. A request stops waiting for its controller once the broker knows of a new one, because the old
+//! one may hang.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -237,7 +238,8 @@ mod tests {
         answer.await.map(|response| response.producer_id_len)
     }
 
-    /// The first request after ten quiet minutes failed with "outcome unknown", though nothing had been sent.
+    /// A request after a long idle time must not fail with an unknown outcome because the peer has closed the
+    /// connection.
     #[tokio::test]
     async fn a_connection_that_was_closed_while_idle_costs_nothing() {
         let mut apis = ApiTable::new();

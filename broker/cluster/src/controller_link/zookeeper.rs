@@ -1,5 +1,6 @@
-//! The link of a broker whose authority is ZooKeeper: its session is its registration and its sign of life, the broker that
-//! `/controller` names is asked over the inter-broker listener, and what any broker may write it writes itself.
+//! The link of a broker in ZooKeeper mode. Its session is both its registration and its heartbeat. It sends requests to
+//! the broker that `/controller` names, over the inter-broker listener, and itself writes the changes that any broker
+//! may write.
 
 mod configs;
 mod forward;
@@ -74,7 +75,8 @@ const NOT_SERVED: LinkError = LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION)
 const SHUTDOWN_TRY_MIN: Duration = Duration::from_secs(5);
 /// Pause before a lost registration is tried again.
 const REGISTER_BACKOFF: Duration = Duration::from_secs(1);
-/// How long a request waits for this broker to rule when `/controller` names it already: clients were sent here by that.
+/// How long a request waits for this broker's controller to become active, if `/controller` names it already. That
+/// znode is what has sent the client here.
 const ELECTED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a ZooKeeper link is made of.
@@ -87,9 +89,9 @@ pub struct ZooKeeperLinkConfig {
     pub image: Arc<ImageCell>,
     /// `inter.broker.listener.name`.
     pub inter_broker_listener_name: String,
-    /// The way to other brokers.
+    /// Opens connections to other brokers.
     pub connector: SharedConnector,
-    /// What this broker's own controller serves while it rules (`controller_api::zookeeper_admin_apis`).
+    /// What this broker's own controller serves while it is active (`controller_api::zookeeper_admin_apis`).
     pub controller_apis: Arc<ApiTable>,
     /// This broker's own controller.
     pub controller: ControllerHandle,
@@ -187,12 +189,12 @@ impl ZooKeeperLink {
         self.config.member_apis()
     }
 
-    /// What the session says of the tree, for whoever must hear of a change of authority.
+    /// What the session sees of `/controller`, for the switch of the metadata source.
     pub fn tree(&self) -> watch::Receiver<TreeView> {
         self.tree.subscribe()
     }
 
-    /// Acts on what happens in the tree until the member ends: a new controller, changed configs, a new session.
+    /// Handles the member's notices until it ends: a new controller, changed configs, or a new session.
     pub async fn follow(self: Arc<Self>, mut notices: Notices, cell: Arc<LinkCell>, inlet: RpcInlet) {
         while let Some(notice) = notices.next().await {
             match notice {
@@ -290,7 +292,7 @@ impl ZooKeeperLink {
     /// Serves a request on this broker's own controller.
     async fn on_own_controller(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
         let answer = serve(&self.config.controller_apis, context, body.clone()).await?;
-        // What a client was answered it looks for here next.
+        // The client will look for its change in this broker's metadata next.
         let _ = timeout(SHOWN_TIMEOUT, self.agree_with_controller(context, &body)).await;
         Ok(answer)
     }
@@ -312,7 +314,7 @@ impl ZooKeeperLink {
         }
     }
 
-    /// Whether this broker rules, or will in a moment.
+    /// Whether this broker is the active controller, or will be in a moment.
     async fn rules(&self) -> bool {
         let controller = &self.config.controller;
         if controller.active_epoch().is_none() && self.controller_for_clients() == Some(self.config.broker_id) {

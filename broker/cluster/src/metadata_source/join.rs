@@ -1,8 +1,8 @@
-//! An armed broker's standing with the quorum (Fwd1, and Fwd5's last step): registered and alive there while ZooKeeper still rules it,
-//! its registration amended whenever its authority changes.
+//! Keeps a broker that has the migration settings registered with the quorum (Fwd1, and the last step of Fwd5). It
+//! registers while it is still in ZooKeeper mode, and amends its registration whenever its metadata source changes.
 //!
-//! One incarnation for the life of the process: a new one would leave every ISR. Heartbeats under the quorum's authority are the
-//! lifecycle's; here they are sent only while pushes rule.
+//! It uses one incarnation ID for the life of the process, because a new one would remove the broker from every ISR. It
+//! sends heartbeats only while the source is ZooKeeper. Otherwise the lifecycle sends them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,11 +35,11 @@ pub struct Joiner {
     pub membership: SharedMembership,
     /// Receives the broker epoch.
     pub link: Arc<LinkCell>,
-    /// The quorum, once armed.
+    /// The quorum, once the broker has the migration settings.
     pub quorum: watch::Receiver<Option<QuorumSide>>,
     /// What this process declares.
     pub registration: Registration,
-    /// How far the log has been seen.
+    /// How far the metadata log has been read.
     pub progress: Arc<SwitchProgress>,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
@@ -54,7 +54,7 @@ impl Joiner {
             let mut armed = self.quorum.clone();
             tokio::select! {
                 () = self.keep_registered(&*quorum) => return,
-                // Armed for another quorum.
+                // The broker may get the settings of another quorum.
                 changed = armed.changed() => if changed.is_err() { return },
             }
             self.membership.update(Membership::on_unknown_to_quorum);
@@ -111,7 +111,8 @@ impl Joiner {
                     error = error.name(),
                     "the quorum does not recognize this broker's registration; registering again"
                 );
-                // Its controllers may have been formatted anew: what was read of their log counts for nothing.
+                // Its controllers may have been formatted again, so what was read of their log may belong to another
+                // one.
                 self.progress.read_anew();
                 self.membership.update(Membership::on_unknown_to_quorum);
                 sleep(REGISTER_BACKOFF).await;
@@ -158,8 +159,8 @@ mod tests {
     use super::*;
     use crate::metadata_source::MetadataSource;
 
-    /// A quorum that forgets the broker at its second heartbeat, as one does whose controllers are formatted anew. It refuses a broker
-    /// without log directories.
+    /// A quorum that forgets the broker at its second heartbeat, as one does whose controllers are formatted again. It
+    /// refuses a broker without log directories.
     #[derive(Debug, Default)]
     struct Forgetful(Mutex<Vec<String>>);
 
@@ -255,7 +256,7 @@ mod tests {
         let joining = tokio::spawn(joiner.run());
         sleep(Duration::from_secs(5)).await;
         assert_eq!(old.0.lock()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);
-        // Armed for another one, it leaves the first.
+        // With the settings of another quorum, it leaves the first.
         armed.send_replace(side(&new));
         sleep(Duration::from_secs(1)).await;
         let told = old.0.lock().len();

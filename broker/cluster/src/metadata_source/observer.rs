@@ -225,7 +225,7 @@ impl Observer {
         self.delivered
     }
 
-    /// Nobody answers for the leader: it has to be found anew.
+    /// The leader does not answer, and has to be found again.
     pub fn forget_leader(&mut self) {
         self.leader.leader_id = None;
     }
@@ -612,7 +612,7 @@ mod tests {
         assert!(event.is_err(), "{event:?}");
     }
 
-    /// Controllers that were formatted anew begin to count at 1 again.
+    /// Controllers that were formatted again begin to count at 1 again.
     #[test]
     fn a_voter_below_the_epoch_that_was_seen_is_behind_or_has_another_log() {
         let answer = |leader_id, leader_epoch, error: ErrorCode| {

@@ -1,8 +1,8 @@
-//! The source of a broker whose authority is ZooKeeper: LeaderAndIsr, UpdateMetadata and StopReplica of the controller, and config
-//! changes seen in the tree, as absolute records.
+//! The source of a broker whose authority is ZooKeeper: LeaderAndIsr, UpdateMetadata and StopReplica of the controller,
+//! and config changes seen in ZooKeeper, turned into records.
 //!
-//! The handlers hold the [`RpcInlet`], the publisher holds the [`RpcSource`]. A request is answered when its records have been
-//! applied: the publisher asks for the next event only when it is through with the last.
+//! The handlers hold the [`RpcInlet`], the publisher holds the [`RpcSource`]. A request is answered when its records
+//! have been applied: the publisher asks for the next event only when it is through with the last.
 
 mod configs;
 mod convert;
@@ -51,8 +51,8 @@ use super::{MetadataSource, SourceEvent};
 
 /// Requests whose records wait for the publisher.
 const DELIVERIES_MAX: usize = 16;
-/// How long a ZooKeeper controller's push waits for a broker that has not changed its source back yet: the watch that tells it to is on
-/// its way.
+/// How long a ZooKeeper controller's request waits after a rollback, if this broker has not switched back yet. The
+/// watch that makes it switch is about to fire.
 const WAY_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A push that is not to be answered: its controller sends it again only if the connection ends.
@@ -159,8 +159,9 @@ impl RpcInlet {
         self.present.borrow().clone()
     }
 
-    /// The source that takes a request in. While this broker follows a log, a ZooKeeper controller that pushes has been given the
-    /// cluster back; a KRaft controller that still pushes is refused at once.
+    /// The source that handles a request. If this broker follows the metadata log, a request from a ZooKeeper
+    /// controller means that there was a rollback, so it waits for the switch. One from a KRaft controller is refused
+    /// at once.
     async fn open(&self, sender: &Sender) -> Result<Arc<Shared>, ErrorCode> {
         let mut sources = self.present.subscribe();
         let open = sources.wait_for(|shared| sender.is_kraft_controller || !shared.lock().is_stopped);
@@ -266,7 +267,7 @@ impl RpcInlet {
             .await
     }
 
-    /// Configs as they were just read from the tree.
+    /// Configs as they were just read from ZooKeeper.
     pub async fn configs(&self, configs: Vec<EntityConfigs>) {
         self.change(|state, upserts| {
             may_take_long(configs.len(), || configs.into_iter().for_each(|read| state.configs.apply(upserts, read)));
@@ -279,7 +280,7 @@ impl RpcInlet {
         self.change(|_, upserts| upserts.push_all(records)).await;
     }
 
-    /// All ACLs, quotas, users and tokens as they are in the tree now, ids included.
+    /// All ACLs, quotas, users and tokens as they are in ZooKeeper now, ids included.
     pub async fn security(&self, security: &SecurityImage) {
         self.change(|state, upserts| {
             let now = Image { security: security.clone(), ..state.image.clone() };
@@ -364,8 +365,8 @@ impl State {
         if self.is_stopped {
             return Err(ErrorCode::STALE_CONTROLLER_EPOCH);
         }
-        // A KRaft controller's broker epochs are of another kind. A greater one than ours is an answer to our registration that
-        // came round before ZooKeeper's.
+        // A KRaft controller's broker epochs cannot be compared with this one. A greater epoch than ours is not stale:
+        // the controller has seen our registration before ZooKeeper's response has reached us.
         let is_stale = sender.broker_epoch != -1 && sender.broker_epoch < own.broker_epoch;
         if is_stale && !sender.is_kraft_controller {
             info!(sender.broker_epoch, own.broker_epoch, "rejected a controller request with a stale broker epoch");
@@ -384,7 +385,8 @@ impl State {
         Ok(())
     }
 
-    /// Takes the records into the image; the events that tell the publisher. None if nothing changes, or nobody listens.
+    /// Takes the records into the image; the events that tell the publisher. None if nothing changes, or the source has
+    /// stopped.
     fn deliver(&mut self, upserts: Upserts) -> Option<Vec<SourceEvent>> {
         let (records, image) = upserts.finish();
         if records.is_empty() || self.is_stopped {

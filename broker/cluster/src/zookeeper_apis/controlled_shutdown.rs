@@ -1,7 +1,8 @@
-//! ControlledShutdown (key 7), versions 0–3: the ZooKeeper controller moves leaderships off a broker that wants to stop.
+//! ControlledShutdown (key 7), versions 0–3: the ZooKeeper controller moves leaderships off a broker that wants to
+//! stop.
 //!
 //! - v2 brings the broker epoch; v0 has a header without client id.
-//! - A broker that does not rule answers STALE_CONTROLLER_EPOCH, as Kafka's.
+//! - A broker that is not the controller answers STALE_CONTROLLER_EPOCH, as Kafka's.
 //! - Partitions without another replica stay where they are and do not count as remaining.
 
 use kedge_controller::{ApiError, brokers};
@@ -29,7 +30,7 @@ pub(crate) async fn handle(
     let (broker_id, broker_epoch) = (request.broker_id, request.broker_epoch);
     let decided = controller.decide(move |context, _| brokers::controlled_shutdown(context, broker_id, broker_epoch));
     match decided.await {
-        // In ZooKeeper mode this is how a broker says that it does not rule.
+        // In ZooKeeper mode this is how a broker says that it is not the controller.
         Err(_) => refused(ErrorCode::STALE_CONTROLLER_EPOCH).into(),
         Ok(Err(ApiError { error_code, .. })) => refused(error_code).into(),
         Ok(Ok(reply)) => ControlledShutdownResponse {

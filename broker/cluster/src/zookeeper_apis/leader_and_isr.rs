@@ -1,9 +1,9 @@
 //! LeaderAndIsr (key 4), versions 0–7: the ZooKeeper controller gives this broker its roles.
 //!
-//! - v0–1 list partitions flat; v1 isNew; v2 the broker epoch, partitions by topic; v3 adding and removing replicas; v5 topic ids
-//!   (also in the response) and Type; v6 the leader recovery state; v7 isKRaftController.
+//! - v0–1 list partitions flat; v1 isNew; v2 the broker epoch, partitions by topic; v3 adding and removing replicas; v5
+//!   topic ids (also in the response) and Type; v6 the leader recovery state; v7 isKRaftController.
 //! - The roles are in force when the answer goes out.
-//! - Below v5 a topic has no id: the tree tells.
+//! - Below v5 a topic has no id: it is read from ZooKeeper.
 //! - A log of another topic id is set aside if isNew or ZooKeeper shows that it belongs to a deleted topic.
 //! - Type FULL removes no stray logs.
 

@@ -1,9 +1,11 @@
-//! UpdateMetadata (key 6), versions 0–8: the ZooKeeper controller tells this broker of partitions, and of all live brokers.
+//! UpdateMetadata (key 6), versions 0–8: the ZooKeeper controller tells this broker of partitions, and of all live
+//! brokers.
 //!
-//! - v1 several endpoints per broker, v2 racks, v3 listener names, v4 offline replicas, v5 the broker epoch and partitions by topic,
-//!   v7 topic ids, v8 isKRaftController and Type.
-//! - What it says is in force when the answer goes out. Offline replicas are not kept: they follow from the live brokers.
-//! - Below v7 a topic has no id: the tree tells.
+//! - v1 several endpoints per broker, v2 racks, v3 listener names, v4 offline replicas, v5 the broker epoch and
+//!   partitions by topic, v7 topic ids, v8 isKRaftController and Type.
+//! - What it says is in force when the answer goes out. Offline replicas are not kept: they follow from the live
+//!   brokers.
+//! - Below v7 a topic has no id: it is read from ZooKeeper.
 
 use kedge_net::{
     context::{Operation, RequestContext, Resource},

@@ -1,4 +1,4 @@
-//! Who a node is to ZooKeeper, and whose the znodes are that it makes.
+//! How a node authenticates to ZooKeeper, and which ACLs it gives the znodes that it creates.
 
 use kedge_security::{
     ListenerKeys, Secret,
@@ -15,9 +15,9 @@ use crate::znodes;
 pub struct Access {
     /// Whom to trust, and the own certificate; none for a plain connection.
     pub tls: Option<TlsOptions>,
-    /// How it logs in by SASL, if it does.
+    /// Its SASL credentials, if it has any.
     pub login: Option<Login>,
-    /// What this node creates belongs to whoever it is.
+    /// `zookeeper.set.acl`: only this node's identity may change the znodes that it creates.
     pub owns_znodes: bool,
 }
 
@@ -59,7 +59,7 @@ impl From<TlsError> for AccessError {
     }
 }
 
-/// All rights for the creator, reading for everybody.
+/// All permissions for the creator, and read access for everybody.
 static OWN_AND_READABLE: [Acl; 2] =
     [Acl::new_const(Permission::ALL, "auth", ""), Acl::new_const(Permission::READ, "world", "anyone")];
 
@@ -92,7 +92,7 @@ impl Access {
         Login::contacts_kdc(jvm_options)
     }
 
-    /// Nobody without keys or a password gets as far: a client that has neither reads the tree as anybody.
+    /// Whether the connection needs TLS or SASL, so that a client without them is not enough.
     pub fn is_secured(&self) -> bool {
         self.tls.is_some() || self.login.is_some()
     }
@@ -112,8 +112,8 @@ impl Access {
         if self.tls.is_some() { format!("tcp+tls://{host}") } else { host.to_owned() }
     }
 
-    /// Kafka's `ZkData.defaultAcls`: old consumers of any user write below `/consumers`, and passwords are nobody else's to read. The
-    /// whole path decides, whoever writes it.
+    /// Kafka's `ZkData.defaultAcls`. Old consumers of any user may write below `/consumers`, and only the creator may
+    /// read znodes with passwords. Only the path decides.
     pub(super) fn acls(&self, path: &str) -> Acls<'static> {
         const SECRET: [&str; 3] = [znodes::USER_CONFIGS, znodes::BROKER_CONFIGS, znodes::DELEGATION_TOKENS];
         match path {

@@ -1,8 +1,8 @@
-//! One connection: the library's client without its ways of coming back.
+//! One connection: the library's client with its own reconnection disabled.
 //!
-//! Left alone, the library's task reconnects with a pause that doubles without a limit, takes the session for expired by its own
-//! clock, and never gets more than 128 KiB of watched paths through a reconnect. So the task is run here, and no longer than its
-//! connection lasts: [`super::keeper`] opens the next one in the same session.
+//! Left alone, the library's task reconnects with a pause that doubles without a limit, takes the session for expired
+//! by its own clock, and never gets more than 128 KiB of watched paths through a reconnect. So the task is run here,
+//! and no longer than its connection lasts: [`super::keeper`] opens the next one in the same session.
 
 use std::{
     future::poll_fn,
@@ -61,7 +61,7 @@ impl Connection {
         })
         .await?;
         let task = caught.0.into_inner().expect("a client that connected has a task");
-        // Whoever speaks TLS alone does not say its version to anybody.
+        // A server that speaks only TLS cannot be asked for its version.
         let reads_many = if access.tls.is_some() { OnceCell::new_with(Some(false)) } else { OnceCell::new() };
         let server = Arc::new(Server { host: host.to_owned(), reads_many });
         let connection = Connection { task: Box::into_pin(task.future), states: client.state_watcher(), server };

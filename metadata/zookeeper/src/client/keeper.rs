@@ -1,7 +1,8 @@
-//! What keeps a session: connection after connection, until the servers say that it is over.
+//! Keeps a session alive over one connection after another, until the servers say that it has expired.
 //!
-//! Only they know: an ensemble that was away for an hour gives every session its whole time-out again. What was watched is watched
-//! again in the next connection, and what changed meanwhile is found by its Stat and told.
+//! Only they can know that: an ensemble that was down for an hour gives every session its whole timeout again. The
+//! watches are set again on each new connection. A change in between is found by comparing the znode's Stat, and is
+//! reported.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -75,7 +76,7 @@ impl Keeper {
         let mut firing = FuturesUnordered::new();
         for number in 1.. {
             let ended = self.serve(&mut connection, &mut firing, number).await;
-            // First of all: whoever asks again because his answer was lost then waits.
+            // This comes first, so that a caller who retries after a lost response waits for the next connection.
             self.change_link(Link::Down);
             // Before the connection: a watcher must not be polled without it.
             firing.clear();
@@ -94,7 +95,7 @@ impl Keeper {
         let _ = self.events.send(ZkEvent::SessionOver);
     }
 
-    /// Whoever closed the session has the last word. The library closes it with the last of its clients.
+    /// A closed session stays closed. The library closes it when the last of its clients is dropped.
     fn change_link(&self, next: Link) {
         self.link.send_if_modified(|link| {
             let is_open = !matches!(link, Link::Over);
@@ -120,7 +121,8 @@ impl Keeper {
                         let watch_number = self.wait_for(firing, &key, watch.watcher);
                         self.watches.insert(key, (watch_number, watch.seen));
                     } else {
-                        // Set in a connection that is gone: whoever reads again watches again.
+                        // The watch was set on a connection that is gone. Reporting a change makes the caller read and
+                        // watch again.
                         let _ = self.events.send(ZkEvent::Changed(watch.path));
                     }
                 }

@@ -1,4 +1,4 @@
-//! Section `Client` of JAAS: a node logs in to ZooKeeper by a password or by Kerberos.
+//! The JAAS section `Client`, with which a node authenticates to ZooKeeper by a password or by Kerberos.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use kedge_security::sasl::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 use zookeeper_client::SaslOptions;
 
-/// A log-in by SASL.
+/// The credentials for SASL.
 #[derive(Clone)]
 pub struct Login {
     pub(super) options: SaslOptions,
@@ -23,8 +23,8 @@ impl fmt::Debug for Login {
     }
 }
 
-/// To be called before the process has a second thread: ZooKeeper's client knows no Kerberos identity but the process's own. What is wrong
-/// with the JAAS file is told to whoever needs it.
+/// Must be called before the process has a second thread, because ZooKeeper's client knows only the process's own
+/// Kerberos identity. An invalid JAAS file is reported later, when it is needed.
 pub fn prepare_kerberos(jvm_options: &str) {
     let identity = section(jvm_options).ok().flatten().and_then(|(_, modules)| Identity::read(&modules).ok());
     kerberos::prepare_process(jvm_options, identity.as_ref());

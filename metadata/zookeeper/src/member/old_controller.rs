@@ -1,6 +1,7 @@
 //! What a broker writes itself where the controller is too old to be asked.
 //!
-//! No fence: no quorum claims a cluster that has such a broker, and every controller reads these znodes anew when its own write fails.
+//! These writes need no fence. No quorum claims a cluster that has such a broker, and every controller reads these
+//! znodes again when its own write fails.
 
 use std::ops::Range;
 
@@ -25,7 +26,8 @@ pub(super) async fn change_isrs(
     let mut standing = Vec::with_capacity(proposed.len());
     for some in proposed.chunks(NOTICED_MAX) {
         standing.extend(try_join_all(some.iter().map(|one| change_isr(zk, one))).await?);
-        // Of all: what stands already may be an earlier write whose answer was lost.
+        // The notification names all of them, because a state that was already there may be from an earlier write whose
+        // response was lost.
         let notice = znodes::encode_isr_notice(some.iter().map(|one| (one.topic_name.as_str(), one.partition_id)));
         zk.create(znodes::ISR_NOTICE_PREFIX, &notice, CreateKind::PersistentSequential).await?;
     }
@@ -67,7 +69,7 @@ async fn change_isr(zk: &dyn Zk, proposed: &LeaderAndIsr) -> Result<Option<Leade
     }
 }
 
-/// A block whose write was not answered is nobody's.
+/// A block whose write got no response stays unused.
 pub(super) async fn take_producer_ids(zk: &dyn Zk, broker_id: BrokerId) -> Result<Range<i64>, MemberError> {
     const PATH: &str = znodes::PRODUCER_ID_BLOCK;
     loop {

@@ -27,7 +27,8 @@ impl Actor {
                 Err(error) => return Err(error.into()),
             };
             if stat.ephemeral_owner == zk.session_id() {
-                // Ours, or an attempt of ours whose reply was lost: make sure that it says what was asked.
+                // The znode belongs to this session, perhaps from an attempt whose response was lost. Its content is
+                // updated.
                 match zk
                     .multi(vec![Op::set(&path, data.clone(), Some(stat.zk_version))])
                     .await
@@ -41,7 +42,8 @@ impl Actor {
             if !self.old_sessions.contains(&stat.ephemeral_owner) {
                 return Err(self.already_registered(&*zk, registration, &present, stat));
             }
-            // Our old session's: it ended by our clock and not yet by the servers'.
+            // The znode belongs to an earlier session of this process. The servers have not expired that session yet,
+            // so the znode is deleted here.
             match zk.multi(vec![Op::delete(&path, Some(stat.zk_version))]).await.map_err(|error| error.error) {
                 Ok(_) | Err(ZkError::NoNode | ZkError::BadVersion | ZkError::Unknown(_)) => {}
                 Err(error) => return Err(error.into()),

@@ -1,4 +1,5 @@
-//! All ACLs, quotas, SCRAM users and tokens, as a broker reads them at its start and after a break.
+//! All ACLs, quotas, SCRAM users and tokens, as a broker reads them when it starts, and after it may have missed a
+//! notification.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +14,7 @@ use crate::{reader::Reader, security, tree::Tree, zk::ZkError, znodes};
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Actor {
-    /// Reads and tells; what fails is tried again, and holds nothing else up.
+    /// Reads them and sends a notice. A read that fails is tried again later, and delays nothing else.
     pub(super) async fn follow_security(&mut self) {
         let read = self.read_security().await;
         match (&read, self.security_due) {
@@ -55,8 +56,8 @@ impl Actor {
         self.read_security_in_parts().await?
     }
 
-    /// What was taken away must not come back from a server that is behind, nor stay because ACLs cannot be read. The inner result is
-    /// that of the ACLs.
+    /// A revoked permission or user must not come back from a server that is behind. A user must also be removed while
+    /// the ACLs cannot be read. The inner result is that of the ACLs.
     async fn read_security_in_parts(&mut self) -> Result<Result<(), ZkError>, ZkError> {
         let zk = self.zk()?;
         zk.sync().await?;

@@ -1,4 +1,5 @@
-//! Changes by a broker that does not rule, as Kafka's old tools and brokers make them: configs, quotas, SCRAM users, ACLs, tokens.
+//! The changes that a broker writes without being the controller, as Kafka's brokers and old tools do: configs, quotas,
+//! SCRAM users, ACLs and tokens.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,7 +26,7 @@ use crate::{
     znodes::{self, Subject},
 };
 
-/// How often a config write is tried again because somebody else wrote the same entity.
+/// How often a config write is tried again because another client has changed the same entity.
 const WRITES_MAX: usize = 10;
 
 impl Actor {
@@ -54,7 +55,8 @@ impl Actor {
         if znode.controller_id == znode.broker_id() { Ok(()) } else { Err(CommitError::Fenced) }
     }
 
-    /// Read, merged, written at the version read, under a check that no quorum has claimed the cluster.
+    /// Reads the znodes, applies the change, and writes them at the versions that were read. The multi also checks that
+    /// no quorum has claimed the cluster.
     async fn write_unit(&mut self, unit: &Unit) -> Result<Outcome, CommitError> {
         let mut changes: BTreeMap<ConfigResource, Vec<&ConfigRecord>> = BTreeMap::new();
         let known = self.security.as_deref().cloned().unwrap_or_default();
@@ -74,7 +76,8 @@ impl Actor {
         let unavailable = |error: ZkError| CommitError::Unavailable(error.to_string());
         let zk: Arc<dyn Zk> = Arc::new(Retrying(self.zk().map_err(unavailable)?));
         for _ in 0..WRITES_MAX {
-            // The epoch first: a claim after this read changes it, one before shows in `/controller`.
+            // The epoch is read first. A claim after this read then fails the multi's check, and an earlier one shows
+            // in `/controller`.
             let (_, epoch_stat) = match zk.get(znodes::CONTROLLER_EPOCH, false).await {
                 Ok(found) => found,
                 Err(ZkError::NoNode) => return Err(CommitError::Fenced),
@@ -93,7 +96,7 @@ impl Actor {
             reader.read_subjects(&mut present, &subjects).await.map_err(unavailable)?;
             match tree::read_controller(&present) {
                 Ok(controller) if controller.broker_id().is_some() => {}
-                // A quorum rules, or nobody does: not ours to write now.
+                // A quorum holds the controller role, or no node does and a quorum may be claiming it.
                 _ => return Err(CommitError::Fenced),
             }
             if let Some(bad) = security::first_undecodable(&present, &subjects) {
@@ -115,7 +118,7 @@ impl Actor {
                     self.position += 1;
                     return Ok(Outcome::Committed(Position(self.position)));
                 }
-                // Somebody wrote the entity, or another controller was elected: look again.
+                // Another client has changed the entity, or another controller was elected. Read again.
                 Err((ExecuteError::Stale(_) | ExecuteError::Fenced, _)) => {}
                 Err((ExecuteError::Unavailable(cause), false)) => return Err(CommitError::Unavailable(cause)),
                 Err((ExecuteError::Unavailable(cause) | ExecuteError::Unknown(cause), _)) => {
@@ -134,7 +137,7 @@ fn config_change(record: &Record) -> Option<(ConfigResource, &ConfigRecord)> {
     znodes::config_path(&resource).map(|_| (resource, change))
 }
 
-/// What a record changes, if the tree has a place for it. An ACL that is to go has to be known.
+/// What a record changes, if ZooKeeper has a place for it. An ACL that is to go has to be known.
 fn security_change(record: &Record, known: &SecurityImage) -> Result<Subject, Outcome> {
     let Record::Metadata(change) = record else { return Err(Outcome::NotHeld(Box::new(record.clone()))) };
     if let MetadataRecord::RemoveAccessControlEntry(removed) = change {
@@ -149,7 +152,7 @@ fn security_ops(known: &SecurityImage, subjects: &BTreeSet<Subject>, changes: &[
     let base = Image { security, ..Image::empty(Dialect::ZOOKEEPER) };
     let mut delta = Delta::new(&base);
     for change in changes {
-        // It does not fit where somebody else has removed an ACL meanwhile: then that is done.
+        // The replay fails only if another client has already removed that ACL.
         let _ = delta.replay(change);
     }
     security::plan(&base.security, &delta.image().security, present)

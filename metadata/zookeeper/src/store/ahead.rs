@@ -24,7 +24,7 @@ impl Actor {
         let mut tree = self.ahead.take().map_or_else(Followed::default, |(_, tree)| tree);
         let read = async {
             if tree.read_changes(&zk, |_| true).await?.is_none() {
-                // Where nobody tells of changes the load has to read everything anyway.
+                // If the servers report no changes, the load has to read everything anyway.
                 let Some(changes) = ensemble.follow().await else { return Ok(()) };
                 tree.read_all(&zk, Some(changes)).await?;
             }
@@ -40,9 +40,10 @@ impl Actor {
     /// Reads what [`Reader::read_all`] does, with the same watches, by what was read ahead. None if that is of no use.
     pub(super) async fn read_on(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<ReadTree>, ZkError> {
         let Some((_, mut tree)) = self.ahead.take() else { return Ok(None) };
-        // Watches first: what they do not tell of is among the changes.
+        // The watches are set first. An earlier change is then among the collected ones, and a later one fires a watch.
         Reader { zk, armed: Some(&mut self.armed) }.read_watched(&mut tree.shadow).await?;
-        // A broker or a request that has come since would be known, and never be watched or told of.
+        // These paths are not read again. A broker or a request that has appeared since would enter the shadow without
+        // a watch, and its own watch event would then find nothing new to report.
         let unwatched = |path: &str| !Reader::is_read_with_watches(path);
         let Some(changed) = tree.read_changes(zk, unwatched).await? else { return Ok(None) };
         let read = tree.decode();

@@ -12,7 +12,7 @@ use crate::znodes::{
     security::{can_hold_acl, scram_key},
 };
 
-/// How faithfully Kafka's tree keeps a record.
+/// How faithfully ZooKeeper keeps a record.
 pub fn can_hold(record: &Record) -> Held {
     match record {
         Record::Metadata(record) => match record {

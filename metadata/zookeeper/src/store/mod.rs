@@ -1,11 +1,11 @@
-//! [`ZooKeeperStore`]: the contract on Kafka's tree.
+//! [`ZooKeeperStore`]: the metadata store of a ZooKeeper-mode controller.
 //!
 //! One task per store owns the session, the shadow and the image, and serves one call or one burst of events after the
 //! other; the store itself is a handle that sends it commands. That is what "one call in flight per term" and "no write
 //! after `resign`" rest on. When a session ends the task opens another, reads everything again and tells every stream a
 //! [`Observed::Reset`].
 //!
-//! - `ahead.rs`: the tree, read before the term.
+//! - `ahead.rs`: reads ZooKeeper before the term of a rollback's successor.
 //! - `claim.rs`: an attempt at `/controller`.
 //! - `observe.rs`: watches that fired, into absolute records and events.
 //! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together; `held.rs`: which can be stored.
@@ -67,7 +67,7 @@ use crate::{
 const UNITS_AT_ONCE: usize = 1000;
 /// Pause between attempts to open a session, to reload, or to resign.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Longest wait of a load for a session. What is read then takes as long as the tree is large.
+/// Longest wait of a load for a session. What is read then takes as long as the cluster is large.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest attempt to give `/controller` back; after it the session is closed, which does the same.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -120,7 +120,8 @@ impl ZooKeeperStore {
         }
     }
 
-    /// Reads the tree for a load that is to come, which then reads only what has changed. Of no use where the ensemble cannot tell that.
+    /// Reads ZooKeeper for a load that is to come, which then reads only what has changed. Of no use where the ensemble
+    /// cannot tell that.
     pub async fn read_ahead(&self, ensemble: Arc<dyn Follow>) {
         self.ask(|reply| Command::ReadAhead(ensemble, reply)).await;
     }
@@ -154,7 +155,7 @@ impl MetadataStore for ZooKeeperStore {
         observed: Position,
         units: Vec<Unit>,
     ) -> Result<Vec<Outcome>, CommitError> {
-        // A broker that does not rule writes through its Member; under a foreign fence nothing applies here.
+        // A broker that is not the controller writes through its `Member`. No other kind of fence is valid here.
         let Fence::ControllerTerm(ControllerTerm {
             controller_epoch,
             fence: StoreFence::ZooKeeper { controller_epoch_zk_version },
@@ -214,7 +215,7 @@ struct Actor {
     streams: Vec<mpsc::UnboundedSender<Observed>>,
     unseen: UnseenWrites,
     term: Option<FenceKey>,
-    /// The term for which the tree was tidied up.
+    /// The term for which the old notifications were removed.
     tidied: Option<FenceKey>,
     campaigns: Vec<(Candidate, oneshot::Sender<Result<ControllerTerm, CampaignError>>)>,
     /// Loads that wait for a session, and until when.
@@ -439,7 +440,7 @@ impl Actor {
         }
     }
 
-    /// Requests that were written while nobody ruled: a new controller takes them up.
+    /// Handles the requests under `/admin` that were written while there was no controller.
     async fn take_up_requests(&mut self) {
         if let Err(error) = self.try_take_up_requests().await {
             tracing::debug!(%error, "cannot process the requests under /admin now");
@@ -472,8 +473,9 @@ impl Actor {
         self.tell_brokers(&before.cluster, &cluster);
     }
 
-    /// Reads everything; a topic without an id gets one if this process rules. At the start of a term the tree is tidied
-    /// up first: what a notice of before was about is then read, and what comes after is heard of.
+    /// Reads everything. If this process is the controller, it gives each topic without an ID one. At the start of a
+    /// term, the old notifications are removed first, so that the read covers what they named and later ones are
+    /// noticed.
     async fn reload(&mut self, begins_term: bool) -> Result<(), LoadError> {
         if begins_term {
             self.tidy_up().await?;
@@ -589,7 +591,7 @@ impl Actor {
                     }
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
-                // Done, or somebody else rules already.
+                // Done, or another controller has taken over already.
                 _ => return,
             }
         }
@@ -663,7 +665,7 @@ async fn next_event(events: &mut Option<ZkEvents>) -> Option<ZkEvent> {
     }
 }
 
-/// What is in the tree for a broker id.
+/// The IDs of the brokers that are registered in ZooKeeper.
 fn broker_ids(tree: &Tree) -> impl Iterator<Item = BrokerId> {
     tree.children(znodes::BROKER_IDS).into_iter().filter_map(|name| name.parse().ok())
 }

@@ -1,4 +1,4 @@
-//! Watches that fired: read again, compared by content, told as absolute records and events.
+//! Handles the watches that have fired: reads their znodes again, and publishes the differences as records and events.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,8 @@ const WATCHED_AT_ONCE: usize = 64;
 const PURGES_IN_FLIGHT: usize = 64;
 
 impl Actor {
-    /// Handles a burst of changed paths. A read that fails leaves its paths unarmed; the session's next state tells.
+    /// Handles a burst of changed paths. A read that fails leaves its paths without a watch, so everything is loaded
+    /// again.
     pub(super) async fn refresh(&mut self, changed: BTreeSet<String>) {
         if let Err(error) = self.try_refresh(changed).await {
             tracing::debug!(%error, "cannot read a change from ZooKeeper; reloading all metadata");
@@ -147,7 +148,7 @@ impl Actor {
         Ok(true)
     }
 
-    /// The records that lead the image's topic to the tree's.
+    /// The records that turn the image's topic into the one in ZooKeeper.
     fn topic_differences(&self, topic_name: &str, records: &mut Vec<Record>) {
         let known = self.image.topics.get(topic_name);
         let found = if self.shadow.contains(&znodes::topic_path(topic_name)) {
@@ -369,7 +370,7 @@ impl Actor {
         Ok(())
     }
 
-    /// An old tool asks for moves, or somebody has answered it.
+    /// An old tool has requested reassignments, or the request was changed or removed.
     async fn reassignments_requested(&mut self) -> Result<(), ZkError> {
         let (mut reader, shadow) = self.reader()?;
         reader.read_paths(shadow, &[(znodes::REASSIGN_PARTITIONS.to_owned(), true)]).await?;
@@ -442,8 +443,9 @@ impl Actor {
         Ok(())
     }
 
-    /// What Kafka's controller does before it reads the tree (`KafkaController.onControllerFailover`): notices of before
-    /// are old news, since everything is read now, and `/feature` exists wherever a controller of 2.7 or later has ruled.
+    /// What Kafka's controller does before it reads the metadata (`KafkaController.onControllerFailover`). It removes
+    /// the old notifications, since everything is read next. It also creates `/feature`, as every controller from 2.7
+    /// on does.
     pub(super) async fn tidy_up(&mut self) -> Result<(), ZkError> {
         let zk = self.zk.clone().ok_or(ZkError::SessionOver)?;
         let mut ops = Vec::new();

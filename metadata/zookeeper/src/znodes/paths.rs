@@ -7,7 +7,7 @@ use kedge_metadata_state::{
 
 /// `version` and `id` of the cluster.
 pub const CLUSTER_ID: &str = "/cluster/id";
-/// Who rules: ephemeral of a broker, persistent of a KRaft controller.
+/// The holder of the controller role. It is ephemeral for a broker, and persistent for a KRaft controller.
 pub const CONTROLLER: &str = "/controller";
 /// The controller epoch, as ASCII digits. Its dataVersion is the fence of every controller write.
 pub const CONTROLLER_EPOCH: &str = "/controller_epoch";

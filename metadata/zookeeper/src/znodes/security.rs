@@ -1,7 +1,7 @@
 //! ACLs, quotas, SCRAM users and delegation tokens: which znode holds a record, how it is written and read. Pure.
 //!
-//! A [`Subject`] is what one znode is about; its content is a [`SecurityImage`] with nothing else in it. The tree has no ids of ACLs:
-//! each gets the one that follows from what it says.
+//! A [`Subject`] is what one znode is about; its content is a [`SecurityImage`] with nothing else in it. ZooKeeper
+//! stores no IDs of ACLs, so each gets one that is derived from its content.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ fn is_node_name(name: &str) -> bool {
 }
 
 impl Subject {
-    /// What a record is about; none if the tree has no place for it. A removal by id alone says nothing.
+    /// What a record is about; none if ZooKeeper has no place for it. A removal by id alone says nothing.
     pub fn of(record: &MetadataRecord) -> Option<Subject> {
         let subject = match record {
             MetadataRecord::AccessControlEntry(acl) => Subject::of_acl(acl),

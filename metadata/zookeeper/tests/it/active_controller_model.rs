@@ -1,4 +1,5 @@
-//! What a controller finds in a tree that others write too: old notices, old tools' topics and requests; on the model.
+//! A controller on the ZooKeeper model, with other writers: old notifications, and the topics and requests of old
+//! tools.
 
 use std::{
     sync::Arc,
@@ -39,7 +40,7 @@ async fn next_foreign(observations: &mut Observations) -> Vec<Record> {
     }
 }
 
-/// It had the time at which the process began to campaign, which may be days before.
+/// Not the time at which the process began to campaign, which may be days earlier.
 #[tokio::test]
 async fn the_controller_znode_has_the_time_of_the_election() {
     let cluster = empty_cluster(true);
@@ -77,7 +78,8 @@ async fn a_new_controller_tidies_up_before_it_reads() {
     assert_eq!(data_at(&cluster, znodes::FEATURE).as_deref(), Some(r#"{"features":{},"version":2,"status":1}"#));
 }
 
-/// The image has `/admin/reassign_partitions`. The old tool's next order waits until the znode is gone, and is heard of at once.
+/// The image has `/admin/reassign_partitions`. The old tool's next request waits until the znode is gone, and is heard
+/// of at once.
 #[tokio::test]
 async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
     let cluster = empty_cluster(true);
@@ -142,8 +144,8 @@ async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
     assert!(data_at(&cluster, &path).expect("there").contains(&topic.topic_id.to_string()));
 }
 
-/// `--create` and `--delete` of an old tool on each other's heels: the deletion is told after the topic, or nobody would know
-/// what it is about, also when the topic takes two attempts to get its id.
+/// An old tool runs `--create` and `--delete` in quick succession. The deletion must be reported after the topic that
+/// it names, even if the topic takes two attempts to get its ID.
 #[tokio::test]
 async fn a_deletion_is_told_after_the_topic_it_names() {
     for is_disturbed in [false, true] {

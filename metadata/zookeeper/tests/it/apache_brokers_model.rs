@@ -1,4 +1,4 @@
-//! What the mirror does for Apache Kafka brokers in migration mode, on the pure tree model.
+//! What dual-write does for Apache Kafka brokers in migration mode, on the ZooKeeper model.
 
 use kedge_metadata_state::{
     TopicId,

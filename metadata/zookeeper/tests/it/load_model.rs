@@ -1,4 +1,4 @@
-//! What it takes to begin to rule a large tree, on the model.
+//! What it costs a new controller to load a large cluster, on the ZooKeeper model.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -53,7 +53,7 @@ fn fill(cluster: ModelCluster) -> ModelCluster {
     cluster
 }
 
-/// The next partition that somebody else has made.
+/// The next partition that another client has created.
 async fn next_partition(observations: &mut Observations) -> i32 {
     loop {
         if let Some(Observed::Batch { records, own: false, .. }) = observations.next().await
@@ -64,7 +64,7 @@ async fn next_partition(observations: &mut Observations) -> i32 {
     }
 }
 
-/// Nobody decides before the tree is read, and a server answers a few thousand requests a second.
+/// The cluster has no working controller until the load ends, and a server answers a few thousand requests a second.
 #[tokio::test]
 async fn a_tree_is_loaded_with_fewer_requests_than_it_has_topics() {
     let cluster = large_cluster();
@@ -89,7 +89,7 @@ async fn an_inspection_asks_for_nothing_of_a_partition_but_its_state() {
     assert_eq!(tree.get(&state), known.get(&state));
 }
 
-/// An old tool adds partitions by writing to the topic, and tells nobody.
+/// An old tool adds partitions by writing to the topic, and sends no notification.
 #[tokio::test]
 async fn a_topic_that_changes_once_it_is_read_is_told_of_each_time() {
     let cluster = large_cluster();

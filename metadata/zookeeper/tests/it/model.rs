@@ -1,4 +1,4 @@
-//! A cluster on the pure tree model, and the processes that work on it.
+//! A cluster on the ZooKeeper model, and the processes that work on it.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use kedge_zookeeper::{ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore, model_cl
 
 use crate::support::{TOPIC_ID, topic};
 
-/// A tree with only the top-level znodes.
+/// A ZooKeeper with only the top-level znodes.
 pub(crate) fn empty_cluster(creates_in_multi: bool) -> ModelCluster {
     let cluster = ModelCluster::new(creates_in_multi);
     cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, ""))).expect("an empty tree");
     cluster
 }
 
-/// A tree whose controller is broker 1, with the topic `orders`.
+/// A cluster whose controller is broker 1, with the topic `orders`.
 pub(crate) async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
     let cluster = empty_cluster(creates_in_multi);
     let (broker, term, _) = active_controller(&cluster).await;
@@ -74,7 +74,7 @@ pub(crate) async fn commit(store: &ZooKeeperStore, term: &ControllerTerm, record
     assert!(matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
 }
 
-/// Seizes as the driver does: at the version that a look at the tree has shown.
+/// Claims the controller role as the driver does, at the version that an inspection has shown.
 pub(crate) async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -> Result<Claim, ClaimError> {
     quorum.seize(controller_id, KRaftEpoch(kraft_epoch), epoch_zk_version(quorum).await).await
 }

@@ -1,4 +1,4 @@
-//! The contract suite on the pure tree model, as ZooKeeper 3.5 and later and as 3.4.
+//! The contract suite on the ZooKeeper model, as ZooKeeper 3.5 and later and as 3.4.
 
 use std::{sync::Arc, time::Duration};
 

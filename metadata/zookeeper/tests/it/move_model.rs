@@ -1,4 +1,5 @@
-//! The move's ports and a member on the pure tree model: mirror, take-over, registration, config writes.
+//! The migration's steps in ZooKeeper, and a broker's own session, on the ZooKeeper model: the claim, dual-write, the
+//! takeover, registration and config writes.
 
 use std::sync::Arc;
 
@@ -37,7 +38,7 @@ async fn heard(notices: &mut Notices) -> Option<Notice> {
     }
 }
 
-/// Forward to the mirror, dual for a while, and back into a broker's own session.
+/// A migration, some dual-write, and a rollback into a broker's own session.
 #[tokio::test]
 async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
     for creates_in_multi in [true, false] {
@@ -77,7 +78,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         quorum.set_progress(&mut claim, progress).await.expect("progress");
         assert!(data_at(&cluster, znodes::MIGRATION).expect("there").contains("\"kraft_metadata_offset\":77"));
 
-        // Somebody edits behind the mirror's back: the next image finds it, a listing names it, and only then it is repaired.
+        // An external write: the next write finds it, a read reports it, and only then is it repaired.
         let stray = znodes::encode_config(
             &[("retention.ms".to_owned(), "1".to_owned())].into_iter().collect::<std::collections::BTreeMap<_, _>>(),
         );
@@ -104,7 +105,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         quorum.pad(&claim, vec![pad]).await.expect("padded");
         assert_eq!(cluster.tree().node(&state).expect("there").stat.zk_version, 3);
 
-        // Back, with the reply of the take-over lost.
+        // The rollback, with the response to the takeover lost.
         let fault = WriteFault::LoseReply { path_prefix: znodes::CONTROLLER_EPOCH.to_owned() };
         if creates_in_multi {
             cluster.fail_write(1, fault);
@@ -288,7 +289,7 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
     assert_eq!(data_at(&cluster, "/config/topics/orders").as_deref(), Some(r#"{"version":1,"config":{"b":"2"}}"#));
 }
 
-/// The version is the fence: whoever ruled when the quorum looked is deposed, and nobody else.
+/// The version is the fence: only the controller that the quorum has seen is deposed.
 #[tokio::test]
 async fn a_claim_is_fenced_by_the_version_that_was_seen() {
     for creates_in_multi in [true, false] {
@@ -353,7 +354,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         let again = seize(&leader, 3001, 3).await.expect("our own stands");
         assert_eq!(again.zk_controller_epoch, claim.zk_controller_epoch, "one leader claims once per epoch");
 
-        // Back1: nobody claims any more, the claim that stands changes hands.
+        // Back1: no leader claims any more, and the existing claim is inherited.
         let next = open_mirror(&cluster, 3002);
         let fault = WriteFault::LoseReply { path_prefix: znodes::MIGRATION.to_owned() };
         cluster.fail_write(3002, fault);
@@ -410,7 +411,8 @@ async fn a_claim_survives_each_lost_message() {
                 let quorum = open_mirror(&cluster, 3000);
                 let mut claim = match seize(&quorum, 3000, 1).await {
                     Ok(claim) => claim,
-                    // On 3.4 an epoch of which nobody knows who set it is a race that was lost; the next look settles it.
+                    // On 3.4, the claim cannot tell who has raised the epoch, and counts as a lost race. The next
+                    // attempt succeeds.
                     Err(ClaimError::Raced(_)) if !creates_in_multi => seize(&quorum, 3000, 1).await.expect("seized"),
                     Err(error) => panic!("{fault:?}: {error}"),
                 };
@@ -424,7 +426,7 @@ async fn a_claim_survives_each_lost_message() {
     }
 }
 
-/// A claim that was lost before `/migration` was created must not create it in a tree that a broker rules again.
+/// A claim that was lost before `/migration` was created must not create it when a broker is the controller again.
 #[tokio::test]
 async fn a_claim_that_is_over_creates_no_migration_znode() {
     let (cluster, _broker, _) = ruled(true).await;

@@ -1,4 +1,4 @@
-//! Plans: what is written, in which order, and that every prefix is a tree that can be read and finished.
+//! Plans: what is written, in which order, and that every prefix leaves znodes that can be read and finished.
 
 use std::sync::Arc;
 
@@ -313,7 +313,7 @@ fn the_document_is_first_when_a_move_begins_and_last_when_it_ends() {
     insta::assert_snapshot!(text);
 }
 
-/// Any prefix of any plan is a tree without bad znodes, and a plan made from there ends where the first would have.
+/// Any prefix of any plan leaves only valid znodes, and a plan made from there ends where the first would have.
 #[test]
 fn every_prefix_can_be_read_and_finished() {
     for seed in 0..25 {

@@ -1,4 +1,5 @@
-//! ACLs, quotas, SCRAM users and tokens on the pure tree model: a broker that does not rule, and the mirror of a quorum.
+//! ACLs, quotas, SCRAM users and tokens on the ZooKeeper model, as written by a broker that is not the controller, and
+//! by dual-write.
 
 use std::{sync::Arc, time::Duration};
 
@@ -37,7 +38,7 @@ fn old_tree() -> ModelCluster {
     cluster
 }
 
-/// A tree that broker 1 rules.
+/// A cluster whose controller is broker 1.
 async fn ruled() -> (ModelCluster, ZooKeeperStore) {
     let cluster = old_tree();
     let broker = open_store(&cluster, 1);
@@ -113,7 +114,7 @@ async fn write(member: &ZooKeeperMember, records: Vec<Record>) -> Result<Outcome
     Ok(outcomes.into_iter().next().expect("one outcome per unit"))
 }
 
-/// Nobody may be let in, or kept out, by what a push might have said: a controller's pushes have none of it.
+/// A controller's requests have no ACLs or users, so a broker must read them itself before it serves.
 #[tokio::test]
 async fn a_broker_knows_who_may_what_before_it_is_registered() {
     let (cluster, _broker) = ruled().await;
@@ -129,7 +130,7 @@ async fn a_broker_knows_who_may_what_before_it_is_registered() {
     let expected = Image::from_records(Dialect::ZOOKEEPER, &records).expect("they fit");
     assert_eq!(*member.security().await.expect("read"), expected.security, "ids included");
 
-    // Changes come by notice, and after a break all of it is read again.
+    // Changes arrive as notifications, and a new session reads everything again.
     let mut notices = member.notices().await.expect("notices");
     told(&mut notices, |security| security.acls.contains_key(&deny.id)).await;
     let allow = acl("orders", "User:ann", 3);
@@ -142,7 +143,7 @@ async fn a_broker_knows_who_may_what_before_it_is_registered() {
     let now = told(&mut notices, |security| security.acls.len() == 1 && security.client_quotas.is_empty()).await;
     assert_eq!((now.scram.len(), now.delegation_tokens.len()), (1, 1));
 
-    // A list that cannot be read takes nobody's right away, and keeps a new broker from starting.
+    // A list that cannot be read revokes no permission, and keeps a new broker from starting.
     cluster.outside_write(&[Op::set(ORDERS, "{", None)]).expect("written");
     let notice = Op::create("/kafka-acl-changes/acl_changes_0000000099", "TOPIC:orders");
     cluster.outside_write(&[notice]).expect("written");
@@ -233,7 +234,7 @@ async fn a_quota_is_removed_while_other_quotas_of_the_user_remain() {
     assert_eq!(data_at(&cluster, "/config/users/ann"), None);
 }
 
-/// S2 to S4 of Kafka's own mirror: no notice of tokens, a name with a slash or a parent that is missing ends all mirroring.
+/// Apache Kafka's dual-write sends no notification for tokens, and stops at a name with a slash or at a missing parent.
 #[tokio::test]
 async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
     let (cluster, _broker) = ruled().await;
@@ -307,7 +308,7 @@ async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
         let mut notices = member.notices().await.expect("notices");
         told(&mut notices, |security| security.acls.len() == 1).await;
 
-        // All else goes on, in a new session of the cluster's tree too.
+        // All else goes on, in a new session of the main ensemble too.
         acls.set_available(false);
         let allow = vec![added(acl("orders", "User:ann", 3))];
         assert!(matches!(write(&writer, allow.clone()).await, Err(CommitError::Unavailable(_))));
@@ -367,7 +368,7 @@ async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
     assert!(ZooKeeperMirror::new(both).stage().await.is_err());
 }
 
-/// S1 of Kafka's own move: it reads and writes the ACLs of the cluster's tree, which nobody judges by.
+/// Apache Kafka's migration reads and writes the ACLs in the main ensemble, which no authorizer uses in this case.
 #[tokio::test(start_paused = true)]
 async fn the_mirror_has_acls_where_the_authorizer_has_them() {
     let ((tree, _broker), acls) = (ruled().await, ModelCluster::new(true));

@@ -1,4 +1,4 @@
-//! A tree that this store wrote, under a real Apache Kafka 3.9 broker that becomes its controller: the prefix rule's oracle.
+//! A real Apache Kafka 3.9 broker becomes the controller of znodes that this store wrote.
 
 use std::{sync::Arc, time::Duration};
 
@@ -75,7 +75,8 @@ async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
         broker.stop().unwrap();
     });
 
-    // And back: what the Apache controller made of the tree loads here, nothing is lost and no epoch went back.
+    // And back: this store loads what the Apache Kafka controller has left. Nothing is lost, and no epoch has
+    // decreased.
     let (image, _, _) = store.load().await.unwrap();
     assert!(image.topics.get("written-by-apache").is_some_and(|topic| topic.partitions.len() == 2));
     let ours = image.topics.get("written-by-kedge").expect("our topic is still there");

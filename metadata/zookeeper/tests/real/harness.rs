@@ -67,7 +67,7 @@ fn servers<T>(version: ZooKeeperVersion, use_them: impl FnOnce(&mut Servers) -> 
     })
 }
 
-/// How a client that does not log in reaches these servers.
+/// How a client that does not authenticate reaches these servers.
 pub fn ensemble_at(connect: String, session_timeout_seconds: u64) -> Ensemble {
     Ensemble {
         connect,
@@ -96,7 +96,7 @@ pub fn n_requests<const VERSION: usize>() -> usize {
     })
 }
 
-/// Writes of somebody who is not under test, in order; on ZooKeeper 3.4 one by one.
+/// Writes of a client that is not under test, in order; on ZooKeeper 3.4 one by one.
 pub async fn write_outside(zk: &dyn Zk, ops: Vec<Op>) {
     if zk.creates_in_multi() {
         zk.multi(ops).await.expect("the edit fits the tree");

@@ -1,6 +1,6 @@
-//! The contract suite on a real ensemble of three, with a server killed under it; and the rules that only a real one can
-//! break: connections and watches of a large tree, a session over an outage, a chroot. Here ZooKeeper 3.4.14 and 3.9.5, every other version
-//! in `long_real_ensemble.rs`.
+//! The contract suite on a real ensemble of three, with a server killed under it; and the rules that only a real one
+//! can break: connections and watches of a large cluster, a session over an outage, a chroot. Here ZooKeeper 3.4.14 and
+//! 3.9.5, every other version in `long_real_ensemble.rs`.
 
 use std::{
     collections::BTreeSet,
@@ -102,7 +102,7 @@ async fn a_large_tree_takes_one_connection<const VERSION: usize>() {
     }
     assert!(n_connections::<VERSION>() <= before, "watches cost connections");
     real.inject(Fault::KillServer).await;
-    // A change that nobody is connected to hear of, and one in the next connection.
+    // A change while the client is not connected, and one on the next connection.
     let set = |path: &String| vec![Op::set(path, b"x".to_vec(), None)];
     let (first, rest) = paths.split_first().expect("there are many");
     let mut attempts = 0;

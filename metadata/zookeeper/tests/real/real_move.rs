@@ -1,5 +1,4 @@
-//! The whole way of a move on a real ZooKeeper, the newest and the oldest: a tree that the store wrote is staged, seized,
-//! listed, mirrored, marked, padded, inherited and taken back.
+//! All steps of a migration and a rollback on a real ZooKeeper, in the newest and the oldest version.
 
 use std::{sync::Arc, time::Duration};
 
@@ -97,7 +96,7 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let controller = member.controller().await.unwrap();
     assert_eq!((controller.controller_id, controller.kraft_controller_epoch), (Some(3000), 4));
 
-    // Dual: a later leader claims anew, lists, mirrors, marks and pads.
+    // Dual: a later leader claims again, lists, mirrors, marks and pads.
     let leader = ZooKeeperMirror::new(ensemble.clone());
     let seen = leader.inspect().await.unwrap().controller_epoch_zk_version.unwrap();
     let mut claim_of_5 = leader.seize(3001, KRaftEpoch(5), seen).await.unwrap();
@@ -129,7 +128,7 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let read = member.configs(Vec::from_iter(znodes::config_resource("topics/orders"))).await.unwrap();
     assert_eq!(read[0].overrides, [("retention.ms".to_owned(), "10".to_owned())].into());
 
-    // Back: the next leader inherits, and the broker's own session takes over.
+    // The rollback: the next leader inherits, and the broker's own session takes over.
     leader.close().await;
     let next = ZooKeeperMirror::new(ensemble.clone());
     let mut adopted = next.inherit_claim(3002, KRaftEpoch(6)).await.unwrap();

@@ -1,4 +1,4 @@
-//! A ZooKeeper that knows who asks: logging in, and whose the znodes are.
+//! A ZooKeeper with authentication, and the ACLs of the znodes that a node creates.
 
 use std::time::Duration;
 

@@ -58,7 +58,7 @@ pub(crate) fn topic_config(name: &str, key: &str, value: Option<&str>) -> Record
     config(ConfigResourceType::Topic, name, key, value)
 }
 
-/// A controller has mirrored the log up to an offset of its own epoch.
+/// A controller has written the metadata log to ZooKeeper up to an offset of its own epoch.
 pub(crate) fn mirrored_up_to(kraft_metadata_offset: i64, kraft_controller_id: i32, epoch: i32) -> Progress {
     Progress { kraft_controller_id, kraft_controller_epoch: epoch, kraft_metadata_offset, kraft_metadata_epoch: epoch }
 }
@@ -78,7 +78,7 @@ pub(crate) fn plan_records(
     (after, planned)
 }
 
-/// What somebody who is not under test would write for these records.
+/// What a client that is not under test would write for these records.
 pub(crate) fn foreign_ops(shadow: &Tree, records: &[Record]) -> Vec<Op> {
     let (_, planned) = plan_records(&read_image(shadow).image, shadow, records, 1, PlanMode::Authority);
     planned.expect("the edit can be planned").stages.into_iter().flatten().flatten().collect()

@@ -176,7 +176,7 @@ fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outa
     (exit, format!("{}{hint}{NOTHING_CHANGED} {verdict}", outage.text()))
 }
 
-/// Opens the log, and makes a signal say which nodes are down.
+/// Opens the run's log file, and makes a signal say which nodes are down.
 fn prepare_to_execute(args: &RunArgs, outage: &Outage, screen: &mut Screen) -> Result<(), ToolError> {
     let path = args.plan.join(LOG_FILE);
     let command: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();

@@ -19,12 +19,12 @@ const DELETE_TOPICS: &str = "/admin/delete_topics";
 pub struct FollowedTree {
     raw: RawTree,
     changes: Option<Box<dyn Changes>>,
-    /// None unless all was read for a proof.
+    /// None unless everything was read for a proof.
     proved: Option<TreeSummary>,
 }
 
 impl FollowedTree {
-    /// All that the tree says now, for the findings before a start.
+    /// The current metadata, for the checks before a start.
     ///
     /// # Errors
     /// Why the last pass failed.
@@ -55,14 +55,14 @@ impl FollowedTree {
         }))
     }
 
-    /// Answers with the paths that it read, or none if that was everything.
+    /// Returns the paths that it has read, or none if it has read everything.
     async fn read(
         &mut self,
         place: &Place,
         client: Client,
         timeout: Duration,
     ) -> Result<Option<BTreeSet<String>>, InspectError> {
-        // After a read that failed, or was given up, nothing is known of what it was to read.
+        // If this read fails or is canceled, its changes are lost, so the next one must read everything.
         let mut changes = self.changes.take();
         let changed = match &mut changes {
             Some(changes) => changes.take().await,
@@ -71,7 +71,7 @@ impl FollowedTree {
         if changed.is_none() {
             changes = place.sessions(Arc::new(place.tree.clone())).follow().await;
         }
-        // Servers that tell of no changes are down, or too old to take many reads in a request.
+        // Servers that report no changes are down, or too old to take many reads in one request.
         let client = if changes.is_some() { client } else { Client::Own };
         read_place(place, client, &ROOTS, &mut self.raw, changed.as_ref(), timeout).await?;
         self.changes = changes;
@@ -79,7 +79,7 @@ impl FollowedTree {
     }
 }
 
-/// Topics that have not changed say what they said.
+/// Updates a summary, and decodes only the topics that have changed.
 fn summarize_anew(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<String>) -> TreeSummary {
     let topics: BTreeSet<&str> = changed.iter().filter_map(|path| topic_of(path)).collect();
     // '0' follows '/': from `path/` to `path0` is all that lies below `path`.

@@ -27,7 +27,7 @@ const OF_TLS: [&str; 13] = [
     "ocsp.enable",
 ];
 
-/// Everything of a cluster that is in ZooKeeper.
+/// The ensembles that hold a cluster's metadata.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// `zookeeper.connect`.
@@ -43,7 +43,7 @@ impl From<Ensemble> for Place {
 }
 
 impl Place {
-    /// As a node's keys say. Without an authorizer nobody looks at `authorizer.zookeeper.url`.
+    /// From a node's settings. `authorizer.zookeeper.url` is ignored without an authorizer.
     ///
     /// # Errors
     /// The key that cannot be used, and why.
@@ -59,7 +59,7 @@ impl Place {
         self.acls.as_ref().map(|acls| acls.connect.clone())
     }
 
-    /// Sessions of a connector to the tree, with the ACLs where they are.
+    /// Wraps a connector to the main ensemble, so that requests for ACLs go to theirs.
     pub fn sessions<C: ?Sized>(&self, tree: Arc<C>) -> SeparateAcls<C> {
         SeparateAcls { tree, acls: self.acls.clone().map(|acls| Arc::new(acls) as Arc<dyn FollowedConnector>) }
     }
@@ -88,7 +88,7 @@ pub fn acl_ensemble(
     Ok(Ensemble { connect: in_order(&connect), session_timeout, access, metrics: Default::default() })
 }
 
-/// The same place, however its hosts were listed.
+/// The same address with its hosts sorted, so that two can be compared.
 fn in_order(connect: &str) -> String {
     let (hosts, chroot) = connect.split_at(connect.find('/').unwrap_or(connect.len()));
     let mut hosts: Vec<String> = hosts.split(',').map(str::to_ascii_lowercase).collect();

@@ -1,4 +1,4 @@
-//! `plan` logs in to the controller listener of the new file, while the cluster still runs.
+//! `plan` authenticates to the controller listener of the new file, while the cluster still runs.
 
 use kedge_security::tls::for_test::Authority;
 

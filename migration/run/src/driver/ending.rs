@@ -23,7 +23,8 @@ use crate::{
 };
 
 const COMPLETE: &str = "The migration is complete, and the cluster no longer uses ZooKeeper.";
-/// In the plan's directory. The list needs the cluster's configs, and a later run may no longer have the files to log in.
+/// In the plan's directory. The list needs the cluster's configs, and a later run may no longer have the files with the
+/// credentials.
 const LEFTOVERS_FILE: &str = "leftovers.txt";
 
 /// The message of a plan whose last step is complete.

@@ -1,8 +1,9 @@
-//! The driver for a broker that runs outside a unit: with `-daemon`, with `nohup`, or from an init script that uses `su`.
+//! The driver for a broker that runs outside a unit: with `-daemon`, with `nohup`, or from an init script that uses
+//! `su`.
 //!
-//! The broker is stopped with SIGTERM. The new programs run in the inventory's unit, which is created if it does not exist. Without
-//! systemd or without root, they run as plain processes. The way back repeats the original command line, or starts the unit if that had
-//! started the broker. `search` finds the process.
+//! The broker is stopped with SIGTERM. The new programs run in the inventory's unit, which is created if it does not
+//! exist. Without systemd or without root, they run as plain processes. `--back` repeats the original command line, or
+//! starts the unit if that had started the broker. `search` finds the process.
 
 mod search;
 

@@ -154,7 +154,7 @@ impl Docker {
         replace_file(&self.path(RECORD_FILE), json(record).to_string(), Access::Private)
     }
 
-    /// The image does not have a file that the operator has copied into the container, and the way back needs it.
+    /// The image does not have a file that the operator has copied into the container, and `--back` needs it.
     fn save_own_files(&self, used: &[PathBuf]) -> Result<Vec<PathBuf>, HostError> {
         let changes = docker(&["diff", &self.name])?;
         let has = |kind: &str, path: &Path| {

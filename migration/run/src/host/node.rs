@@ -208,7 +208,7 @@ impl Node {
         self.driver.perform(job)
     }
 
-    /// The way back restores a service that has worked, so nothing about that service refuses it.
+    /// `--back` restores a service that has worked, so nothing about that service refuses it.
     fn check(&self, check: Check, mut job: Job) -> Result<TaskOutput, HostError> {
         let unit = self.driver.unit().filter(|_| !check.is_going_back);
         let is_untouched = self.store.read()?.is_untouched();

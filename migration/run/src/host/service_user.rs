@@ -53,8 +53,9 @@ pub(super) fn perform(job: Job) -> Result<TaskOutput, HostError> {
     call(Command::new(&job.assignment.host.kedge), &Request::EnterEnvironment(Box::new(job)))
 }
 
-/// Gives up the rights of root for good, so only a process that serves one request may call it. Linux keeps the user for each thread. A
-/// child process gets that of the calling thread, and the process's only other thread just reads the requests.
+/// Gives up root's privileges for good, so only a process that serves one request may call it. Linux keeps the user for
+/// each thread. A child process gets that of the calling thread, and the process's only other thread just reads the
+/// requests.
 pub(super) fn become_user(Launch { uid, gid, groups, .. }: &Launch) -> Result<(), HostError> {
     if geteuid().as_raw() == *uid {
         return Ok(());

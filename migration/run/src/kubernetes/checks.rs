@@ -1,4 +1,4 @@
-//! Checks the StatefulSet, the operator's rights, the images and every broker before a pod is deleted.
+//! Checks the StatefulSet, the operator's permissions, the images and every broker before a pod is deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

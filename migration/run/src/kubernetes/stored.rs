@@ -81,8 +81,9 @@ impl Stored {
         self.nodes.get(&id).map_or(Setup::Original, |node| node.intent.setup)
     }
 
-    /// A broker that goes back gets the original template, so that the way back depends on nothing that a run has added. All later
-    /// steps have been taken back by then, so another pod that restarts at that time can run its original program too.
+    /// A broker that goes back gets the original template, so that `--back` depends on nothing that a run has added.
+    /// All later steps have been taken back by then, so another pod that restarts at that time can run its original
+    /// program too.
     pub(super) fn needs_original_template(&self) -> bool {
         let is_any_restarting = self.is_any_restarting();
         let mut deciding = self.nodes.values().filter(|node| node.is_restarting || !is_any_restarting);

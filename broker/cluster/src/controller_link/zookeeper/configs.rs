@@ -210,7 +210,7 @@ fn written_result(outcome: Option<&Outcome>) -> ApiResult<()> {
 
 fn not_written(error: &CommitError) -> ApiError {
     let error_code = match error {
-        // A KRaft controller holds the cluster: nobody but it writes configs.
+        // A quorum holds the controller role, and only it may write configs.
         CommitError::Fenced => ErrorCode::NOT_CONTROLLER,
         CommitError::Unavailable(_) | CommitError::Unknown { .. } => ErrorCode::REQUEST_TIMED_OUT,
     };

@@ -1,4 +1,5 @@
-//! Under a controller that cannot be asked for ISRs (before Kafka 2.7) or producer ids (before 3.0), a broker writes the tree itself.
+//! Under a controller that cannot be asked for ISRs (before Kafka 2.7) or producer ids (before 3.0), a broker writes
+//! them to ZooKeeper itself.
 
 use kedge_metadata_state::{Image, image::LeaderRecoveryState};
 use kedge_metadata_store::{LeaderAndIsr, MemberError};

@@ -65,7 +65,7 @@ impl OwnWrites {
         let outcomes = self.member.write(units).await.map_err(|error| {
             warn!(%error, "failed to write a change to ZooKeeper");
             match error {
-                // A KRaft controller holds the cluster: nobody but it writes.
+                // A quorum holds the controller role, and only it may write.
                 CommitError::Fenced => ControllerError::NotController,
                 CommitError::Unavailable(_) | CommitError::Unknown { .. } => ControllerError::Unavailable,
             }

@@ -1,4 +1,5 @@
-//! What a change names, as an image has it: by this a broker knows that it shows what it has answered.
+//! The metadata that a request may change. A broker compares it with the controller's, to know when its own image shows
+//! a change that it has acknowledged.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ pub(super) struct Named {
 /// A partition's leader and replicas.
 type ShownPartition = (BrokerId, Vec<BrokerId>);
 
-/// What is of them in an image: a topic's id, leaders and replicas, a resource's overrides, a user's credentials.
+/// Their state in an image: a topic's ID, leaders and replicas, a resource's overrides, and a user's credentials.
 #[derive(Debug, PartialEq)]
 pub(super) struct Shown {
     topics: Vec<Option<(TopicId, Vec<ShownPartition>)>>,
@@ -86,7 +87,7 @@ impl Named {
         Named { configs, ..Named::default() }
     }
 
-    /// What is of it in an image.
+    /// Their state in this image.
     pub(super) fn shown_by(&self, image: &Image) -> Shown {
         let by_name = self.topics.iter().map(|name| image.topics.get(name));
         let by_id = self.topic_ids.iter().map(|topic_id| image.topics.by_id.get(topic_id));

@@ -1,4 +1,5 @@
-//! Two ZooKeeper-mode brokers over loopback: one rules and pushes, both take in what it pushes; the tree is in memory.
+//! Two ZooKeeper-mode brokers over loopback. One is the controller, and both apply its requests. ZooKeeper is in
+//! memory.
 
 use std::collections::BTreeMap;
 
@@ -48,12 +49,12 @@ use crate::{
 const LISTENER: &str = "PLAINTEXT";
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A session with a tree of its own.
+/// A session with a ZooKeeper of its own.
 #[derive(Default)]
 struct FakeMember {
     czxid: i64,
     written: Mutex<Vec<Record>>,
-    /// What the tree has, including what a test has added without a notice.
+    /// What ZooKeeper has, including what a test has added without a notice.
     stored: Mutex<Vec<Record>>,
     /// Hears of what is written, as every broker does.
     tell: Mutex<Option<tokio::sync::mpsc::UnboundedSender<Notice>>>,
@@ -61,7 +62,7 @@ struct FakeMember {
 }
 
 impl FakeMember {
-    /// The tree's content, and the resources that have ever had configs.
+    /// ZooKeeper's content, and the resources that have ever had configs.
     fn replay(&self) -> (Image, Vec<ConfigResource>) {
         let stored = self.stored.lock();
         let resources = stored.iter().filter_map(|record| match record {
@@ -454,7 +455,8 @@ async fn a_controlled_shutdown_hands_leaderships_over() {
     assert!(partitions.into_iter().all(|partition| partition.leader != own_id && !partition.isr.contains(&own_id)));
 }
 
-/// Kafka's way: the broker writes a notice, the controller asks it for all its replicas, and the answers name the lost ones.
+/// As in Kafka: the broker writes a notice, the controller asks it for all its replicas, and the answers name the lost
+/// ones.
 #[tokio::test]
 async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     let cluster = start_cluster().await;
@@ -612,7 +614,8 @@ async fn whoever_is_asked_writes_quotas() {
     }
 }
 
-/// A request that reached the former controller just as a quorum claimed the tree waited five seconds for it to rule again.
+/// A request can reach the former controller just as a quorum claims the role. It must not wait for that broker to
+/// become active again.
 #[tokio::test]
 async fn a_deposed_broker_does_not_wait_for_its_term_once_it_hears_of_another() {
     let cluster = start_cluster().await;

@@ -68,7 +68,7 @@ fn observe<const N: usize>(voters: [(BrokerId, SocketAddr); N]) -> LogSource {
     })
 }
 
-/// Its kernel takes the connection and the request, and nothing comes back: each search for the leader took as long as that.
+/// The frozen voter's kernel accepts the connection and the request, and no response comes.
 #[tokio::test]
 async fn a_voter_that_is_frozen_does_not_hold_up_the_others() {
     let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -83,7 +83,7 @@ async fn a_voter_that_is_frozen_does_not_hold_up_the_others() {
     assert!(matches!(event, SourceEvent::CaughtUp { .. }), "{event:?}");
 }
 
-/// The observer ended at the first batch with a wrong CRC, and the broker led on for good with its last image.
+/// If the observer ended at a batch with a wrong CRC, the broker would keep leading with its last image.
 #[tokio::test]
 async fn a_damaged_answer_is_asked_for_again_and_an_unreadable_record_is_the_end() {
     let whole = batch(0, &no_op());
@@ -108,7 +108,7 @@ async fn a_damaged_answer_is_asked_for_again_and_an_unreadable_record_is_the_end
     assert!(matches!(&end, SourceEvent::Fault(SourceFault::Unreadable(why)) if why.contains("offset 1")), "{end:?}");
 }
 
-/// The controller saw a healthy broker, and gave it partitions that it never heard of.
+/// Otherwise the controller sees a healthy broker, and gives it partitions that it never hears of.
 #[tokio::test(start_paused = true)]
 async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that_answers_heartbeats() {
     let is_damaged = Arc::new(AtomicBool::new(true));
@@ -167,7 +167,8 @@ async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that
     assert!(!is_fenced().await);
 }
 
-/// Apache Kafka counted the broker's fetches as acknowledgements of the voter, and committed records that the voter did not have.
+/// Apache Kafka would count the broker's fetches as the voter's acknowledgements, and commit records that the voter
+/// lacks.
 #[tokio::test]
 async fn the_broker_of_a_combined_node_does_not_fetch_in_the_name_of_its_voter() {
     for (voter_id, expected) in [(1, 7), (7, NO_REPLICA_ID)] {

@@ -176,7 +176,7 @@ fn find_or_make_topic(
             }
             return Err(ErrorCode::INCONSISTENT_TOPIC_ID);
         }
-        // Deleted and made anew; this broker had nothing of it.
+        // The topic was deleted and created again, and this broker had no replica of it.
         Some(known) => remove_topic(upserts, known),
         None => {}
     }

@@ -25,7 +25,7 @@ const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
 /// By topic name.
 type StoredIds = BTreeMap<String, StoredTopicId>;
 
-/// What the tree knows of topics that are new to a broker, beyond what pushes say.
+/// What ZooKeeper has about topics that are new to a broker, beyond what the controller's requests say.
 #[async_trait]
 pub trait TopicsInTree: Send + Sync {
     /// See [`kedge_metadata_store::Member::configs`].

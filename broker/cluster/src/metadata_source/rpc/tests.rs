@@ -206,7 +206,7 @@ async fn metadata_first_and_the_role_after_it_is_no_error() {
     let results = inlet.leader_and_isr(&leader_and_isr(state)).await.unwrap();
     assert_eq!(results[0].error, ErrorCode::NONE);
     assert_eq!(orders(&image).unwrap().adding_replicas, [2]);
-    // AlterPartition's outcome comes by UpdateMetadata alone and keeps what it does not carry.
+    // The outcome of AlterPartition arrives only in UpdateMetadata, which must not clear the fields that it lacks.
     inlet.update_metadata(&update_metadata(told(1, 3, 7, &[1, 2]), &[1, 2])).await.unwrap();
     let known = orders(&image).unwrap();
     assert_eq!((known.partition_epoch, known.adding_replicas), (7, vec![2]));
@@ -243,7 +243,7 @@ async fn a_deletion_by_stop_replica_removes_the_topic_nothing_else_does() {
         assert_eq!(stopped.len(), 1, "{case}");
         assert_eq!((stopped[0].error, stopped[0].delete), (ErrorCode::NONE, true), "{case}");
         assert_eq!(orders(&image), None, "{case}");
-        // Made anew under another id: epochs start again.
+        // Created again under another id: epochs start again.
         let anew = leader_and_isr_with_id(OTHER_ID, role(0, 0));
         assert_eq!(inlet.leader_and_isr(&anew).await.unwrap()[0].error, ErrorCode::NONE, "{case}");
     }

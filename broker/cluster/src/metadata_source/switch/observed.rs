@@ -1,4 +1,4 @@
-//! The quorum's log as a broker knows it that reads it and does not follow it yet.
+//! The metadata log as a broker reads it before it switches to it.
 
 use kedge_metadata_state::{
     Authority, Delta, Dialect, Image, MetadataVersion, Record, image::ZkMigrationState, records::MetadataRecord,
@@ -9,7 +9,7 @@ use kedge_replica::SourceStamp;
 
 use crate::metadata_source::{MetadataSource, SourceEvent, event::replay_what_fits};
 
-/// A log that is watched and not followed.
+/// A metadata log that is replayed into an image of its own, which is not published.
 pub(super) struct Observed {
     pub(super) source: Box<dyn MetadataSource>,
     /// Which reading this is.

@@ -46,7 +46,7 @@ struct FakeTree {
     view: watch::Sender<TreeView>,
     calls: Mutex<Vec<&'static str>>,
     undo_addresses: Mutex<Vec<String>>,
-    /// How often the link is asked for before this broker is registered in the tree.
+    /// How often the link is asked for before this broker is registered in ZooKeeper.
     asked_before_registered: AtomicU64,
 }
 
@@ -299,7 +299,7 @@ async fn a_broker_that_switches_late_follows_the_deletions_since_the_copy() {
     assert!(bench.image.load().image.topics.by_id.is_empty());
 }
 
-/// The rest of its event went with it: the broker never heard of the copy.
+/// If the rest of its event were dropped too, the broker would never learn of the copy.
 #[tokio::test(start_paused = true)]
 async fn a_record_that_does_not_fit_is_left_out_alone() {
     let mut bench = Bench::new();
@@ -337,7 +337,7 @@ async fn a_log_that_lacks_a_local_replica_blocks() {
 #[tokio::test(start_paused = true)]
 async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
     let mut bench = Bench::moved_forward().await;
-    // Somebody took the tree that was not given back.
+    // A broker has taken `/controller` without a rollback.
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
     bench.run().await;
     assert_eq!(bench.authority(), Authority::KRaft);
@@ -437,7 +437,8 @@ async fn a_registration_that_is_answered_during_the_way_back_counts() {
     assert_eq!((bench.authority(), bench.link.load().broker_epoch.value), (Authority::ZooKeeper, CZXID));
 }
 
-/// The controllers were formatted anew, or the broker was armed for others: it was deaf to them until it was restarted.
+/// The controllers were formatted again, or the broker got the settings of others. It must follow them without a
+/// restart.
 #[tokio::test(start_paused = true)]
 async fn another_log_is_read_from_its_beginning() {
     type Cause = fn(&Bench);

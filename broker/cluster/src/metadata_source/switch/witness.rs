@@ -1,4 +1,4 @@
-//! The log as a witness of a start: what it says at its present end, asked again until the node knows where its metadata is.
+//! Reads the migration state at the end of the metadata log, for the boot rule.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use tokio::time::timeout;
 
 use super::{Observed, QuorumSide, SourceEvent};
 
-/// A log that a starting node reads, and goes on reading from one question to the next: it may be longer than a node waits at a time.
+/// The metadata log as a starting node reads it. The read continues from one call to the next, because the log may take
+/// longer than one call may wait.
 pub struct LogWitness {
     quorum: QuorumSide,
     pub(super) observed: Box<Observed>,
@@ -22,7 +23,7 @@ impl LogWitness {
 
     /// ZkMigrationState at the present end; none if that is not reached in time.
     pub async fn present_state(&mut self, time_limit: Duration) -> Option<ZkMigrationState> {
-        // An end that was told before may be none any more.
+        // The log may have grown since an earlier `CaughtUp` event, so those that are queued do not count.
         while let Ok(event) = timeout(Duration::ZERO, self.observed.source.next()).await {
             self.take_in(event);
         }
@@ -45,7 +46,7 @@ impl LogWitness {
         &self.observed.image
     }
 
-    /// False if the log ended there, or is another one: it is read anew.
+    /// False if the read has failed or the log is another one. It then starts again from the beginning.
     fn take_in(&mut self, event: SourceEvent) -> bool {
         let goes_on = !matches!(event, SourceEvent::Fault(_));
         match goes_on {
@@ -74,7 +75,8 @@ mod tests {
     use super::*;
     use crate::metadata_source::MetadataSource;
 
-    /// A log of ten entries, each of which takes a second to arrive. The last one says that the quorum rules.
+    /// A log of ten entries, each of which takes a second to arrive. The last one says that the quorum is
+    /// authoritative.
     struct SlowLog(i64);
 
     #[async_trait]
@@ -96,7 +98,7 @@ mod tests {
         }
     }
 
-    /// Each question began at the first entry, and a log that takes longer than the timeout was never read to its end.
+    /// If each call began at the first entry, a log that takes longer than the timeout would never be read to its end.
     #[tokio::test(start_paused = true)]
     async fn a_log_that_takes_longer_than_a_question_is_read_to_its_end() {
         let readings = Arc::new(AtomicUsize::new(0));

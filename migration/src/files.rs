@@ -246,7 +246,7 @@ pub(crate) mod tests {
 
     /// In Apache Kafka's own migration, the authorization policy can change unnoticed when the brokers restart.
     #[test]
-    fn what_would_change_with_the_move_is_named() {
+    fn what_the_migration_would_change_is_named() {
         let files = nodes_that_disagree();
         insta::assert_snapshot!(found(&files).join("\n"));
     }

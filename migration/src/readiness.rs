@@ -99,7 +99,7 @@ pub struct Findings {
     /// Dead brokers that the operator accepts.
     pub without_brokers: BTreeSet<BrokerId>,
     /// The brokers need not have the migration settings yet, because `start` will send them.
-    pub arming_follows: bool,
+    pub will_send_settings: bool,
 }
 
 /// A problem that was found.
@@ -198,7 +198,7 @@ fn brokers(findings: &Findings, problems: &mut Vec<Problem>) {
             }
         });
     problems.push(Problem::new(codes::BROKER_NOT_KEDGE, unable));
-    if !findings.arming_follows {
+    if !findings.will_send_settings {
         let unarmed = live().filter(|(_, broker)| broker.is_kedge_of_this_version == Some(true) && !broker.is_armed);
         problems.push(Problem::new(codes::BROKER_NOT_ARMED, unarmed.map(|(broker_id, _)| named(broker_id))));
     }
@@ -427,7 +427,7 @@ pub(crate) mod tests {
         );
         check_with(
             |findings| {
-                findings.arming_follows = true;
+                findings.will_send_settings = true;
                 findings.brokers.get_mut(&0).expect("there").is_armed = false;
             },
             &[],

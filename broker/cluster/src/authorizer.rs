@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_let_in_for_want_of_an_acl_while_they_are_elsewhere() {
+    fn a_missing_acl_allows_nothing_while_the_acls_are_elsewhere() {
         let authorizer = Arc::new(AclAuthorizer::new(Policy::new("", true).unwrap()));
         let may_write = || context("alice", &authorizer).authorize(Operation::Write, Resource::Topic("orders"));
         authorizer.set_acls_elsewhere(true);

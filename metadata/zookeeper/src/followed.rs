@@ -41,7 +41,7 @@ impl Followed {
         zk: &Arc<dyn Zk>,
         changes: Option<Box<dyn Changes>>,
     ) -> Result<(), ZkError> {
-        self.shadow = Reader { zk, armed: None }.read_all().await?;
+        self.shadow = Reader { zk, watches: None }.read_all().await?;
         (self.changes, self.decoded) = (changes, None);
         Ok(())
     }
@@ -59,7 +59,7 @@ impl Followed {
         let paths: Vec<(String, bool)> = changed.iter().map(|path| (path.clone(), false)).collect();
         let mut tree = self.shadow.clone();
         zk.sync().await?;
-        Reader { zk, armed: None }.read_paths(&mut tree, &paths).await?;
+        Reader { zk, watches: None }.read_paths(&mut tree, &paths).await?;
         (self.shadow, self.changes) = (tree, Some(changes));
         if let Some((_, topics)) = &mut self.decoded {
             topics.extend(changed.iter().filter_map(|path| topic_of(path)).map(str::to_owned));

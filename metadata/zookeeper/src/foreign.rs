@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_found_otherwise_than_known_is_somebody_else_s() {
+    fn a_difference_from_the_last_read_is_an_external_write() {
         let mut watch = watching();
         let before = tree(&[
             ("/config/topics/a", "1", 0, 5),
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn another_claim_begins_anew_and_looks_once_behind_the_last_mark() {
+    fn another_claim_starts_over_and_checks_the_writes_after_the_last_mark_once() {
         let mut watch = watching();
         watch.claimed(7, KRaftEpoch(1), Some(mark(20)));
         assert!(watch.has_baseline && watch.former_mark.is_none(), "the same claim, made sure of again");

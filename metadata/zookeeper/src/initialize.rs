@@ -15,7 +15,7 @@ use crate::{
 
 /// See [`kedge_metadata_store::Mirror::find_metadata`]. The empty parent znodes that any Kafka tool may create do not count.
 pub(crate) async fn find_metadata(zk: &Arc<dyn Zk>) -> Result<Option<String>, ZkError> {
-    let tree = Reader { zk, armed: None }.read_all().await?;
+    let tree = Reader { zk, watches: None }.read_all().await?;
     let mut paths = tree.iter().map(|(path, _)| path);
     Ok(paths.find(|path| !znodes::TOP_LEVEL.contains(&path.as_str())).cloned())
 }

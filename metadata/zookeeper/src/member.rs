@@ -6,8 +6,8 @@
 mod configs;
 mod isr_memberships;
 mod old_controller;
+mod permissions;
 mod registration;
-mod rights;
 mod writes;
 
 use std::{
@@ -36,7 +36,7 @@ use crate::{
     consumer_offsets,
     notices::Handled,
     numbers,
-    reader::{Armed, Reader},
+    reader::{Reader, WatchedPaths},
     security, takeover,
     tasks::answer,
     topic_ids,
@@ -93,7 +93,7 @@ impl ZooKeeperMember {
             old_sessions: BTreeSet::new(),
             former_sessions,
             own_cluster_id,
-            armed: Armed::default(),
+            watches: WatchedPaths::default(),
             shadow: Tree::new(),
             notices: Handled::default(),
             security: None,
@@ -251,7 +251,7 @@ impl Member for ZooKeeperMember {
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
         let read = |zk| async move {
             let mut found = Tree::new();
-            let read = Reader { zk: &zk, armed: None }.read_children(&mut found, znodes::BROKER_CONFIGS).await;
+            let read = Reader { zk: &zk, watches: None }.read_children(&mut found, znodes::BROKER_CONFIGS).await;
             read.map(|_| found).map_err(MemberError::from)
         };
         let found = self.in_session(read).await?;
@@ -315,7 +315,7 @@ struct Actor {
     former_sessions: BTreeSet<i64>,
     /// From `meta.properties`.
     own_cluster_id: Option<String>,
-    armed: Armed,
+    watches: WatchedPaths,
     /// `/controller`, as last read.
     shadow: Tree,
     notices: Handled,
@@ -385,7 +385,7 @@ impl Actor {
     async fn session_opened(&mut self, session: (Arc<dyn Zk>, ZkEvents)) {
         let is_renewal = !self.old_sessions.is_empty();
         self.session = Some(session);
-        self.armed.clear();
+        self.watches.clear();
         if is_renewal {
             self.tell(Notice::SessionRenewed);
             self.is_registered = false;
@@ -396,7 +396,7 @@ impl Actor {
     async fn handle_event(&mut self, event: ZkEvent) {
         match event {
             ZkEvent::Changed(path) => {
-                self.armed.fired(&path);
+                self.watches.fired(&path);
                 if self.streams.is_empty() {
                     return;
                 }
@@ -537,7 +537,7 @@ impl Actor {
         let zk = self.zk()?;
         let before = self.shadow.get(znodes::CONTROLLER).cloned();
         let is_first = !self.shadow.contains("/");
-        let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
+        let mut reader = Reader { zk: &zk, watches: Some(&mut self.watches) };
         reader.read_paths(&mut self.shadow, &[(znodes::CONTROLLER.to_owned(), true)]).await?;
         if is_first || before.as_ref() != self.shadow.get(znodes::CONTROLLER) {
             // The root stands for "the controller has been told once".
@@ -555,7 +555,7 @@ impl Actor {
         self.list_notices(znodes::CONFIG_CHANGES).await?;
         self.follow_security().await;
         let zk = self.zk()?;
-        let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
+        let mut reader = Reader { zk: &zk, watches: Some(&mut self.watches) };
         let mut found = Tree::new();
         for parent in [znodes::TOPIC_CONFIGS, znodes::BROKER_CONFIGS] {
             reader.read_children(&mut found, parent).await?;
@@ -568,15 +568,15 @@ impl Actor {
     /// The existing notifications are marked as handled, because everything that they name is read afterwards.
     async fn list_notices(&mut self, list: &str) -> Result<(), ZkError> {
         let zk = self.zk()?;
-        let names = Reader { zk: &zk, armed: Some(&mut self.armed) }.list(list).await?;
+        let names = Reader { zk: &zk, watches: Some(&mut self.watches) }.list(list).await?;
         self.notices.all(list, &names);
         Ok(())
     }
 
     async fn read_changes(&mut self, list: &str) -> Result<(), ZkError> {
         let zk = self.zk()?;
-        let names = Reader { zk: &zk, armed: Some(&mut self.armed) }.list(list).await?;
-        let mut reader = Reader { zk: &zk, armed: None };
+        let names = Reader { zk: &zk, watches: Some(&mut self.watches) }.list(list).await?;
+        let mut reader = Reader { zk: &zk, watches: None };
         let (mut notices, mut found) = (Tree::new(), Tree::new());
         reader.read_paths(&mut notices, &unwatched(self.notices.fresh(list, &names))).await?;
         let (configs, subjects) = named_by(list, &notices);
@@ -594,7 +594,7 @@ impl Actor {
         zk.sync().await?;
         let mut found = Tree::new();
         let paths = [(znodes::CONTROLLER.to_owned(), false)];
-        Reader { zk: &zk, armed: None }.read_paths(&mut found, &paths).await?;
+        Reader { zk: &zk, watches: None }.read_paths(&mut found, &paths).await?;
         tree::read_controller(&found).map_err(|problem| MemberError::Bad(format!("{}: {problem}", znodes::CONTROLLER)))
     }
 

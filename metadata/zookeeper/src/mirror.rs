@@ -317,7 +317,7 @@ async fn changed_topics(reader: &mut Reader<'_>, tree: &mut Tree, names: Vec<Str
 /// Reads the topics and their configs a second time.
 async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkError> {
     let mut shadow = state.tree.shadow.clone();
-    let mut reader = Reader { zk, armed: None };
+    let mut reader = Reader { zk, watches: None };
     let names = reader.list(znodes::TOPICS).await?;
     let changed = changed_topics(&mut reader, &mut shadow, names).await?;
     reader.read_topics(&mut shadow, &changed).await?;
@@ -463,7 +463,7 @@ impl Mirror for ZooKeeperMirror {
             after.cluster = wanted.image.cluster.clone();
             for topic in touched.topics_deleted.values() {
                 let zk = self.session(&mut state).await?;
-                let mut reader = Reader { zk: &zk, armed: None };
+                let mut reader = Reader { zk: &zk, watches: None };
                 let walked = reader.walk(&mut state.tree.shadow, &znodes::topic_path(&topic.name)).await;
                 walked.map_err(|error| CommitError::Unavailable(error.to_string()))?;
             }
@@ -559,7 +559,7 @@ impl Mirror for ZooKeeperMirror {
             .iter()
             .map(|partition| (znodes::state_path(&partition.topic_name, partition.partition_id), false))
             .collect();
-        let mut reader = Reader { zk: &zk, armed: None };
+        let mut reader = Reader { zk: &zk, watches: None };
         let read = reader.read_paths(&mut state.tree.shadow, &paths).await;
         read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
         let mut pending: VecDeque<_> = paths.iter().map(|(path, _)| path).zip(&partitions).collect();

@@ -59,7 +59,7 @@ pub async fn read_state(connector: &dyn ZkConnector) -> Result<ClusterState, Loa
     let mut tree = Tree::new();
     let brokers = in_session(connector, async |zk| {
         zk.sync().await?;
-        let mut reader = Reader { zk, armed: None };
+        let mut reader = Reader { zk, watches: None };
         let paths = [znodes::CLUSTER_ID, znodes::CONTROLLER].map(|path| (path.to_owned(), false));
         reader.read_paths(&mut tree, &paths).await?;
         reader.list(znodes::BROKER_IDS).await
@@ -113,7 +113,7 @@ pub async fn replace_lock(
 /// Reads and decodes all metadata. A topic without an ID gets the one that every Kedge node derives for it, in the result only.
 pub async fn read_metadata(connector: &dyn ZkConnector) -> Result<ReadTree, ZkError> {
     let tree = in_session(connector, async |zk| {
-        let mut tree = Reader { zk, armed: None }.read_all().await?;
+        let mut tree = Reader { zk, watches: None }.read_all().await?;
         let mut without_id = tree.children(znodes::TOPICS);
         without_id.retain(|name| decode_topic(&tree, name).is_some_and(|topic| topic.topic_id.is_none()));
         for (name, stored) in topic_ids::read(zk, &without_id).await? {

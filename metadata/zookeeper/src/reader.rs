@@ -30,7 +30,7 @@ pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_dee
     let (zk, _events) = connector.connect().await?;
     zk.sync().await?;
     let mut tree = Tree::new();
-    let mut reader = Reader { zk: &zk, armed: None };
+    let mut reader = Reader { zk: &zk, watches: None };
     let wanted: Vec<(String, bool)> = paths.iter().map(|path| (path.clone(), false)).collect();
     let mut read = reader.read_paths(&mut tree, &wanted).await;
     for path in paths.iter().filter(|_| is_deep) {
@@ -44,9 +44,9 @@ pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_dee
 
 /// The paths with a watch that has not fired yet. A watch is set before, or by, the read that it belongs to.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Armed(BTreeSet<String>);
+pub(crate) struct WatchedPaths(BTreeSet<String>);
 
-impl Armed {
+impl WatchedPaths {
     /// The watch of a path was spent.
     pub(crate) fn fired(&mut self, path: &str) {
         self.0.remove(path);
@@ -65,7 +65,7 @@ type Wanted = (Read, bool);
 pub(crate) struct Reader<'a> {
     pub(crate) zk: &'a Arc<dyn Zk>,
     /// None: nothing is watched.
-    pub(crate) armed: Option<&'a mut Armed>,
+    pub(crate) watches: Option<&'a mut WatchedPaths>,
 }
 
 impl Reader<'_> {
@@ -233,7 +233,8 @@ impl Reader<'_> {
 
     /// Runs reads, many at once. Data goes into `tree` (absent znodes are removed from it), lists are returned.
     async fn run(&mut self, tree: &mut Tree, reads: Vec<Wanted>) -> Result<Vec<(String, Vec<String>)>, ZkError> {
-        let (watched, unwatched): (Vec<Wanted>, Vec<Wanted>) = reads.into_iter().partition(|read| self.arms(read));
+        let (watched, unwatched): (Vec<Wanted>, Vec<Wanted>) =
+            reads.into_iter().partition(|read| self.needs_watch(read));
         let unwatched: Vec<Read> = unwatched.into_iter().map(|(read, _)| read).collect();
         let watched = watched.into_iter().map(|(read, _)| (vec![read], true));
         let mut pending = watched.chain(unwatched.chunks(READS_TOGETHER).map(|reads| (reads.to_vec(), false)));
@@ -259,7 +260,7 @@ impl Reader<'_> {
             n_running -= reads.len();
             let answers = answers.inspect_err(|_| {
                 // It is unknown whether the reads in flight have set their watches. Setting one again is harmless.
-                self.armed.iter_mut().for_each(|armed| armed.clear());
+                self.watches.iter_mut().for_each(|watches| watches.clear());
             })?;
             for (read, found) in reads.into_iter().zip(answers) {
                 match (read, found) {
@@ -278,9 +279,9 @@ impl Reader<'_> {
     }
 
     /// Whether this read has to set a watch, in which case its path counts as watched from here on.
-    fn arms(&mut self, (read, watched): &Wanted) -> bool {
+    fn needs_watch(&mut self, (read, watched): &Wanted) -> bool {
         let (Read::Data(path) | Read::Children(path)) = read;
-        *watched && self.armed.as_mut().is_some_and(|armed| armed.0.insert(path.clone()))
+        *watched && self.watches.as_mut().is_some_and(|watches| watches.0.insert(path.clone()))
     }
 }
 

@@ -45,7 +45,7 @@ impl Part {
         }
         let mut tree = Tree::new();
         for root in self.roots {
-            Reader { zk, armed: None }.walk(&mut tree, root).await?;
+            Reader { zk, watches: None }.walk(&mut tree, root).await?;
         }
         let (found, unreadable) = security::read(&tree);
         // An unreadable user cannot authenticate, but an unreadable ACL may be a DENY.

@@ -55,7 +55,7 @@ pub(crate) async fn take_over(
         zk.sync().await.map_err(unavailable)?;
         let paths =
             [znodes::CONTROLLER, znodes::CONTROLLER_EPOCH, znodes::MIGRATION].map(|path| (path.to_owned(), false));
-        Reader { zk, armed: None }.read_paths(&mut tree, &paths).await.map_err(unavailable)?;
+        Reader { zk, watches: None }.read_paths(&mut tree, &paths).await.map_err(unavailable)?;
         let (controller_epoch, zk_version) = epoch_of(&tree)?;
         if tree.get(znodes::CONTROLLER).is_some_and(|node| node.stat.ephemeral_owner == zk.session_id()) {
             // An earlier attempt of ours whose reply was lost.

@@ -17,7 +17,7 @@ use crate::{
 
 /// The ids of those of these topics that there are.
 pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, StoredTopicId>, ZkError> {
-    let mut reader = Reader { zk, armed: None };
+    let mut reader = Reader { zk, watches: None };
     let mut tree = Tree::new();
     let topics = topic_names.iter().map(|name| znodes::topic_path(name)).chain([znodes::TOPICS.to_owned()]);
     reader.read_paths(&mut tree, &Vec::from_iter(topics.map(|path| (path, false)))).await?;

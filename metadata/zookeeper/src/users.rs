@@ -27,7 +27,7 @@ pub enum UsersError {
     ZooKeeper(#[from] ZkError),
     /// A quorum holds the controller role, so ZooKeeper has only a copy of the users.
     #[error("this cluster has a KRaft controller: use --bootstrap-server instead")]
-    QuorumRules,
+    QuorumInControl,
     /// The user has no credential of this mechanism to delete.
     #[error("the user has no such credential")]
     NoCredential(i8),
@@ -42,11 +42,11 @@ async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, UsersError> {
     zk.sync().await?;
     let mut found = Tree::new();
     for path in [znodes::CONTROLLER_EPOCH, znodes::CONTROLLER] {
-        Reader { zk, armed: None }.read_paths(&mut found, &[(path.to_owned(), false)]).await?;
+        Reader { zk, watches: None }.read_paths(&mut found, &[(path.to_owned(), false)]).await?;
     }
     match tree::read_controller(&found).map_err(|problem| UsersError::Other(problem.0))?.kraft_controller_epoch {
         ..0 => Ok(found),
-        _ => Err(UsersError::QuorumRules),
+        _ => Err(UsersError::QuorumInControl),
     }
 }
 
@@ -61,7 +61,7 @@ fn decoded(found: &Tree) -> Result<SecurityImage, UsersError> {
 /// See [`UsersError`].
 pub async fn credentials(zk: &Arc<dyn Zk>) -> Result<Vec<UserScramCredentialRecord>, UsersError> {
     let mut found = read_control(zk).await?;
-    Reader { zk, armed: None }.read_children(&mut found, znodes::USER_CONFIGS).await?;
+    Reader { zk, watches: None }.read_children(&mut found, znodes::USER_CONFIGS).await?;
     Ok(decoded(&found)?.scram.values().cloned().collect())
 }
 
@@ -82,7 +82,7 @@ pub async fn alter(
     let subjects = BTreeSet::from([subject]);
     for _ in 0..WRITES_MAX {
         let mut found = read_control(zk).await?;
-        Reader { zk, armed: None }.read_subjects(&mut found, &subjects).await?;
+        Reader { zk, watches: None }.read_subjects(&mut found, &subjects).await?;
         let before = decoded(&found)?;
         let mut after = before.clone();
         after.scram.extend(set.iter().map(|scram| ((user.to_owned(), scram.mechanism), scram.clone())));

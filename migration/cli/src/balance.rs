@@ -42,13 +42,13 @@ pub enum BalanceCommand {
 
 /// The options that say how to reach the cluster.
 #[derive(Clone, Debug, Args)]
-#[command(group(clap::ArgGroup::new("way").required(true)))]
-pub struct WayArgs {
+#[command(group(clap::ArgGroup::new("bootstrap").required(true)))]
+pub struct BootstrapArgs {
     /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
-    #[arg(long, group = "way", value_name = "SERVERS")]
+    #[arg(long, group = "bootstrap", value_name = "SERVERS")]
     bootstrap_server: Option<String>,
     /// Controllers to connect to: HOST:PORT pairs, separated by commas.
-    #[arg(long, group = "way", value_name = "SERVERS")]
+    #[arg(long, group = "bootstrap", value_name = "SERVERS")]
     bootstrap_controller: Option<String>,
     #[command(flatten)]
     logins: LoginArgs,
@@ -58,7 +58,7 @@ pub struct WayArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ShowArgs {
     #[command(flatten)]
-    way: WayArgs,
+    bootstrap: BootstrapArgs,
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
@@ -78,7 +78,7 @@ pub struct PlanArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StartArgs {
     #[command(flatten)]
-    way: WayArgs,
+    bootstrap: BootstrapArgs,
     /// Brokers to drain: IDs, separated by commas. They receive no new partitions, and their replicas are reassigned to
     /// other brokers.
     #[arg(long, value_delimiter = ',', value_name = "IDS")]
@@ -89,7 +89,7 @@ pub struct StartArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StopArgs {
     #[command(flatten)]
-    way: WayArgs,
+    bootstrap: BootstrapArgs,
     /// Brokers whose drain is cancelled: IDs, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "IDS")]
     drain: Vec<BrokerId>,
@@ -106,17 +106,21 @@ pub fn main(command: &BalanceCommand) -> ExitCode {
 }
 
 async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, ToolError> {
-    let (way, ask, is_json) = match command {
-        BalanceCommand::Plan(PlanArgs { show, drain }) => (&show.way, Ask::Plan { drain: drain.clone() }, show.json),
-        BalanceCommand::Status(show) => (&show.way, Ask::Status, show.json),
-        BalanceCommand::Start(StartArgs { way, drain }) => (way, Ask::Start { drain: drain.clone() }, false),
-        BalanceCommand::Stop(StopArgs { way, drain, cancel }) => {
-            (way, Ask::Stop { drain: drain.clone(), cancel: *cancel }, false)
+    let (bootstrap, ask, is_json) = match command {
+        BalanceCommand::Plan(PlanArgs { show, drain }) => {
+            (&show.bootstrap, Ask::Plan { drain: drain.clone() }, show.json)
+        }
+        BalanceCommand::Status(show) => (&show.bootstrap, Ask::Status, show.json),
+        BalanceCommand::Start(StartArgs { bootstrap, drain }) => {
+            (bootstrap, Ask::Start { drain: drain.clone() }, false)
+        }
+        BalanceCommand::Stop(StopArgs { bootstrap, drain, cancel }) => {
+            (bootstrap, Ask::Stop { drain: drain.clone(), cancel: *cancel }, false)
         }
     };
-    let named = way.bootstrap_server.as_deref().or(way.bootstrap_controller.as_deref()).unwrap_or_default();
-    let logins = way.logins.resolve()?;
-    let told = find_and_ask(&logins, &servers::resolve(named)?, way.bootstrap_server.is_some(), &ask).await?;
+    let named = bootstrap.bootstrap_server.as_deref().or(bootstrap.bootstrap_controller.as_deref()).unwrap_or_default();
+    let logins = bootstrap.logins.resolve()?;
+    let told = find_and_ask(&logins, &servers::resolve(named)?, bootstrap.bootstrap_server.is_some(), &ask).await?;
     match told {
         Told::Status(status) if is_json => print_json(out, &status)?,
         Told::Plan(plan) if is_json => print_json(out, &plan)?,

@@ -21,7 +21,7 @@ use crate::apache;
 /// The timeout of one request to a broker.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for sending the migration settings. The broker writes a file and registers with the quorum.
-const ARM_TIMEOUT: Duration = Duration::from_secs(30);
+const SEND_SETTINGS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A registered broker, as it answered.
 #[derive(Clone, Debug)]
@@ -161,7 +161,7 @@ pub async fn arm_brokers(
     let (mut armed, mut problems) = (Vec::new(), Vec::new());
     for (broker_id, asked) in brokers {
         let Some((connector, address)) = &asked.way else { continue };
-        match call(connector, address, &NodeRequest::Arm(command.clone()), ARM_TIMEOUT).await {
+        match call(connector, address, &NodeRequest::Arm(command.clone()), SEND_SETTINGS_TIMEOUT).await {
             Ok(NodeReply::Done { text }) if text == ARMED_ALREADY => {}
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),
             Ok(NodeReply::Refused { problems: why }) => {

@@ -491,7 +491,7 @@ mod tests {
             ]);
             let mut findings = findings(&summary, &BTreeMap::from([(1, Some(kedge(1)))]), None);
             findings.without_brokers.insert(accepted);
-            findings.arming_follows = true;
+            findings.will_send_settings = true;
             check(&findings).iter().map(|problem| problem.code.to_string()).collect::<Vec<_>>()
         };
         assert_eq!(codes("3", 3), [""; 0]);
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_move_is_filling_is_not_under_replicated() {
+    fn a_replica_that_is_being_added_does_not_count_as_under_replicated() {
         let missing = |adding: &str| {
             let topic =
                 format!(r#"{{"partitions":{{"0":[3,1,2]}},"topic_id":"x","adding_replicas":{{"0":[{adding}]}}}}"#);
@@ -512,7 +512,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_tree_that_cannot_be_read_is_an_error_in_time() {
+    async fn a_zookeeper_that_cannot_be_read_is_an_error_in_time() {
         let nobody = |connect| ensemble(connect, &ListenerKeys::default(), "").expect("no keys are needed");
         let read = read_tree(&nobody("127.0.0.1:1/kafka").into(), Duration::from_secs(3)).await;
         let problem = read.expect_err("nobody listens");

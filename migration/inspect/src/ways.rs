@@ -23,9 +23,9 @@ use tokio::task::JoinSet;
 use crate::apache;
 
 /// How long a node may take for each step of accepting another's connection.
-const WAY_TIMEOUT: Duration = Duration::from_secs(3);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a node may take to test all its connections.
-const WAYS_TIMEOUT: Duration = Duration::from_secs(20);
+const ALL_CONNECTIONS_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Has all nodes test their connections at once. Returns the failed connections of each node that answers.
 pub async fn ask(
@@ -37,7 +37,7 @@ pub async fn ask(
     for (node_id, address) in nodes.clone() {
         let (connector, request) = (connector.clone(), NodeRequest::Try(ways.clone()));
         asked.spawn(async move {
-            match call(&connector, &address, &request, WAYS_TIMEOUT).await {
+            match call(&connector, &address, &request, ALL_CONNECTIONS_TIMEOUT).await {
                 Ok(NodeReply::Tried { closed }) => Some((node_id, closed)),
                 _ => None,
             }
@@ -50,16 +50,16 @@ pub async fn ask(
 pub async fn closed(connector: &SharedConnector, role: &str, nodes: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
     let mut tried = JoinSet::new();
     for (node_id, address) in nodes.clone() {
-        tried.spawn(try_way(connector.clone(), format!("{role} {node_id}"), address));
+        tried.spawn(try_connection(connector.clone(), format!("{role} {node_id}"), address));
     }
     let mut closed: Vec<ClosedWay> = tried.join_all().await.into_iter().flatten().collect();
     closed.sort_by(|a, b| a.to.cmp(&b.to));
     closed
 }
 
-async fn try_way(connector: SharedConnector, to: String, address: String) -> Option<ClosedWay> {
+async fn try_connection(connector: SharedConnector, to: String, address: String) -> Option<ClosedWay> {
     // Every Kedge answers this, if only by a refusal.
-    match call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, WAY_TIMEOUT).await {
+    match call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, CONNECTION_TIMEOUT).await {
         Ok(_) => {}
         Err(NodeCallError::Foreign { served: Some(served), .. })
             if apache::identify(&served).is_some_and(|broker| broker.kind == BrokerKind::ApacheMigration) =>
@@ -70,7 +70,7 @@ async fn try_way(connector: SharedConnector, to: String, address: String) -> Opt
             return is_turned_away(&error).then(|| ClosedWay { to, why: error.to_string(), is_denied: false });
         }
     }
-    let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), WAY_TIMEOUT).await;
+    let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), CONNECTION_TIMEOUT).await;
     let Ok(NodeReply::Refused { problems }) = asked else { return None };
     let denial = problems.into_iter().find(|problem| problem.is(codes::NOT_AUTHORIZED))?;
     Some(ClosedWay { to, why: denial.places.join(", "), is_denied: true })
@@ -79,8 +79,8 @@ async fn try_way(connector: SharedConnector, to: String, address: String) -> Opt
 /// Sends an Apache Kafka broker in migration mode a controller's request that has no effect.
 async fn try_push(connector: &SharedConnector, to: String, address: &str) -> Option<ClosedWay> {
     let probed = async {
-        let mut connection = NodeConnection::connect(connector, address, "kedge", WAY_TIMEOUT).await?;
-        apache_probes::is_registered(&mut connection, 0, WAY_TIMEOUT).await
+        let mut connection = NodeConnection::connect(connector, address, "kedge", CONNECTION_TIMEOUT).await?;
+        apache_probes::is_registered(&mut connection, 0, CONNECTION_TIMEOUT).await
     };
     let error = probed.await.err()?;
     Some(ClosedWay { to, why: error.to_string(), is_denied: matches!(error, ProbeError::NotAuthorized) })

@@ -209,7 +209,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             {
                 return Ok(Outcome::Reached(until));
             }
-            if let Some(irreversible) = observed.end_of_way_back(&next) {
+            if let Some(irreversible) = observed.end_of_rollback(&next) {
                 return Ok(Outcome::Irreversible(irreversible));
             }
             self.check_nothing_is_reverted(&observed, step, &next)?;

@@ -34,7 +34,7 @@ pub fn forecast(observed: &Observation<'_>, direction: Direction, until: Option<
         if state.interrupted_step().is_none() && !state.is_within(step, direction, until) {
             break;
         }
-        forecast.end = state.end_of_way_back(&next);
+        forecast.end = state.end_of_rollback(&next);
         if forecast.end.is_some() {
             break;
         }

@@ -164,7 +164,7 @@ impl<'a> Observation<'a> {
     }
 
     /// The step at which a run with `--back` ends, if it ends before `next`.
-    pub fn end_of_way_back(&self, next: &Next<'_>) -> Option<StepName> {
+    pub fn end_of_rollback(&self, next: &Next<'_>) -> Option<StepName> {
         let is_too_old = |id: &BrokerId| {
             self.procedure.nodes[id].apache_release.is_some_and(|it| it < OLDEST_RELEASE_AFTER_FINALIZE)
         };

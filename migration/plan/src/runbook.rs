@@ -92,7 +92,7 @@ pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
         book.heading(&format!("{}. {} (`{}`)", book.number(step), step.name.title(), step.name));
         book.step(step, Direction::Forward);
     }
-    procedure.steps.split_inclusive(|step| step.name.is_irreversible()).for_each(|steps| book.way_back(steps));
+    procedure.steps.split_inclusive(|step| step.name.is_irreversible()).for_each(|steps| book.rollback(steps));
     book.text
 }
 
@@ -136,12 +136,12 @@ impl Runbook<'_> {
     }
 
     /// Takes these steps back, except the last one, which is irreversible.
-    fn way_back(&mut self, steps: &[Step]) {
+    fn rollback(&mut self, steps: &[Step]) {
         let (end, steps) = steps.split_last().expect("no part of a split is empty");
         let has_commands = |step: &&Step| step.restart.is_some() || !operations_of(step, Direction::Back).is_empty();
         for (index, step) in steps.iter().rev().filter(has_commands).enumerate() {
             if index == 0 {
-                self.introduce_way_back(end);
+                self.introduce_rollback(end);
             }
             self.say(&format!("### Take back step {} (`{}`)", self.number(step), step.name));
             self.step(step, Direction::Back);

@@ -226,7 +226,7 @@ impl Hosts for StatefulSet {
 
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
         // `--back` has to work when a new image does not.
-        if check.is_going_back { Ok(BTreeMap::new()) } else { self.check_way_forward(ids, check) }
+        if check.is_going_back { Ok(BTreeMap::new()) } else { self.check_forward(ids, check) }
     }
 
     fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {

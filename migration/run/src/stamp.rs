@@ -10,7 +10,7 @@ pub(crate) struct Stamp {
     plan_id: String,
 }
 
-pub(crate) enum Found<T> {
+pub(crate) enum ParsedState<T> {
     ThisPlan(T),
     OtherPlan(T),
     /// It is damaged, or has another format.
@@ -23,11 +23,11 @@ impl Stamp {
     }
 
     /// Parses a state, and compares its stamp with this one. The parser's message is dropped, because it could quote a secret.
-    pub(crate) fn parse<T: DeserializeOwned>(&self, text: &str, stamp_of: fn(&T) -> &Stamp) -> Found<T> {
+    pub(crate) fn parse<T: DeserializeOwned>(&self, text: &str, stamp_of: fn(&T) -> &Stamp) -> ParsedState<T> {
         match serde_json::from_str(text).ok().filter(|state| stamp_of(state).format == self.format) {
-            Some(state) if stamp_of(&state).plan_id == self.plan_id => Found::ThisPlan(state),
-            Some(state) => Found::OtherPlan(state),
-            None => Found::Unreadable,
+            Some(state) if stamp_of(&state).plan_id == self.plan_id => ParsedState::ThisPlan(state),
+            Some(state) => ParsedState::OtherPlan(state),
+            None => ParsedState::Unreadable,
         }
     }
 }

@@ -211,7 +211,7 @@ impl Driver {
     /// Whether ZooKeeper has every committed change, no request to it is in flight, and all external writes are
     /// recorded.
     pub(super) fn is_flushed(&self) -> bool {
-        let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && !self.has_untold_foreign_writes();
+        let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && !self.has_unrecorded_foreign_writes();
         is_idle && self.mirror.is_flushed()
     }
 

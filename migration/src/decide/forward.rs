@@ -167,7 +167,7 @@ impl Driver {
             }
         };
         findings.without_brokers = self.facts().without_brokers.into_iter().collect();
-        findings.arming_follows = false;
+        findings.will_send_settings = false;
         // Nothing was claimed in this attempt yet, so no content of `/migration` can be ours.
         findings.migration_is_ours = false;
         let problems = readiness::check(&findings);

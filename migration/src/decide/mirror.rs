@@ -246,7 +246,7 @@ impl Driver {
             return;
         }
         let Some(claim) = self.claim.clone() else { return self.pump_claim() };
-        if self.has_untold_foreign_writes() {
+        if self.has_unrecorded_foreign_writes() {
             return;
         }
         // If an operator deletes `/controller`, an Apache Kafka broker takes it at once. The next read then finds the
@@ -304,7 +304,7 @@ impl Driver {
     }
 
     /// Whether external writes wait to be committed in the facts. Any commit of facts that is in flight may have some.
-    pub(super) fn has_untold_foreign_writes(&self) -> bool {
+    pub(super) fn has_unrecorded_foreign_writes(&self) -> bool {
         !self.foreign_writes.is_empty() || matches!(self.log_work, Some((_, LogWork::Facts(_))))
     }
 

@@ -143,7 +143,7 @@ impl Driver {
 
     /// The dataVersion of `/migration`, if ZooKeeper has been written in full under the present claim.
     fn migration_zk_version_once_written(&self) -> Option<i32> {
-        let is_written = self.mirror.lag().is_some() && self.zk_work.is_none() && !self.has_untold_foreign_writes();
+        let is_written = self.mirror.lag().is_some() && self.zk_work.is_none() && !self.has_unrecorded_foreign_writes();
         self.claim.as_ref().filter(|_| is_written).map(|claim| claim.migration_zk_version)
     }
 

@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_that_goes_before_the_copy_does_not_come_back() {
+    fn an_acl_that_is_deleted_before_the_copy_does_not_come_back() {
         let staged = image(Dialect::ZOOKEEPER, &[topic("a", 1), acl("bob"), acl("eve")]);
         let raft = raft(&[]);
         let raft = after(&raft, &copy_ahead(&raft, &staged).expect("can be copied"));
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_keeps_its_own_rights_until_a_copy_was_completed() {
+    fn a_quorum_keeps_its_own_acls_until_a_copy_was_completed() {
         let tree = image(Dialect::ZOOKEEPER, &[acl("bob")]);
         for (has_copied, expected) in [(false, vec!["User:bob", "User:quorum"]), (true, vec!["User:bob"])] {
             // The first attempt was handed back: this is the second.

@@ -142,7 +142,7 @@ pub(super) async fn ask_for_controller_epoch(
 
 /// Apache Kafka cannot be asked to test its connection to the quorum, but its attempts to register have tested it. A broker that has
 /// made none is left out.
-pub(super) fn ways_of_apache_brokers(
+pub(super) fn failed_connections_of_apache_brokers(
     ports: &Ports,
     image: &Image,
     findings: &Findings,

@@ -155,7 +155,7 @@ impl MigrationHandle {
                 Ok(mut findings) => {
                     findings.without_brokers = without_brokers.clone();
                     // The command sends the migration settings first.
-                    findings.arming_follows = true;
+                    findings.will_send_settings = true;
                     problems = readiness::check(&findings);
                 }
                 Err(reason) => problems.push(Problem::new(codes::NOT_COMPARABLE, [reason])),

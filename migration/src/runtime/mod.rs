@@ -4,7 +4,7 @@
 //! # What the driver relies on
 //!
 //! **Requests to one store run one at a time, in the order in which they were issued.** There is one queue for
-//! ZooKeeper and one for the metadata log (`begin_works`). A request that has started keeps its queue until it ends,
+//! ZooKeeper and one for the metadata log (`begin_jobs`). A request that has started keeps its queue until it ends,
 //! even if the driver has stopped waiting for it or the term is over. Otherwise an abandoned write could reach
 //! ZooKeeper after the read that was meant to find out what ZooKeeper holds. Each request runs in its own task, so a
 //! ZooKeeper that hangs delays neither a commit nor the news of a deposition.
@@ -27,7 +27,7 @@
 //! # Modules
 //!
 //! - [`ports`]: what the runtime needs of the process. [`handle`]: how others send it requests.
-//! - `works`: carries out one [`Work`]. `fleet`: finds out the state of the brokers and controllers.
+//! - `worker`: carries out one [`Work`]. `fleet`: finds out the state of the brokers and controllers.
 //! - `board` and `progress`: the status and its timeline. `monitoring`: the history and the guard rails.
 //! - `commands`: previews. `undo`: the checks before an undo.
 //! - [`crash_points`]: the places at which a test can kill the process.
@@ -41,7 +41,7 @@ mod monitoring;
 pub mod ports;
 mod progress;
 mod undo;
-mod works;
+mod worker;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -68,7 +68,7 @@ use self::{
     crash_points::Side,
     handle::Request,
     ports::{Feed, Ports},
-    works::Worker,
+    worker::Worker,
 };
 use crate::{
     decide::{Action, Answer, Command, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
@@ -136,7 +136,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         board,
         zookeeper: Lane::default(),
         log: Lane::default(),
-        works: JoinSet::new(),
+        jobs: JoinSet::new(),
         fleet_timer,
         gathering: JoinSet::new(),
         inspecting: JoinSet::new(),
@@ -196,7 +196,7 @@ struct MigrationRuntime {
     board: Arc<Mutex<Board>>,
     zookeeper: Lane,
     log: Lane,
-    works: JoinSet<Done>,
+    jobs: JoinSet<Done>,
     fleet_timer: Interval,
     gathering: JoinSet<Fleet>,
     /// The read of `/brokers/ids`. It is a separate task, so that the brokers are still queried while ZooKeeper does
@@ -231,7 +231,7 @@ impl MigrationRuntime {
                     }
                     self.follow_feed().await;
                 }
-                Some(done) = self.works.join_next() => {
+                Some(done) = self.jobs.join_next() => {
                     let done = match done {
                         Ok(done) => done,
                         // The process ends.
@@ -389,7 +389,7 @@ impl MigrationRuntime {
         if let Some(name) = crash_points::at_change(before, after, freezes) {
             (self.worker.ports.crash)(name);
         }
-        self.begin_works();
+        self.begin_jobs();
     }
 
     async fn act(&mut self, action: Action) {
@@ -449,7 +449,7 @@ impl MigrationRuntime {
         }
     }
 
-    fn begin_works(&mut self) {
+    fn begin_jobs(&mut self) {
         let state = self.driver.state();
         for (is_for_the_log, lane) in [(false, &mut self.zookeeper), (true, &mut self.log)] {
             if lane.is_busy {
@@ -458,7 +458,7 @@ impl MigrationRuntime {
             let Some(job) = lane.waiting.pop_front() else { continue };
             lane.is_busy = true;
             let worker = self.worker.clone();
-            self.works.spawn(async move {
+            self.jobs.spawn(async move {
                 let reply = match job {
                     Job::Work(ticket, work) => Some((ticket, carry_out(&worker, state, work).await)),
                     Job::CloseMirror => {
@@ -492,7 +492,7 @@ impl MigrationRuntime {
                 }
                 self.tell(Event::Reply { ticket, reply }).await;
             }
-            None => self.begin_works(),
+            None => self.begin_jobs(),
         }
     }
 

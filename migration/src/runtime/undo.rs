@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::{LoadError, Mirror};
 
-use super::{fleet, ports::Described, works::Worker};
+use super::{fleet, ports::Described, worker::Worker};
 use crate::undo::{Destination, KedgeNode, NodeAnswer, UndoFindings, other_broker};
 
 impl Worker {

@@ -38,7 +38,7 @@ use tokio::sync::watch;
 
 use super::{
     compare_logs, create_topics, transfer_leadership,
-    way::{ActiveController, ControllerWay},
+    way::{ActiveController, ControllerChannel},
 };
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
 
@@ -74,10 +74,10 @@ pub struct KRaftLink {
     broker_epoch: AtomicI64,
     heartbeat_timeout: Duration,
     request_timeout: Duration,
-    heartbeats: ControllerWay,
-    isr_changes: ControllerWay,
-    producer_ids: ControllerWay,
-    forwarding: ControllerWay,
+    heartbeats: ControllerChannel,
+    isr_changes: ControllerChannel,
+    producer_ids: ControllerChannel,
+    forwarding: ControllerChannel,
 }
 
 impl KRaftLink {
@@ -92,9 +92,9 @@ impl KRaftLink {
         session_timeout: Duration,
         request_timeout: Duration,
     ) -> KRaftLink {
-        let way = || {
+        let channel = || {
             let (voters, leader) = (voters.clone(), leader.clone());
-            ControllerWay::new(connector.clone(), broker_id, move || {
+            ControllerChannel::new(connector.clone(), broker_id, move || {
                 let QuorumLeader { leader_id, leader_epoch } = *leader.borrow();
                 let leader_id = leader_id.ok_or("the leader of the metadata quorum is not known")?;
                 let address = voters.address_of_leader(leader_id);
@@ -111,10 +111,10 @@ impl KRaftLink {
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             heartbeat_timeout: session_timeout / 2,
             request_timeout,
-            heartbeats: way().resending(),
-            isr_changes: way(),
-            producer_ids: way().resending(),
-            forwarding: way().with_grace(FORWARDING_GRACE),
+            heartbeats: channel().resending(),
+            isr_changes: channel(),
+            producer_ids: channel().resending(),
+            forwarding: channel().with_grace(FORWARDING_GRACE),
         }
     }
 

@@ -21,11 +21,11 @@ use kedge_protocol::{
 };
 use kedge_replica::link::{Comparison, LinkError, Transfer, Verdict};
 
-use way::ControllerWay;
+use way::ControllerChannel;
 
 /// Sends a CreateTopics to the controller as this broker's own. Bodies in `context.api_version`.
 async fn create_topics(
-    way: &ControllerWay,
+    channel: &ControllerChannel,
     timeout: Duration,
     context: &RequestContext,
     body: Bytes,
@@ -39,7 +39,7 @@ async fn create_topics(
         let of_first = response.topics.first().map_or(ErrorCode::NONE.0, |topic| topic.error_code);
         if of_first == ErrorCode::NOT_CONTROLLER.0 { of_first } else { ErrorCode::NONE.0 }
     };
-    let response = way.call(0..=7, timeout, |_| request.clone(), code).await?;
+    let response = channel.call(0..=7, timeout, |_| request.clone(), code).await?;
     let mut answer = Encoder::new();
     response.encode(context.api_version, &mut answer).map_err(|error| unreadable(&error))?;
     Ok(answer.into_bytes())
@@ -47,22 +47,25 @@ async fn create_topics(
 
 /// See [`kedge_replica::link::ControllerLink::compare_logs`].
 async fn compare_logs(
-    way: &ControllerWay,
+    channel: &ControllerChannel,
     timeout: Duration,
     broker_id: BrokerId,
     comparisons: Vec<Comparison>,
 ) -> Result<Vec<Verdict>, LinkError> {
     let request = CompareLogsRequest { broker_id, comparisons };
-    Ok(way.call(compare_logs::VERSIONS, timeout, |_| request.clone(), |response| response.error_code).await?.verdicts)
+    Ok(channel
+        .call(compare_logs::VERSIONS, timeout, |_| request.clone(), |response| response.error_code)
+        .await?
+        .verdicts)
 }
 
 /// See [`kedge_replica::link::ControllerLink::transfer_leadership`].
 async fn transfer_leadership(
-    way: &ControllerWay,
+    channel: &ControllerChannel,
     timeout: Duration,
     broker_id: BrokerId,
     transfers: Vec<Transfer>,
 ) -> Result<(), LinkError> {
     let request = TransferLeadershipRequest { broker_id, transfers };
-    way.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
+    channel.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
 }

@@ -51,7 +51,7 @@ impl ActiveController {
 /// Returns the active controller, or why it is not known.
 type FindController = Box<dyn Fn() -> Result<ActiveController, String> + Send + Sync>;
 
-pub(super) struct ControllerWay {
+pub(super) struct ControllerChannel {
     connector: SharedConnector,
     client_id: String,
     find: FindController,
@@ -62,19 +62,19 @@ pub(super) struct ControllerWay {
     connected: Mutex<Option<(ActiveController, NodeConnection)>>,
 }
 
-impl std::fmt::Debug for ControllerWay {
+impl std::fmt::Debug for ControllerChannel {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ControllerWay").field("controller", &(self.find)()).finish_non_exhaustive()
+        f.debug_struct("ControllerChannel").field("controller", &(self.find)()).finish_non_exhaustive()
     }
 }
 
-impl ControllerWay {
+impl ControllerChannel {
     pub(super) fn new(
         connector: SharedConnector,
         own_id: BrokerId,
         find: impl Fn() -> Result<ActiveController, String> + Send + Sync + 'static,
-    ) -> ControllerWay {
-        ControllerWay {
+    ) -> ControllerChannel {
+        ControllerChannel {
             connector,
             client_id: own_id.to_string(),
             find: Box::new(find),
@@ -85,13 +85,13 @@ impl ControllerWay {
     }
 
     /// For requests that may be carried out twice. Any other request ends with [`LinkError::Unknown`] if its controller is replaced.
-    pub(super) fn resending(self) -> ControllerWay {
-        ControllerWay { resends: true, ..self }
+    pub(super) fn resending(self) -> ControllerChannel {
+        ControllerChannel { resends: true, ..self }
     }
 
     /// For requests whose answer can follow the election of a successor.
-    pub(super) fn with_grace(self, grace: Duration) -> ControllerWay {
-        ControllerWay { grace, ..self }
+    pub(super) fn with_grace(self, grace: Duration) -> ControllerChannel {
+        ControllerChannel { grace, ..self }
     }
 
     /// Asks the controller in the newest version of `spoken` that it serves: `request` writes it for that version, `error_code` reads
@@ -222,19 +222,20 @@ mod tests {
     const IDLE: Duration = Duration::from_millis(500);
 
     /// A controller that closes what is idle for a moment, as others do after `connections.max.idle.ms`.
-    async fn controller(apis: ApiTable) -> (RunningListener, ControllerWay) {
+    async fn controller(apis: ApiTable) -> (RunningListener, ControllerChannel) {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let shared = ListenerShared::for_test("L", apis);
         let limits = ConnectionLimits { idle: IDLE, ..shared.limits.clone() };
         let listener = listener::start(socket, ListenerShared { limits, ..shared }).unwrap();
         let address = listener.local_address.to_string();
         let controller = ActiveController { node_id: 3000, leader_epoch: None, address };
-        (listener, ControllerWay::new(connector::plain(), 1, move || Ok(controller.clone())))
+        (listener, ControllerChannel::new(connector::plain(), 1, move || Ok(controller.clone())))
     }
 
-    async fn allocate(way: &ControllerWay, spoken: RangeInclusive<i16>) -> Result<i32, LinkError> {
+    async fn allocate(channel: &ControllerChannel, spoken: RangeInclusive<i16>) -> Result<i32, LinkError> {
         let request = |_| AllocateProducerIdsRequest { broker_id: 1, broker_epoch: 1 };
-        let answer = way.call(spoken, TIMEOUT, request, |response: &AllocateProducerIdsResponse| response.error_code);
+        let answer =
+            channel.call(spoken, TIMEOUT, request, |response: &AllocateProducerIdsResponse| response.error_code);
         answer.await.map(|response| response.producer_id_len)
     }
 
@@ -246,27 +247,27 @@ mod tests {
         apis.serve(0..=0, |_, _: AllocateProducerIdsRequest| async {
             AllocateProducerIdsResponse { producer_id_len: 1000, ..Default::default() }.into()
         });
-        let (_listener, way) = controller(apis).await;
-        assert_eq!(allocate(&way, 0..=0).await, Ok(1000));
+        let (_listener, channel) = controller(apis).await;
+        assert_eq!(allocate(&channel, 0..=0).await, Ok(1000));
         sleep(2 * IDLE).await;
-        assert_eq!(allocate(&way, 0..=0).await, Ok(1000));
+        assert_eq!(allocate(&channel, 0..=0).await, Ok(1000));
     }
 
     #[tokio::test]
     async fn a_controller_that_does_not_serve_a_request_is_not_sent_it() {
-        let (_listener, way) = controller(ApiTable::new()).await;
-        assert_eq!(allocate(&way, 0..=0).await, Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION)));
+        let (_listener, channel) = controller(ApiTable::new()).await;
+        assert_eq!(allocate(&channel, 0..=0).await, Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION)));
     }
 
     #[tokio::test]
-    async fn a_node_that_does_not_rule_any_more_is_asked_until_one_does() {
+    async fn a_request_is_repeated_until_it_reaches_the_active_controller() {
         let answers = parking_lot::Mutex::new([ErrorCode::NOT_CONTROLLER, ErrorCode::NONE].into_iter());
         let mut apis = ApiTable::new();
         apis.serve(0..=0, move |_, _: AllocateProducerIdsRequest| {
             let error_code = answers.lock().next().unwrap().0;
             async move { AllocateProducerIdsResponse { error_code, producer_id_len: 5, ..Default::default() }.into() }
         });
-        let (_listener, way) = controller(apis).await;
-        assert_eq!(allocate(&way, 0..=0).await, Ok(5));
+        let (_listener, channel) = controller(apis).await;
+        assert_eq!(allocate(&channel, 0..=0).await, Ok(5));
     }
 }

@@ -55,7 +55,7 @@ use super::{
     compare_logs, create_topics,
     kraft::{by_topic, isr_replies},
     transfer_leadership,
-    way::{ActiveController, ControllerWay},
+    way::{ActiveController, ControllerChannel},
 };
 use crate::metadata_source::{rpc::RpcInlet, switch::TreeView};
 
@@ -131,10 +131,10 @@ pub struct ZooKeeperLink {
     /// Who `/controller` names.
     znode: watch::Sender<ControllerZnode>,
     tree: watch::Sender<TreeView>,
-    topics: ControllerWay,
-    isr_changes: ControllerWay,
-    producer_ids: ControllerWay,
-    shutdown: ControllerWay,
+    topics: ControllerChannel,
+    isr_changes: ControllerChannel,
+    producer_ids: ControllerChannel,
+    shutdown: ControllerChannel,
     shutdown_tries: Mutex<ShutdownTries>,
     /// The failed log directories, and the number of failed replicas, of which the controller was told.
     failures_told: Mutex<(Vec<Uuid>, u64)>,
@@ -161,19 +161,19 @@ impl ZooKeeperLink {
         let nobody = ControllerZnode { controller_id: None, kraft_controller_epoch: -1 };
         let tree = watch::Sender::new(TreeView { controller: nobody.clone(), is_current: false });
         let znode = watch::Sender::new(nobody);
-        let way = || {
+        let channel = || {
             let (znode, image) = (znode.subscribe(), config.image.clone());
             let listener_name = config.inter_broker_listener_name.clone();
-            ControllerWay::new(config.connector.clone(), config.broker_id, move || {
+            ControllerChannel::new(config.connector.clone(), config.broker_id, move || {
                 find_controller(&znode, &image, &listener_name)
             })
         };
         ZooKeeperLink {
             own_apis: config.member_apis(),
-            topics: way(),
-            isr_changes: way(),
-            producer_ids: way().resending(),
-            shutdown: way().resending(),
+            topics: channel(),
+            isr_changes: channel(),
+            producer_ids: channel().resending(),
+            shutdown: channel().resending(),
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             registration: Mutex::new(None),
             shutdown_tries: Mutex::default(),
@@ -315,7 +315,7 @@ impl ZooKeeperLink {
     }
 
     /// Whether this broker is the active controller, or will be in a moment.
-    async fn rules(&self) -> bool {
+    async fn is_controller(&self) -> bool {
         let controller = &self.config.controller;
         if controller.active_epoch().is_none() && self.controller_for_clients() == Some(self.config.broker_id) {
             // Or it has just been deposed, and has not heard by whom yet.
@@ -344,7 +344,7 @@ impl ZooKeeperLink {
         };
         let time_limit = self.config.request_timeout;
         let response = match self.isr_changes.call(spoken, time_limit, request, |response| response.error_code).await {
-            Err(NOT_SERVED) => return self.change_isrs_in_tree(&image, changes).await,
+            Err(NOT_SERVED) => return self.change_isrs_in_zookeeper(&image, changes).await,
             response => response?,
         };
         Ok(isr_replies(asked, response.topics, |name| image.topics.by_name.get(name).copied()))
@@ -486,7 +486,7 @@ impl ControllerLink for ZooKeeperLink {
         let request = |_| AllocateProducerIdsRequest { broker_id, broker_epoch };
         let (spoken, time_limit) = (versions::ALLOCATE_PRODUCER_IDS, self.config.request_timeout);
         let response = match self.producer_ids.call(spoken, time_limit, request, |response| response.error_code).await {
-            Err(NOT_SERVED) => return self.take_producer_ids_from_tree().await,
+            Err(NOT_SERVED) => return self.take_producer_ids_from_zookeeper().await,
             response => response?,
         };
         Ok(ProducerIdBlock { first_producer_id: response.producer_id_start, size: response.producer_id_len })
@@ -499,13 +499,13 @@ impl ControllerLink for ZooKeeperLink {
         }
         match context.api_key {
             ApiKey::INCREMENTAL_ALTER_CONFIGS | ApiKey::ALTER_CONFIGS => self.alter_configs(context, body).await,
-            _ if self.rules().await => self.on_own_controller(context, body).await,
+            _ if self.is_controller().await => self.on_own_controller(context, body).await,
             _ => self.forward(context, body).await,
         }
     }
 
     async fn create_topics(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
-        if self.rules().await {
+        if self.is_controller().await {
             return self.on_own_controller(context, body).await;
         }
         create_topics(&self.topics, self.config.request_timeout, context, body).await

@@ -51,11 +51,11 @@ impl Joiner {
         loop {
             let quorum = self.quorum.wait_for(Option::is_some).await.map(|quorum| quorum.clone());
             let Ok(Some(QuorumSide { link: quorum, .. })) = quorum else { return };
-            let mut armed = self.quorum.clone();
+            let mut quorum_setting = self.quorum.clone();
             tokio::select! {
                 () = self.keep_registered(&*quorum) => return,
                 // The broker may get the settings of another quorum.
-                changed = armed.changed() => if changed.is_err() { return },
+                changed = quorum_setting.changed() => if changed.is_err() { return },
             }
             self.membership.update(Membership::on_unknown_to_quorum);
         }
@@ -113,7 +113,7 @@ impl Joiner {
                 );
                 // Its controllers may have been formatted again, so what was read of their log may belong to another
                 // one.
-                self.progress.read_anew();
+                self.progress.restart_reading();
                 self.membership.update(Membership::on_unknown_to_quorum);
                 sleep(REGISTER_BACKOFF).await;
                 Ok(())
@@ -205,7 +205,7 @@ mod tests {
     }
 
     fn joiner(
-        armed: &watch::Sender<Option<QuorumSide>>,
+        quorum_setting: &watch::Sender<Option<QuorumSide>>,
         progress: Arc<SwitchProgress>,
         directories: Vec<Uuid>,
     ) -> Joiner {
@@ -216,7 +216,7 @@ mod tests {
         Joiner {
             membership: SharedMembership::new(membership),
             link: Arc::new(LinkCell::new(Linked { link: Arc::new(NoLink), broker_epoch })),
-            quorum: armed.subscribe(),
+            quorum: quorum_setting.subscribe(),
             registration: Registration {
                 broker: BrokerRegistration {
                     incarnation_id: Uuid::ONE,
@@ -237,8 +237,8 @@ mod tests {
         let lines = LinesForTest::default();
         let _captured = lines.capture();
         let quorum = Arc::new(Forgetful::default());
-        let armed = watch::Sender::new(Some(QuorumSide { observe: Arc::new(observe), link: quorum.clone() }));
-        let _ = timeout(Duration::from_secs(5), joiner(&armed, Arc::default(), Vec::new()).run()).await;
+        let quorum_setting = watch::Sender::new(Some(QuorumSide { observe: Arc::new(observe), link: quorum.clone() }));
+        let _ = timeout(Duration::from_secs(5), joiner(&quorum_setting, Arc::default(), Vec::new()).run()).await;
         assert!(quorum.0.lock().len() > 5, "it keeps trying");
         let text = lines.text();
         assert!(text.lines().count() == 1 && text.contains("WARN") && text.contains("INVALID_REGISTRATION"), "{text}");
@@ -251,13 +251,13 @@ mod tests {
         progress.saw(progress.begin_reading(), 500);
         let (old, new) = (Arc::new(Forgetful::default()), Arc::new(Forgetful::default()));
         let side = |link: &Arc<Forgetful>| Some(QuorumSide { observe: Arc::new(observe), link: link.clone() });
-        let armed = watch::Sender::new(side(&old));
-        let joiner = joiner(&armed, progress, vec![Uuid::ONE]);
+        let quorum_setting = watch::Sender::new(side(&old));
+        let joiner = joiner(&quorum_setting, progress, vec![Uuid::ONE]);
         let joining = tokio::spawn(joiner.run());
         sleep(Duration::from_secs(5)).await;
         assert_eq!(old.0.lock()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);
         // With the settings of another quorum, it leaves the first.
-        armed.send_replace(side(&new));
+        quorum_setting.send_replace(side(&new));
         sleep(Duration::from_secs(1)).await;
         let told = old.0.lock().len();
         sleep(Duration::from_secs(10)).await;

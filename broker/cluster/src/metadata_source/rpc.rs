@@ -53,7 +53,7 @@ use super::{MetadataSource, SourceEvent};
 const DELIVERIES_MAX: usize = 16;
 /// How long a ZooKeeper controller's request waits after a rollback, if this broker has not switched back yet. The
 /// watch that makes it switch is about to fire.
-const WAY_BACK_TIMEOUT: Duration = Duration::from_secs(10);
+const SWITCH_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A push that is not to be answered: its controller sends it again only if the connection ends.
 pub const ASK_AGAIN: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
@@ -165,7 +165,7 @@ impl RpcInlet {
     async fn open(&self, sender: &Sender) -> Result<Arc<Shared>, ErrorCode> {
         let mut sources = self.present.subscribe();
         let open = sources.wait_for(|shared| sender.is_kraft_controller || !shared.lock().is_stopped);
-        let shared = match timeout(WAY_BACK_TIMEOUT, open).await {
+        let shared = match timeout(SWITCH_BACK_TIMEOUT, open).await {
             Ok(Ok(shared)) => shared.clone(),
             Err(_) if has_bug(PlantedBug::EarlyPushIsRefused) => return Err(ErrorCode::STALE_CONTROLLER_EPOCH),
             Ok(Err(_)) | Err(_) => return Err(ASK_AGAIN),
@@ -178,7 +178,7 @@ impl RpcInlet {
             return Ok(shared);
         }
         let registered = links.wait_for(|linked| !is_unregistered(linked.broker_epoch));
-        match timeout(WAY_BACK_TIMEOUT, registered).await {
+        match timeout(SWITCH_BACK_TIMEOUT, registered).await {
             // Without a broker epoch (before Kafka 2.2), only a repetition shows that the request is meant for this process.
             Ok(Ok(_)) if sender.broker_epoch != BrokerEpoch::UNKNOWN_VALUE => Ok(shared),
             _ => Err(ASK_AGAIN),

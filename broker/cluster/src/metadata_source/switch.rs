@@ -196,7 +196,7 @@ impl SwitchProgress {
 
     /// Starts again at the beginning of a metadata log that is not followed yet, because the quorum may have been
     /// replaced.
-    pub fn read_anew(&self) {
+    pub fn restart_reading(&self) {
         self.reading.send_modify(|reading| *reading = Reading { number: reading.number + 1, offset: -1 });
     }
 
@@ -291,7 +291,7 @@ pub struct SwitchingSource {
     readings: watch::Receiver<Reading>,
     queued: VecDeque<SourceEvent>,
     /// The log's state and undo address, as [`SwitchParts::tree`] was last told of them.
-    told_to_tree: Option<(ZkMigrationState, Option<String>)>,
+    told_to_zookeeper: Option<(ZkMigrationState, Option<String>)>,
 }
 
 impl std::fmt::Debug for SwitchingSource {
@@ -321,7 +321,7 @@ impl SwitchingSource {
 
     fn new(parts: SwitchParts, following: Following) -> SwitchingSource {
         let (tree, readings) = (parts.tree.tree(), parts.progress.reading.subscribe());
-        SwitchingSource { parts, following, tree, readings, queued: VecDeque::new(), told_to_tree: None }
+        SwitchingSource { parts, following, tree, readings, queued: VecDeque::new(), told_to_zookeeper: None }
     }
 
     /// Waits for whatever comes next; an event to hand on, if it is one.
@@ -337,7 +337,7 @@ impl SwitchingSource {
                             "the quorum's metadata log is not the one that was read so far; reading it from the \
                              beginning"
                         );
-                        self.parts.progress.read_anew();
+                        self.parts.progress.restart_reading();
                         return None;
                     }
                     if let SourceEvent::Fault(SourceFault::Unreadable(_)) = event {
@@ -352,9 +352,9 @@ impl SwitchingSource {
                     self.follow_log_if_due().await;
                     None
                 }
-                armed = self.parts.quorum.changed() => {
+                result = self.parts.quorum.changed() => {
                     // The sender lives as long as the node.
-                    if armed.is_err() {
+                    if result.is_err() {
                         std::future::pending::<()>().await;
                     }
                     *observed = self.parts.observe();
@@ -376,12 +376,12 @@ impl SwitchingSource {
                     let is_caught_up = matches!(event, SourceEvent::CaughtUp { .. });
                     self.queued.push_back(event);
                     if is_caught_up {
-                        self.follow_tree_if_due().await;
+                        self.follow_zookeeper_if_due().await;
                     }
                     None
                 }
                 _ = changed(&mut self.tree) => {
-                    self.follow_tree_if_due().await;
+                    self.follow_zookeeper_if_due().await;
                     None
                 }
             },
@@ -433,7 +433,7 @@ impl SwitchingSource {
 
     /// Switches back to ZooKeeper if that is due (Back6). Also ends or reopens the ZooKeeper session after a
     /// finalization or an undo.
-    async fn follow_tree_if_due(&mut self) {
+    async fn follow_zookeeper_if_due(&mut self) {
         self.update_connection().await;
         let Following::Log { log, .. } = &self.following else { return };
         if !log.is_caught_up || !self.is_switch_due(log.zk_migration_state) {
@@ -497,7 +497,7 @@ impl SwitchingSource {
         let state = log.zk_migration_state;
         let is_finalized = state == ZkMigrationState::PostMigration;
         let present = (state, log.undo_zookeeper.clone().filter(|_| !is_finalized));
-        if self.told_to_tree.as_ref() == Some(&present) {
+        if self.told_to_zookeeper.as_ref() == Some(&present) {
             return;
         }
         match state {
@@ -510,7 +510,7 @@ impl SwitchingSource {
             }
             ZkMigrationState::None | ZkMigrationState::Zk => {}
         }
-        self.told_to_tree = Some(present);
+        self.told_to_zookeeper = Some(present);
     }
 }
 

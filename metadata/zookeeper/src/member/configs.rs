@@ -21,7 +21,7 @@ impl Actor {
         zk.sync().await?;
         let paths = unwatched(resources.iter().filter_map(znodes::config_path));
         let mut found = Tree::new();
-        Reader { zk: &zk, armed: None }.read_paths(&mut found, &paths).await?;
+        Reader { zk: &zk, watches: None }.read_paths(&mut found, &paths).await?;
         Ok(self.decode_configs(resources, &found))
     }
 

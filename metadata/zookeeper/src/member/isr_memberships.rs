@@ -20,7 +20,7 @@ pub(super) async fn read(
     earlier: Option<&IsrMemberships>,
 ) -> Result<Option<IsrMemberships>, MemberError> {
     zk.sync().await?;
-    let mut reader = Reader { zk, armed: None };
+    let mut reader = Reader { zk, watches: None };
     let mut found = Tree::new();
     reader.read_paths(&mut found, &unwatched([znodes::CONTROLLER.to_owned()])).await?;
     let controller = tree::read_controller(&found).map_err(|problem| bad(znodes::CONTROLLER, &problem))?;

@@ -91,7 +91,7 @@ impl Actor {
                     paths.push((znodes::topic_path(&resource.resource_name), false));
                 }
             }
-            let mut reader = Reader { zk: &zk, armed: None };
+            let mut reader = Reader { zk: &zk, watches: None };
             reader.read_paths(&mut present, &paths).await.map_err(unavailable)?;
             reader.read_subjects(&mut present, &subjects).await.map_err(unavailable)?;
             match tree::read_controller(&present) {

@@ -26,7 +26,7 @@ fn is_fenced(error: &MultiError) -> bool {
 pub(super) async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, ZkError> {
     let mut tree = Tree::new();
     zk.sync().await?;
-    let mut reader = Reader { zk, armed: None };
+    let mut reader = Reader { zk, watches: None };
     reader.read_paths(&mut tree, &[(znodes::CONTROLLER_EPOCH.to_owned(), false)]).await?;
     let then = [znodes::CONTROLLER, znodes::MIGRATION].map(|path| (path.to_owned(), false));
     reader.read_paths(&mut tree, &then).await?;
@@ -35,7 +35,7 @@ pub(super) async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, ZkError> {
 
 pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
     let mut tree = read_control(zk).await?;
-    let mut reader = Reader { zk, armed: None };
+    let mut reader = Reader { zk, watches: None };
     let names = reader.list(znodes::BROKER_IDS).await?;
     let brokers = names.iter().map(|name| format!("{}/{name}", znodes::BROKER_IDS));
     let paths: Vec<_> = brokers.chain([znodes::CLUSTER_ID.to_owned()]).map(|path| (path, false)).collect();

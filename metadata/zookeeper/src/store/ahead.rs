@@ -41,7 +41,7 @@ impl Actor {
     pub(super) async fn read_on(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<ReadTree>, ZkError> {
         let Some((_, mut tree)) = self.ahead.take() else { return Ok(None) };
         // The watches are set first. An earlier change is then among the collected ones, and a later one fires a watch.
-        Reader { zk, armed: Some(&mut self.armed) }.read_watched(&mut tree.shadow).await?;
+        Reader { zk, watches: Some(&mut self.watches) }.read_watched(&mut tree.shadow).await?;
         // These paths are not read again. A broker or a request that has appeared since would enter the shadow without
         // a watch, and its own watch event would then find nothing new to report.
         let unwatched = |path: &str| !Reader::is_read_with_watches(path);

@@ -22,7 +22,7 @@ use kedge_metadata_store::Candidate;
 
 use super::{FenceKey, now_ms};
 use crate::{
-    reader::{Armed, Reader},
+    reader::{Reader, WatchedPaths},
     tree::Tree,
     zk::{CreateKind, Op, OpResult, Zk, ZkError},
     znodes,
@@ -33,16 +33,20 @@ pub(super) enum Claim {
     Won(FenceKey),
     Taken,
     /// A quorum holds the role, with this leader epoch.
-    KRaftRules(i32),
+    HeldByQuorum(i32),
     Undecodable(String),
 }
 
 /// One attempt at `/controller` (`KafkaZkClient.registerControllerAndIncrementControllerEpoch`). A claim of this session
 /// whose reply was lost is found as its own ephemeral.
-pub(super) async fn claim(zk: &Arc<dyn Zk>, armed: &mut Armed, candidate: &Candidate) -> Result<Claim, ZkError> {
+pub(super) async fn claim(
+    zk: &Arc<dyn Zk>,
+    watches: &mut WatchedPaths,
+    candidate: &Candidate,
+) -> Result<Claim, ZkError> {
     loop {
         let mut tree = Tree::new();
-        let mut reader = Reader { zk, armed: Some(armed) };
+        let mut reader = Reader { zk, watches: Some(watches) };
         // After a lost response the session may be on another server, which must first catch up with the previous one.
         zk.sync().await?;
         let paths = [(znodes::CONTROLLER.to_owned(), true), (znodes::CONTROLLER_EPOCH.to_owned(), false)];
@@ -62,7 +66,7 @@ pub(super) async fn claim(zk: &Arc<dyn Zk>, armed: &mut Armed, candidate: &Candi
             }
             return Ok(match znodes::decode_controller(&node.data) {
                 Ok(controller) if controller.kraft_controller_epoch >= 0 => {
-                    Claim::KRaftRules(controller.kraft_controller_epoch)
+                    Claim::HeldByQuorum(controller.kraft_controller_epoch)
                 }
                 Ok(_) => Claim::Taken,
                 Err(problem) => Claim::Undecodable(format!("{}: {problem}", znodes::CONTROLLER)),

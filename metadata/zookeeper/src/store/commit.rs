@@ -198,7 +198,7 @@ impl Actor {
     async fn list_deleted_topics(&mut self, touched: &Touched) -> Result<(), UnitError> {
         let Some(zk) = self.zk.clone() else { return Err(UnitError::Fenced) };
         for topic in touched.topics_deleted.values() {
-            let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
+            let mut reader = Reader { zk: &zk, watches: Some(&mut self.watches) };
             let walked = reader.walk(&mut self.shadow, &znodes::topic_path(&topic.name)).await;
             walked.map_err(|error| UnitError::Unavailable(error.to_string()))?;
         }

@@ -53,7 +53,7 @@ use crate::{
     followed::Followed,
     notices::Handled,
     plan,
-    reader::{Armed, Reader},
+    reader::{Reader, WatchedPaths},
     retrying::Retrying,
     takeover,
     tasks::{answer, outcome},
@@ -202,7 +202,7 @@ struct Actor {
     zk_without_retries: Option<Arc<dyn Zk>>,
     events: Option<ZkEvents>,
     connecting: Option<JoinHandle<Session>>,
-    armed: Armed,
+    watches: WatchedPaths,
     /// Topics that were read and are not watched yet.
     unwatched: Vec<String>,
     /// What was read for the next load, and until when it is kept.
@@ -232,7 +232,7 @@ impl Actor {
             zk_without_retries: None,
             events: None,
             connecting: None,
-            armed: Armed::default(),
+            watches: WatchedPaths::default(),
             unwatched: Vec::new(),
             ahead: None,
             shadow: Tree::new(),
@@ -319,7 +319,7 @@ impl Actor {
         let zk = self.zk_without_retries.clone().ok_or(LoadError::Unavailable("no ZooKeeper session".to_owned()))?;
         zk.sync().await?;
         let mut found = Tree::new();
-        let mut reader = Reader { zk: &zk, armed: None };
+        let mut reader = Reader { zk: &zk, watches: None };
         let topic_names = reader.list(znodes::TOPICS).await?;
         reader.read_topics(&mut found, &topic_names).await?;
         Ok(tree::highest_stamp(&found))
@@ -344,7 +344,7 @@ impl Actor {
         self.zk = Some(Arc::new(Retrying(zk.clone())));
         self.zk_without_retries = Some(zk);
         self.events = Some(events);
-        self.armed.clear();
+        self.watches.clear();
         self.settle().await;
         for (_, reply) in std::mem::take(&mut self.loads) {
             self.load(reply).await;
@@ -371,7 +371,7 @@ impl Actor {
         loop {
             match next {
                 Some(ZkEvent::Changed(path)) => {
-                    self.armed.fired(&path);
+                    self.watches.fired(&path);
                     changed.insert(path);
                 }
                 Some(ZkEvent::Connected(connected)) => regained = connected,
@@ -405,7 +405,7 @@ impl Actor {
         self.zk_without_retries = None;
         self.events = None;
         self.ahead = None;
-        self.armed.clear();
+        self.watches.clear();
         self.loaded = false;
     }
 
@@ -487,7 +487,7 @@ impl Actor {
             let tree_read = match self.read_on(&zk).await? {
                 Some(tree_read) => tree_read,
                 None => {
-                    let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
+                    let mut reader = Reader { zk: &zk, watches: Some(&mut self.watches) };
                     self.shadow = reader.read_all().await?;
                     tree::read_image(&self.shadow)
                 }
@@ -550,7 +550,7 @@ impl Actor {
         self.campaigns.retain(|(_, reply)| !reply.is_closed());
         while !self.campaigns.is_empty() && self.term.is_none() {
             let candidate = self.campaigns[0].0.clone();
-            match claim(&zk, &mut self.armed, &candidate).await {
+            match claim(&zk, &mut self.watches, &candidate).await {
                 Ok(Claim::Won(key)) => {
                     let (_, reply) = self.campaigns.remove(0);
                     self.term = Some(key);
@@ -559,7 +559,7 @@ impl Actor {
                         self.resign(key).await;
                     }
                 }
-                Ok(Claim::KRaftRules(kraft_controller_epoch)) => {
+                Ok(Claim::HeldByQuorum(kraft_controller_epoch)) => {
                     for (_, reply) in self.campaigns.drain(..) {
                         let _ = reply.send(Err(CampaignError::KRaftRules { kraft_controller_epoch }));
                     }

@@ -97,7 +97,7 @@ impl Actor {
 
     fn reader(&mut self) -> Result<(Reader<'_>, &mut Tree), ZkError> {
         let zk = self.zk.as_ref().ok_or(ZkError::SessionOver)?;
-        Ok((Reader { zk, armed: Some(&mut self.armed) }, &mut self.shadow))
+        Ok((Reader { zk, watches: Some(&mut self.watches) }, &mut self.shadow))
     }
 
     /// Reads topics, single znodes and the configs of resources again, and publishes what differs from the image. True if

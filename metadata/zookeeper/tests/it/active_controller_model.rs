@@ -46,7 +46,7 @@ async fn the_controller_znode_has_the_time_of_the_election() {
     let cluster = empty_cluster(true);
     let before_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
     let _active_controller = active_controller(&cluster).await;
-    let controller = data_at(&cluster, znodes::CONTROLLER).expect("somebody rules");
+    let controller = data_at(&cluster, znodes::CONTROLLER).expect("there is a controller");
     let (_, timestamp) = controller.split_once("\"timestamp\":\"").expect("it has one");
     let timestamp: u128 = timestamp.split('"').next().and_then(|text| text.parse().ok()).expect("a number");
     assert!(timestamp >= before_ms, "{controller}");
@@ -352,9 +352,9 @@ async fn lost_answers_and_lost_elections_are_settled_within_the_term() {
 async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
     let cluster = empty_cluster(true);
     let member = open_member(&cluster, 2);
-    member.depose(1).await.expect("nobody rules");
+    member.depose(1).await.expect("there is no controller");
     let (store, term, _observations) = active_controller(&cluster).await;
-    member.depose(3).await.expect("another one rules");
+    member.depose(3).await.expect("another broker is the controller");
     assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
     member.depose(1).await.expect("deposed");
     assert_eq!(data_at(&cluster, znodes::CONTROLLER), None);
@@ -365,7 +365,7 @@ async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
     let claim =
         [Op::delete(znodes::CONTROLLER, None), Op::create(znodes::CONTROLLER, znodes::encode_controller(1, 0, 4))];
     cluster.outside_write(&claim).expect("a quorum claims");
-    member.depose(1).await.expect("a quorum rules");
+    member.depose(1).await.expect("a quorum holds the role");
     assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
 }
 

@@ -7,12 +7,12 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{ClaimError, CommitError, KRaftEpoch, MetadataStore, Mirror};
 use kedge_zookeeper::{zk::Op, znodes};
 
-use crate::model::{candidate, data_at, mirror_plan, open_mirror, registration, ruled, seize};
+use crate::model::{candidate, data_at, mirror_plan, open_mirror, registration, seize, with_controller};
 
 #[tokio::test]
 async fn after_a_release_a_broker_is_elected_above_every_push() {
     for (highest_stamp, expected) in [(Some(40), 41), (None, 31)] {
-        let (cluster, broker, _) = ruled(true).await;
+        let (cluster, broker, _) = with_controller(true).await;
         let state = r#"{"controller_epoch":30,"leader":1,"version":1,"leader_epoch":0,"isr":[1,2]}"#;
         cluster.outside_write(&[Op::set(znodes::state_path("orders", 0), state.as_bytes().to_vec(), None)]).unwrap();
         let quorum = open_mirror(&cluster, 3000);
@@ -26,7 +26,7 @@ async fn after_a_release_a_broker_is_elected_above_every_push() {
 
 #[tokio::test]
 async fn a_late_release_leaves_the_elected_broker_and_the_next_claim() {
-    let (cluster, broker, _) = ruled(true).await;
+    let (cluster, broker, _) = with_controller(true).await;
     let quorum = open_mirror(&cluster, 3000);
     let first = seize(&quorum, 3000, 1).await.unwrap().controller_epoch_zk_version;
     quorum.release(Some(0), first).await.unwrap();
@@ -42,7 +42,7 @@ async fn a_late_release_leaves_the_elected_broker_and_the_next_claim() {
 #[tokio::test]
 async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
     for (levels, is_noticed) in [((21, 21), true), ((1, 21), false)] {
-        let (cluster, _, _) = ruled(true).await;
+        let (cluster, _, _) = with_controller(true).await;
         let quorum = open_mirror(&cluster, 3000);
         let claim = seize(&quorum, 3000, 1).await.unwrap();
         let mut broker = registration(1, 9092).broker;
@@ -73,7 +73,7 @@ async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
 #[tokio::test]
 async fn a_repeated_election_and_a_placeholder_leave_a_later_controller_alone() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let (cluster, broker, _) = with_controller(creates_in_multi).await;
         let quorum = open_mirror(&cluster, 3000);
         let elected = data_at(&cluster, znodes::CONTROLLER);
         let version = quorum.inspect().await.unwrap().controller_epoch_zk_version.unwrap();

@@ -66,10 +66,10 @@ async fn next_partition(observations: &mut Observations) -> i32 {
 
 /// The cluster has no working controller until the load ends, and a server answers a few thousand requests a second.
 #[tokio::test]
-async fn a_tree_is_loaded_with_fewer_requests_than_it_has_topics() {
+async fn a_cluster_is_loaded_with_fewer_requests_than_it_has_topics() {
     let cluster = large_cluster();
     let store = open_store(&cluster, 1);
-    store.campaign(candidate(1)).await.expect("nobody rules");
+    store.campaign(candidate(1)).await.expect("there is no controller");
     let before = cluster.n_requests();
     let (image, _, _observations) = store.load().await.expect("loaded");
     let n_requests = cluster.n_requests() - before;
@@ -107,7 +107,7 @@ async fn a_topic_that_changes_once_it_is_read_is_told_of_each_time() {
 
 async fn reading_ahead(cluster: &ModelCluster) -> ZooKeeperStore {
     let store = open_store(cluster, 1);
-    store.campaign(candidate(1)).await.expect("nobody rules");
+    store.campaign(candidate(1)).await.expect("there is no controller");
     store.read_ahead(Arc::new(cluster.connector(1))).await;
     store
 }

@@ -22,7 +22,7 @@ pub(crate) fn empty_cluster(creates_in_multi: bool) -> ModelCluster {
 }
 
 /// A cluster whose controller is broker 1, with the topic `orders`.
-pub(crate) async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
+pub(crate) async fn with_controller(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
     let cluster = empty_cluster(creates_in_multi);
     let (broker, term, _) = active_controller(&cluster).await;
     commit(&broker, &term, topic("orders", TOPIC_ID, 2, &[1, 2])).await;
@@ -81,7 +81,7 @@ pub(crate) async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_ep
 
 /// The version of `/controller_epoch`, as a quorum sees it now.
 pub(crate) async fn epoch_zk_version(quorum: &ZooKeeperMirror) -> i32 {
-    quorum.inspect().await.expect("ZooKeeper answers").controller_epoch_zk_version.expect("somebody ruled once")
+    quorum.inspect().await.expect("ZooKeeper answers").controller_epoch_zk_version.expect("there was a controller")
 }
 
 /// Asks the mirror for the image after these records, without naming them.

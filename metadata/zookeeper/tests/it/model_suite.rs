@@ -61,7 +61,7 @@ impl<const CREATES_IN_MULTI: bool> Harness for Model<CREATES_IN_MULTI> {
             }
             Fault::ExpireSession(node_id) => self.0.expire(node_id),
             Fault::ForeignEdit(records) => {
-                self.0.outside_write(&foreign_ops(&self.0.tree().known(), &records)).expect("the edit fits the tree");
+                self.0.outside_write(&foreign_ops(&self.0.tree().known(), &records)).expect("the edit applies");
             }
             Fault::ForeignEditDuringLoad(node_id, records) => {
                 let ops = foreign_ops(&self.0.tree().known(), &records);
@@ -100,7 +100,7 @@ mod zookeeper_3_4 {
 }
 
 #[tokio::test]
-async fn broker_ids_are_counted_from_one_on_in_an_empty_tree() {
+async fn broker_ids_are_counted_from_one_in_an_empty_zookeeper() {
     let (session, _events) = ModelCluster::new(true).connector(1).connect().await.unwrap();
     for expected in [1, 2] {
         assert_eq!(next_broker_sequence(&*session).await, Ok(expected));

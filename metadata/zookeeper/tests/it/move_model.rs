@@ -23,7 +23,7 @@ use kedge_zookeeper::{
 use crate::{
     model::{
         active_controller, candidate, commit, data_at, empty_cluster, epoch_zk_version, mirror_plan, open_member,
-        open_mirror, open_store, registration, ruled, seize, unit,
+        open_mirror, open_store, registration, seize, unit, with_controller,
     },
     support::{TOPIC_ID, elect, mirrored_up_to, partition, topic, topic_config},
 };
@@ -126,7 +126,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
 #[tokio::test]
 async fn a_late_take_over_leaves_the_claim_of_the_next_migration() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let (cluster, broker, _) = with_controller(creates_in_multi).await;
         let quorum = open_mirror(&cluster, 3000);
         let first = Some(seize(&quorum, 3000, 1).await.expect("seized").controller_epoch_zk_version);
         let other = open_store(&cluster, 2);
@@ -143,7 +143,7 @@ async fn a_late_take_over_leaves_the_claim_of_the_next_migration() {
 #[tokio::test]
 async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let (cluster, broker, _) = with_controller(creates_in_multi).await;
         let claim = seize(&open_mirror(&cluster, 3000), 3000, 1).await.expect("seized");
         cluster.fail_write(1, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER_EPOCH.to_owned() });
         broker.take_over(1, 0, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
@@ -168,7 +168,7 @@ async fn a_claim_with_a_lost_reply_is_read_back() {
 #[tokio::test]
 async fn a_claim_that_zookeeper_refuses_is_not_reported_as_a_lost_race() {
     for path in [znodes::CONTROLLER_EPOCH, znodes::MIGRATION] {
-        let (cluster, _broker, _) = ruled(true).await;
+        let (cluster, _broker, _) = with_controller(true).await;
         cluster.fail_write(3000, WriteFault::Refuse { path_prefix: path.to_owned() });
         let claim = seize(&open_mirror(&cluster, 3000), 3000, 1).await;
         assert!(matches!(claim, Err(ClaimError::Refused(_))), "{path}: {claim:?}");
@@ -176,7 +176,7 @@ async fn a_claim_that_zookeeper_refuses_is_not_reported_as_a_lost_race() {
 }
 
 #[tokio::test]
-async fn a_tree_no_controller_ruled_is_not_seized() {
+async fn a_cluster_that_never_had_a_controller_is_not_claimed() {
     let refused = open_mirror(&empty_cluster(true), 3000).seize(3000, KRaftEpoch(1), 0).await;
     assert!(matches!(refused, Err(ClaimError::Refused(_))), "{refused:?}");
 }
@@ -188,7 +188,7 @@ async fn a_topic_without_an_id_gets_one_under_the_claim() {
     cluster.outside_write(&[Op::create(znodes::topic_path("old"), document)]).expect("an old tool creates a topic");
     let broker = open_store(&cluster, 1);
     let (image, _, _) = broker.load().await.expect("loaded");
-    assert!(image.topics.get("old").is_none(), "nobody rules, so nobody gives it an id");
+    assert!(image.topics.get("old").is_none(), "there is no controller to give it an ID");
     let _term = broker.campaign(candidate(1)).await.expect("a term");
     let (image, _, _) = broker.load().await.expect("loaded");
     let topic = image.topics.get("old").expect("it has an id now");
@@ -262,8 +262,8 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
     assert!(matches!(observations.next().await, Some(Observed::Batch { own: true, .. })));
     let member = open_member(&cluster, 2);
     let mut notices = member.notices().await.expect("notices");
-    let Some(Notice::Controller(rules)) = notices.next().await else { panic!("the controller comes first") };
-    assert_eq!(rules.controller_id, Some(1));
+    let Some(Notice::Controller(controller)) = notices.next().await else { panic!("the controller comes first") };
+    assert_eq!(controller.controller_id, Some(1));
     assert_eq!(heard_configs(&mut notices).await, ["orders {}"]);
 
     let write = vec![
@@ -285,7 +285,7 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
     seize(&open_mirror(&cluster, 3000), 3000, 1).await.expect("seized");
     assert_eq!(member.controller().await.expect("read").kraft_controller_epoch, 1, "read fresh, no notice awaited");
     let refused = member.write(vec![unit(vec![topic_config("orders", "a", Some("3"))])]).await;
-    assert_eq!(refused, Err(CommitError::Fenced), "a quorum rules");
+    assert_eq!(refused, Err(CommitError::Fenced), "a quorum holds the role");
     assert_eq!(data_at(&cluster, "/config/topics/orders").as_deref(), Some(r#"{"version":1,"config":{"b":"2"}}"#));
 }
 
@@ -293,7 +293,7 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
 #[tokio::test]
 async fn a_claim_is_fenced_by_the_version_that_was_seen() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, term) = ruled(creates_in_multi).await;
+        let (cluster, broker, term) = with_controller(creates_in_multi).await;
         let quorum = open_mirror(&cluster, 3000);
         let seen = epoch_zk_version(&quorum).await;
         broker.resign(term).await;
@@ -321,7 +321,7 @@ async fn a_claim_is_fenced_by_the_version_that_was_seen() {
 #[tokio::test]
 async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch() {
     for creates_in_multi in [true, false] {
-        let (cluster, _broker, term) = ruled(creates_in_multi).await;
+        let (cluster, _broker, term) = with_controller(creates_in_multi).await;
         let quorum = open_mirror(&cluster, 3000);
         let seen = epoch_zk_version(&quorum).await;
         cluster.edit_after_read(3000, znodes::CONTROLLER, vec![Op::delete(znodes::CONTROLLER, None)]);
@@ -337,10 +337,10 @@ async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch()
 #[tokio::test]
 async fn a_former_leader_s_claim_is_replaced_or_adopted() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, term) = ruled(creates_in_multi).await;
+        let (cluster, broker, term) = with_controller(creates_in_multi).await;
         let (former, leader) = (open_mirror(&cluster, 3000), open_mirror(&cluster, 3001));
         let refused = leader.inherit_claim(3001, KRaftEpoch(2)).await;
-        assert!(matches!(refused, Err(ClaimError::Refused(_))), "a broker rules: {refused:?}");
+        assert!(matches!(refused, Err(ClaimError::Refused(_))), "a broker is the controller: {refused:?}");
 
         let mut old_claim = seize(&former, 3000, 2).await.expect("seized");
         let progress = mirrored_up_to(50, 3000, 2);
@@ -384,7 +384,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
 #[tokio::test]
 async fn a_deposed_leader_does_not_inherit_the_claim_after_its_successor() {
     for creates_in_multi in [true, false] {
-        let (cluster, _broker, _) = ruled(creates_in_multi).await;
+        let (cluster, _broker, _) = with_controller(creates_in_multi).await;
         seize(&open_mirror(&cluster, 3000), 3000, 2).await.expect("seized");
         let inherited = znodes::encode_migration(&mirrored_up_to(50, 3002, 4));
         cluster.edit_after_read(3001, znodes::MIGRATION, vec![Op::set(znodes::MIGRATION, inherited.clone(), None)]);
@@ -401,7 +401,7 @@ async fn a_claim_survives_each_lost_message() {
     for creates_in_multi in [true, false] {
         for prefix in [znodes::CONTROLLER_EPOCH, znodes::CONTROLLER, znodes::MIGRATION] {
             for is_reply in [true, false] {
-                let (cluster, _broker, term) = ruled(creates_in_multi).await;
+                let (cluster, _broker, term) = with_controller(creates_in_multi).await;
                 let path_prefix = prefix.to_owned();
                 let fault = match is_reply {
                     true => WriteFault::LoseReply { path_prefix },
@@ -429,7 +429,7 @@ async fn a_claim_survives_each_lost_message() {
 /// A claim that was lost before `/migration` was created must not create it when a broker is the controller again.
 #[tokio::test]
 async fn a_claim_that_is_over_creates_no_migration_znode() {
-    let (cluster, _broker, _) = ruled(true).await;
+    let (cluster, _broker, _) = with_controller(true).await;
     let quorum = open_mirror(&cluster, 3000);
     let seen = epoch_zk_version(&quorum).await;
     // The third read of `/migration` is the one that finds it missing under the claim.
@@ -446,7 +446,7 @@ async fn a_claim_that_is_over_creates_no_migration_znode() {
 #[tokio::test]
 async fn a_partition_without_a_state_gets_one_from_the_mirror() {
     for creates_in_multi in [true, false] {
-        let (cluster, _broker, _) = ruled(creates_in_multi).await;
+        let (cluster, _broker, _) = with_controller(creates_in_multi).await;
         let topic_id = TopicId::from_bytes([8; 16]);
         let document = format!(
             r#"{{"partitions":{{"0":[2,1]}},"topic_id":"{topic_id}","adding_replicas":{{}},"removing_replicas":{{}},"version":3}}"#
@@ -456,7 +456,7 @@ async fn a_partition_without_a_state_gets_one_from_the_mirror() {
         let claim = seize(&quorum, 3000, 1).await.expect("seized");
         let listed = quorum.barrier_and_relist(&claim).await.expect("listed");
         let found = &listed.image.topics.by_id[&topic_id].partitions[&0];
-        assert_eq!((found.partition_epoch, found.leader_epoch, found.leader), (-1, -1, -1), "as the tree has it");
+        assert_eq!((found.partition_epoch, found.leader_epoch, found.leader), (-1, -1, -1), "as ZooKeeper has it");
 
         let plan = mirror_plan(&listed.image, &[partition(topic_id, 0, &[2, 1], 0)]);
         quorum.apply(&claim, plan.clone()).await.expect("mirrored");
@@ -485,7 +485,7 @@ async fn a_new_session_registers_before_it_reads_configs_and_a_new_connection_re
         assert_eq!(heard(&mut notices).await, Some(expected));
     }
     let said_again = tokio::time::timeout(std::time::Duration::from_secs(10), heard(&mut notices)).await;
-    assert!(matches!(said_again, Ok(Some(Notice::Controller(_)))), "who rules was in doubt meanwhile");
+    assert!(matches!(said_again, Ok(Some(Notice::Controller(_)))), "the controller was in doubt meanwhile");
     assert_eq!(member.controller().await.expect("read").controller_id, None);
     assert!(!marked());
     cluster.expire(2);
@@ -500,7 +500,7 @@ async fn a_new_session_registers_before_it_reads_configs_and_a_new_connection_re
 /// Kafka writes no notice with a new topic, so a broker asks. A read that fails is an error, not "no overrides".
 #[tokio::test]
 async fn a_member_reads_the_configs_of_new_topics() {
-    let (cluster, broker, term) = ruled(true).await;
+    let (cluster, broker, term) = with_controller(true).await;
     let member = open_member(&cluster, 2);
     let mut notices = member.notices().await.expect("notices");
     assert!(matches!(notices.next().await, Some(Notice::Controller(_))));

@@ -203,7 +203,7 @@ fn a_partition_that_the_log_does_not_have_goes_state_first() {
 
 /// A crash can leave a partition that its topic does not list: it says nothing, is written over and goes with the topic.
 #[test]
-fn a_partition_that_its_topic_does_not_list_is_in_nobodys_way() {
+fn a_partition_that_its_topic_does_not_list_does_no_harm() {
     let with_remnant = || {
         let mut world = World::new();
         world.commit(&topic(1, 2));

@@ -29,7 +29,7 @@ use crate::model::{candidate, data_at, open_member, open_mirror, open_store, sei
 const ORDERS: &str = "/kafka-acl/Topic/orders";
 
 /// What a broker of Kafka 2.0 makes sure of: nothing for ACLs or tokens.
-fn old_tree() -> ModelCluster {
+fn old_cluster() -> ModelCluster {
     let cluster = ModelCluster::new(true);
     let is_old = |path: &&str| !path.starts_with("/kafka-acl") && !path.starts_with("/delegation_token");
     let paths: Vec<Op> =
@@ -39,8 +39,8 @@ fn old_tree() -> ModelCluster {
 }
 
 /// A cluster whose controller is broker 1.
-async fn ruled() -> (ModelCluster, ZooKeeperStore) {
-    let cluster = old_tree();
+async fn with_controller() -> (ModelCluster, ZooKeeperStore) {
+    let cluster = old_cluster();
     let broker = open_store(&cluster, 1);
     broker.campaign(candidate(1)).await.expect("a term");
     (cluster, broker)
@@ -117,7 +117,7 @@ async fn write(member: &ZooKeeperMember, records: Vec<Record>) -> Result<Outcome
 /// A controller's requests have no ACLs or users, so a broker must read them itself before it serves.
 #[tokio::test]
 async fn a_broker_knows_who_may_what_before_it_is_registered() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let member = open_member(&cluster, 2);
     assert_eq!(*member.security().await.expect("read"), SecurityImage::default());
     let other = open_member(&cluster, 3);
@@ -156,7 +156,7 @@ async fn a_broker_knows_who_may_what_before_it_is_registered() {
 
 #[tokio::test]
 async fn the_basis_of_a_change_has_what_another_broker_has_just_written() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let other = open_member(&cluster, 3);
     other.cluster_id(Some("c")).await.expect("created");
     write(&other, vec![added(acl("orders", "User:ann", 3))]).await.expect("written");
@@ -178,7 +178,7 @@ async fn the_basis_of_a_change_has_what_another_broker_has_just_written() {
 
 #[tokio::test]
 async fn a_change_without_records_is_refused_under_a_kraft_controller() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let member = open_member(&cluster, 2);
     member.cluster_id(Some("c")).await.expect("created");
     assert!(member.write(Vec::new()).await.is_ok());
@@ -188,8 +188,8 @@ async fn a_change_without_records_is_refused_under_a_kraft_controller() {
 }
 
 #[tokio::test]
-async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
-    let (cluster, _broker) = ruled().await;
+async fn a_broker_that_is_not_the_controller_writes_what_its_clients_ask() {
+    let (cluster, _broker) = with_controller().await;
     let member = open_member(&cluster, 2);
     member.cluster_id(Some("c")).await.expect("created");
     let (deny, allow) = (acl("orders", "User:mallory", 2), acl("orders", "User:ann", 3));
@@ -210,12 +210,12 @@ async fn a_broker_that_does_not_rule_writes_what_its_clients_ask() {
 
     let quorum = open_mirror(&cluster, 3000);
     seize(&quorum, 3000, 4).await.expect("seized");
-    assert_eq!(write(&member, vec![scram("ann")]).await, Err(CommitError::Fenced), "a quorum rules");
+    assert_eq!(write(&member, vec![scram("ann")]).await, Err(CommitError::Fenced), "a quorum holds the role");
 }
 
 #[tokio::test]
 async fn a_quota_is_removed_while_other_quotas_of_the_user_remain() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let member = open_member(&cluster, 2);
     member.cluster_id(Some("c")).await.expect("created");
     let of_client = |client_id: &str, value| {
@@ -237,7 +237,7 @@ async fn a_quota_is_removed_while_other_quotas_of_the_user_remain() {
 /// Apache Kafka's dual-write sends no notification for tokens, and stops at a name with a slash or at a missing parent.
 #[tokio::test]
 async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let quorum = open_mirror(&cluster, 3000);
     let claim = seize(&quorum, 3000, 4).await.expect("seized");
     quorum.barrier_and_relist(&claim).await.expect("listed");
@@ -300,7 +300,7 @@ async fn founder(tree: &ModelCluster, acls: &ModelCluster) -> ZooKeeperMember {
 #[tokio::test(start_paused = true)]
 async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
     for is_new_zookeeper in [true, false] {
-        let ((tree, _broker), acls) = (ruled().await, ModelCluster::new(is_new_zookeeper));
+        let ((tree, _broker), acls) = (with_controller().await, ModelCluster::new(is_new_zookeeper));
         let writer = founder(&tree, &acls).await;
         assert_eq!(said(&acls, "/kafka-acl-changes"), ["TOPIC:orders"]);
         assert_eq!((data_at(&tree, "/kafka-acl"), data_at(&acls, "/config")), (None, None));
@@ -359,7 +359,7 @@ impl Follow for Hung {
 
 #[tokio::test(start_paused = true)]
 async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
-    let (tree, _broker) = ruled().await;
+    let (tree, _broker) = with_controller().await;
     let both = Arc::new(SeparateAcls { tree: Arc::new(tree.connector(2)), acls: Some(Arc::new(Hung)) });
     let member = ZooKeeperMember::open(both.clone());
     let refused = member.security().await.expect_err("nothing is known");
@@ -371,7 +371,7 @@ async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
 /// Apache Kafka's migration reads and writes the ACLs in the main ensemble, which no authorizer uses in this case.
 #[tokio::test(start_paused = true)]
 async fn the_mirror_has_acls_where_the_authorizer_has_them() {
-    let ((tree, _broker), acls) = (ruled().await, ModelCluster::new(true));
+    let ((tree, _broker), acls) = (with_controller().await, ModelCluster::new(true));
     let member = founder(&tree, &acls).await;
     let forgotten = ["/kafka-acl", "/kafka-acl/Topic", "/kafka-acl/Topic/old"].map(|path| Op::create(path, "{"));
     tree.outside_write(&forgotten).expect("written");
@@ -402,7 +402,7 @@ async fn the_mirror_has_acls_where_the_authorizer_has_them() {
 /// The copy may have missed it. Both places are one model here, so that the claim can come with the very write.
 #[tokio::test(start_paused = true)]
 async fn an_acl_that_a_claim_overtakes_is_not_acknowledged() {
-    let (tree, _broker) = ruled().await;
+    let (tree, _broker) = with_controller().await;
     let member = founder(&tree, &tree).await;
     let path = znodes::CONTROLLER_EPOCH.to_owned();
     tree.fail_write(2, WriteFault::SetBefore { path_prefix: ORDERS.to_owned(), path });
@@ -429,13 +429,13 @@ async fn a_tool_changes_credentials_and_nothing_else() {
         cluster
             .outside_write(&[Op::create(znodes::CONTROLLER, znodes::encode_controller(3000, 0, 4))])
             .expect("claimed");
-        assert_eq!(users::alter(&zk, "ann", &ann, &[]).await, Err(UsersError::QuorumRules));
+        assert_eq!(users::alter(&zk, "ann", &ann, &[]).await, Err(UsersError::QuorumInControl));
     }
 }
 
 #[tokio::test]
 async fn the_security_reader_follows_changes_across_sessions_and_keeps_acls_that_it_cannot_read() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let member = open_member(&cluster, 2);
     let mut reader = SecurityReader::new(Arc::new(cluster.connector(3000)));
     let mut known = SecurityImage::default();
@@ -459,7 +459,7 @@ async fn the_security_reader_follows_changes_across_sessions_and_keeps_acls_that
 
 #[tokio::test]
 async fn the_mirror_names_a_record_of_the_znode_that_is_too_large() {
-    let (cluster, _broker) = ruled().await;
+    let (cluster, _broker) = with_controller().await;
     let quorum = open_mirror(&cluster, 3000);
     let claim = seize(&quorum, 3000, 4).await.expect("seized");
     let large: Vec<Record> =

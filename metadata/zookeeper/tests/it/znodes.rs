@@ -126,7 +126,7 @@ fn a_real_tree_becomes_an_image() {
 fn every_replica_that_is_read_has_the_migrating_directory() {
     let image = read_image(&fixture()).image;
     let partitions: Vec<_> = image.topics.by_id.values().flat_map(|topic| topic.partitions.values()).collect();
-    assert!(partitions.len() > 10, "the tree has {} partitions", partitions.len());
+    assert!(partitions.len() > 10, "the fixture has {} partitions", partitions.len());
     for partition in partitions {
         assert_eq!(partition.directories, vec![DIRECTORY_MIGRATING; partition.replicas.len()]);
     }

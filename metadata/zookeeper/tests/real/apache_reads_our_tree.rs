@@ -34,7 +34,7 @@ fn topic_with_a_config() -> Vec<Record> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
+async fn an_apache_39_controller_takes_over_the_znodes_that_kedge_wrote() {
     let site = TestSite::new("apache-reads-our-tree").unwrap();
     let servers = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let connect = servers.connect_string("/spike");
@@ -83,6 +83,10 @@ async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
     assert_eq!((ours.topic_id, ours.partitions.len()), (topic_id(), N_PARTITIONS as usize));
     assert!(ours.partitions.values().all(|partition| partition.leader_epoch >= 1 && partition.isr == [1]));
     let term = store.campaign(Candidate { node_id: 9, at: AT_MS }).await.unwrap();
-    assert!(term.controller_epoch > kedges_epoch + 1, "Apache ruled in between: {}", term.controller_epoch);
+    assert!(
+        term.controller_epoch > kedges_epoch + 1,
+        "Apache Kafka was the controller in between: {}",
+        term.controller_epoch
+    );
     store.resign(term).await;
 }

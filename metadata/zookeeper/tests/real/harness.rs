@@ -99,13 +99,13 @@ pub fn n_requests<const VERSION: usize>() -> usize {
 /// Writes of a client that is not under test, in order; on ZooKeeper 3.4 one by one.
 pub async fn write_outside(zk: &dyn Zk, ops: Vec<Op>) {
     if zk.creates_in_multi() {
-        zk.multi(ops).await.expect("the edit fits the tree");
+        zk.multi(ops).await.expect("the edit applies");
         return;
     }
     for op in ops {
         match op {
-            Op::Create { path, data, kind } => drop(zk.create(&path, &data, kind).await.expect("it fits the tree")),
-            op => drop(zk.multi(vec![op]).await.expect("it fits the tree")),
+            Op::Create { path, data, kind } => drop(zk.create(&path, &data, kind).await.expect("it applies")),
+            op => drop(zk.multi(vec![op]).await.expect("it applies")),
         }
     }
 }

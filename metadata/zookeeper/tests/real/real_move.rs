@@ -35,12 +35,12 @@ async fn data_at(zk: &dyn Zk, path: &str) -> Option<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_real_tree_is_moved_and_taken_back() {
-    move_there_and_back(ZooKeeperVersion::V3_9_5).await;
+    migrate_and_roll_back(ZooKeeperVersion::V3_9_5).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_tree_on_zookeeper_3_4_is_moved_and_taken_back() {
-    move_there_and_back(ZooKeeperVersion::V3_4_14).await;
+    migrate_and_roll_back(ZooKeeperVersion::V3_4_14).await;
 }
 
 /// Brokers and ZooKeeper are often started together: the version is asked before anybody serves.
@@ -59,7 +59,7 @@ async fn a_zookeeper_3_4_that_starts_late_is_known_for_what_it_is() {
     zk.close().await;
 }
 
-async fn move_there_and_back(version: ZooKeeperVersion) {
+async fn migrate_and_roll_back(version: ZooKeeperVersion) {
     let site = TestSite::new("zookeeper-move").unwrap();
     let servers = ZooKeeperEnsemble::start(&site, 1, version).unwrap();
     let connect = servers.connect_string("/move");

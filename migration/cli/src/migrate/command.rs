@@ -134,16 +134,17 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
         None => BTreeMap::new(),
     };
     let command = Command::Start { without_brokers: args.without_broker.iter().copied().collect() };
-    let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
+    let will_send_settings =
+        !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
     let unreached = unreached_brokers(&brokers, &active.status, &args.without_broker);
     if !args.act.confirmation.execute {
-        let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
+        let own_part = OwnPart { steps: settings_steps(&brokers), problem: unreached, will_send_settings };
         return preview(&controllers, &active, command, own_part, out).await;
     }
     // A problem that blocks the preview blocks the command too, with the same exit code, before any broker gets the
     // migration settings. The quorum would find it as well, but only after the settings are sent and the command is
     // committed.
-    let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_arm).await?;
+    let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_send_settings).await?;
     // Print these warnings, because the operator may have skipped preflight, and no later step shows them.
     let warnings = [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED];
     for warning in problems.iter().filter(|problem| problem.is_any_of(&warnings)) {
@@ -277,7 +278,7 @@ pub(super) async fn ask_preview(
     controllers: &Controllers,
     active: &Active,
     command: Command,
-    will_arm: bool,
+    will_send_settings: bool,
 ) -> Result<(Vec<String>, Vec<ProblemView>), ToolError> {
     let request = NodeRequest::Command { cluster_id: active.status.cluster_id.clone(), execute: false, command };
     let (steps, mut problems) = match controllers.ask(&request).await? {
@@ -285,7 +286,7 @@ pub(super) async fn ask_preview(
         NodeReply::Refused { problems } => (Vec::new(), problems),
         reply => return Err(unexpected(&reply)),
     };
-    if will_arm {
+    if will_send_settings {
         // Every broker has told this tool that it can follow the quorum. The quorum can only ask the brokers that it already knows.
         problems.retain(|problem| !problem.is_any_of(&[codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE]));
     }
@@ -298,7 +299,7 @@ struct OwnPart {
     steps: Vec<String>,
     problem: Option<ProblemView>,
     /// Every broker has the migration settings, or can be sent them.
-    will_arm: bool,
+    will_send_settings: bool,
 }
 
 /// Prints the steps of a command and its problems, and exits as the command would: with 0 if it would be accepted, and
@@ -318,7 +319,7 @@ async fn preview(
     let name = command_name(&command);
     // For an undo, the warnings about what it cannot restore matter more than the steps.
     let lists_problems_first = matches!(command, Command::Undo { .. });
-    let (steps, mut problems) = ask_preview(controllers, active, command, own_part.will_arm).await?;
+    let (steps, mut problems) = ask_preview(controllers, active, command, own_part.will_send_settings).await?;
     problems.extend(own_part.problem);
     writeln!(
         out,
@@ -394,12 +395,12 @@ pub(super) fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<
     Ok(Exit::Blocked)
 }
 
-fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
-    let with_arms = |is_armed: bool| -> Vec<BrokerId> {
+fn settings_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
+    let with_settings = |is_armed: bool| -> Vec<BrokerId> {
         let has = |asked: &AskedBroker| asked.answer.as_ref().is_ok_and(|node| node.is_armed == is_armed);
         brokers.iter().filter(|(_, asked)| has(asked)).map(|(broker_id, _)| *broker_id).collect()
     };
-    let (unarmed, armed) = (with_arms(false), with_arms(true));
+    let (unarmed, armed) = (with_settings(false), with_settings(true));
     let mut steps = Vec::new();
     if !unarmed.is_empty() {
         let already =

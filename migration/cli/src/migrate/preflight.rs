@@ -125,7 +125,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Ex
     places.logins.check_controllers()?;
     findings.apache_brokers = brokers::apache_findings(&brokers);
     findings.without_brokers = args.without_broker.iter().copied().collect();
-    findings.arming_follows = true;
+    findings.will_send_settings = true;
     let mut active = active.and_then(Result::ok);
     if let Some(active) = &mut active {
         let tried = tried_by_nodes(&places, active, &findings).await?;
@@ -393,7 +393,7 @@ pub(crate) mod tests {
         let brokers = summary.brokers.keys().map(|broker_id| (*broker_id, asked(broker_id))).collect();
         let quorum = active.map(|active| quorum_findings(&active.status, Some(21)));
         let mut findings = tree::findings(&summary, &brokers::descriptions(&brokers), quorum);
-        findings.arming_follows = true;
+        findings.will_send_settings = true;
         report("zk1:2181/kafka".to_owned(), &summary, &brokers, &findings, active, 6_100)
     }
 

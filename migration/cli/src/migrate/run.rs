@@ -127,7 +127,7 @@ fn down_nodes(outage: &Outage) -> String {
     Some(outage.text()).filter(|text| !text.is_empty()).unwrap_or_else(|| "No node is down.\n".to_owned())
 }
 
-fn end_of_way_back(step: StepName) -> String {
+fn end_of_rollback(step: StepName) -> String {
     format!("The way back ends at the step {step}. See \"Rollback with --back\" in docs/run.md.")
 }
 
@@ -156,7 +156,7 @@ pub(super) fn main(args: &RunArgs) -> Exit {
 fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outage: &Outage) -> (Exit, String) {
     let options = format!("--execute --cluster {}", procedure.cluster_id);
     let (exit, verdict) = match (checked.coming.end, args.back) {
-        (Some(step), _) if checked.coming.steps.is_empty() => (Exit::Blocked, end_of_way_back(step)),
+        (Some(step), _) if checked.coming.steps.is_empty() => (Exit::Blocked, end_of_rollback(step)),
         (_, true) => (Exit::Success, format!("The hosts can go back. To do that, add: {options}")),
         (_, false) if checked.down_nodes.is_empty() => {
             (Exit::Success, format!("All hosts have passed their checks. To proceed, add: {options}"))
@@ -202,7 +202,7 @@ fn run(
     }
     let mut driver = match Driver::open(settings, &procedure, screen)? {
         Opened::Unfinished(driver) => driver,
-        Opened::Finished(_) if args.back => return Ok((Exit::Blocked, end_of_way_back(StepName::CleanUp))),
+        Opened::Finished(_) if args.back => return Ok((Exit::Blocked, end_of_rollback(StepName::CleanUp))),
         Opened::Finished(message) => return Ok((Exit::Success, format!("{NOTHING_CHANGED} {message}"))),
     };
     if args.confirmation.execute
@@ -220,7 +220,7 @@ fn run(
     let outcome = driver.run();
     let summary = driver.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
-        Outcome::Complete if args.back => (Exit::Success, driver.finish_way_back()?),
+        Outcome::Complete if args.back => (Exit::Success, driver.finish_rollback()?),
         // The migration itself is complete, whenever the operator chooses to clean up.
         Outcome::Complete | Outcome::NeedsApproval(StepName::CleanUp) => (Exit::Success, driver.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
@@ -231,7 +231,7 @@ fn run(
                 format!("The step {step} needs your approval. {reason}\nTo continue, add: --approve {step}"),
             )
         }
-        Outcome::Irreversible(step) => (Exit::Blocked, end_of_way_back(step)),
+        Outcome::Irreversible(step) => (Exit::Blocked, end_of_rollback(step)),
     };
     Ok((exit, format!("{}{}\n{message}", settings.outage.text(), summary?)))
 }

@@ -32,7 +32,7 @@ const BROKERS_REDRAWN: usize = 8;
 /// How many of the latest timeline entries are shown.
 const TIMELINE_SHOWN: usize = 8;
 /// The states of a successful migration, in order.
-const WAY: [MigrationState; 6] = [
+const FORWARD_STATES: [MigrationState; 6] = [
     MigrationState::Zk,
     MigrationState::Prepared,
     MigrationState::Joining,
@@ -142,8 +142,9 @@ fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize, advice: Advic
     let mut text = format!("cluster  {}   STATE {}\n", status.cluster_id, view::printable(&status.state));
     let since = view::time_of_day(status.since_ms);
     text.push_str(&format!("since    {since} UTC ({}){attempt}\n", view::span(now_ms - status.since_ms)));
-    if WAY.contains(&status.state) {
-        let words = WAY.map(|word| if word == status.state { format!("[{word}]") } else { word.to_string() });
+    if FORWARD_STATES.contains(&status.state) {
+        let words =
+            FORWARD_STATES.map(|word| if word == status.state { format!("[{word}]") } else { word.to_string() });
         text.push_str(&format!("steps    {}\n", words.join(" > ")));
     }
     if let Some(waiting) = &status.waiting {

@@ -235,7 +235,7 @@ async fn a_command_is_only_shown_without_execute() {
 }
 
 #[tokio::test]
-async fn what_stands_in_the_way_is_shown_and_blocks() {
+async fn a_blocking_problem_is_shown_and_blocks() {
     let problems = vec![problem(codes::Code(601), "broker 2"), problem(codes::Code(105), "stamp 9")];
     let node = FakeNode::active(&["dual"], steps(&["pause metadata changes"], problems)).await;
     let (code, text) = kedge_migrate(&node, "rollback --successor 3 --without-broker 2 --accept-loss").await;

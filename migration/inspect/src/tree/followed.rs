@@ -47,7 +47,7 @@ impl FollowedTree {
         Ok(may_block(|| {
             let summary = match (known, changed) {
                 (Some(known), Some(changed)) if known.unreadable.is_empty() => {
-                    summarize_anew(&self.raw, known, &changed)
+                    summarize_changed(&self.raw, known, &changed)
                 }
                 _ => tree_summary(&summarize(&self.raw)),
             };
@@ -80,7 +80,7 @@ impl FollowedTree {
 }
 
 /// Updates a summary, and decodes only the topics that have changed.
-fn summarize_anew(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<String>) -> TreeSummary {
+fn summarize_changed(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<String>) -> TreeSummary {
     let topics: BTreeSet<&str> = changed.iter().filter_map(|path| topic_of(path)).collect();
     // '0' follows '/': from `path/` to `path0` is all that lies below `path`.
     let below = |path: &str| format!("{path}/")..format!("{path}0");
@@ -113,7 +113,7 @@ mod tests {
     use crate::sample::raw;
 
     #[test]
-    fn what_is_summarized_anew_says_what_the_whole_tree_does() {
+    fn an_updated_summary_equals_one_of_all_znodes() {
         let tree = |version: i32, names: &[&str]| {
             let config = format!(r#"{{"config":{{"retention.ms":"{version}"}}}}"#);
             let state = format!(r#"{{"controller_epoch":1,"leader":1,"leader_epoch":{version},"isr":[1]}}"#);
@@ -136,6 +136,6 @@ mod tests {
         let paths = before.nodes.keys().chain(after.nodes.keys());
         let changed = paths.filter(|path| before.nodes.get(*path) != after.nodes.get(*path)).cloned().collect();
         let whole = |raw| tree_summary(&summarize(raw));
-        assert_eq!(summarize_anew(&after, whole(&before), &changed), whole(&after));
+        assert_eq!(summarize_changed(&after, whole(&before), &changed), whole(&after));
     }
 }

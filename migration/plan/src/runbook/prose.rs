@@ -137,7 +137,7 @@ impl Runbook<'_> {
     }
 
     /// `end` is the irreversible step before which these steps can be taken back.
-    pub(super) fn introduce_way_back(&mut self, end: &Step) {
+    pub(super) fn introduce_rollback(&mut self, end: &Step) {
         self.heading(match end.name {
             StepName::Finalize => "Roll back",
             StepName::StartKraft => "Go back to ZooKeeper",

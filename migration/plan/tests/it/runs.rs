@@ -102,7 +102,7 @@ fn a_run_that_is_killed_anywhere_goes_back_and_forward_again() {
 }
 
 #[test]
-fn a_way_back_that_is_killed_anywhere_continues_in_either_direction() {
+fn a_rollback_that_is_killed_anywhere_continues_in_either_direction() {
     for route in ROUTES {
         let plan = procedure(route, 4);
         for step in plan.steps.iter().filter(|step| step.name.is_irreversible()) {
@@ -231,7 +231,7 @@ fn a_broker_that_is_down_and_a_lost_record_keep_the_next_broker_running() {
 }
 
 #[test]
-fn a_finalization_by_hand_ends_the_way_back() {
+fn a_run_cannot_go_back_past_a_finalization_by_hand() {
     let plan = procedure(Route::Kedge, 3);
     let mut world = Simulation::new(&plan, 10);
     run(&plan, until(StepName::Migrate), &mut world).unwrap();

@@ -156,7 +156,7 @@ impl Driver<'_> {
     }
 
     /// Cleans up after the first step has been taken back.
-    pub fn finish_way_back(&mut self) -> Result<String, Failure> {
+    pub fn finish_rollback(&mut self) -> Result<String, Failure> {
         let left_to_do = self.hosts.restore()?.map(|advice| format!("\n{advice}")).unwrap_or_default();
         Ok(format!("Every broker runs its original program and file.{left_to_do}"))
     }

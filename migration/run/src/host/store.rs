@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     protocol::{Assignment, Launch},
-    stamp::{Found, Stamp},
+    stamp::{ParsedState, Stamp},
 };
 
 #[derive(Default, Serialize, Deserialize)]
@@ -107,12 +107,12 @@ impl Store {
         let new = Stored { stamp: self.stamp.clone(), ..Stored::default() };
         let Some(text) = read_optional(&path)? else { return Ok(new) };
         match self.stamp.parse(&text, |stored: &Stored| &stored.stamp) {
-            Found::ThisPlan(stored) => Ok(stored),
-            Found::OtherPlan(stored) if stored.is_original() => Ok(new),
-            Found::OtherPlan(_) => {
+            ParsedState::ThisPlan(stored) => Ok(stored),
+            ParsedState::OtherPlan(stored) if stored.is_original() => Ok(new),
+            ParsedState::OtherPlan(_) => {
                 refuse("another plan has changed this node. Continue with that plan, or take it back with --back")
             }
-            Found::Unreadable => {
+            ParsedState::Unreadable => {
                 refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display()))
             }
         }

@@ -33,7 +33,7 @@ fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
 }
 
 impl StatefulSet {
-    pub(super) fn check_way_forward(
+    pub(super) fn check_forward(
         &self,
         ids: &[BrokerId],
         check: Check,

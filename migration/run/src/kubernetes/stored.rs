@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::template::User;
-use crate::stamp::{Found, Stamp};
+use crate::stamp::{ParsedState, Stamp};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct StoredNode {
@@ -51,12 +51,12 @@ impl Stored {
         let new = Stored { stamp: stamp.clone(), new_journal: Some(Vec::new()), ..Stored::default() };
         let Some(state) = data["state"].as_str() else { return Ok(new) };
         match stamp.parse(state, |stored: &Stored| &stored.stamp) {
-            Found::ThisPlan(stored) => Ok(stored),
-            Found::OtherPlan(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal(data)?) => {
+            ParsedState::ThisPlan(stored) => Ok(stored),
+            ParsedState::OtherPlan(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal(data)?) => {
                 Ok(Stored { original: stored.original, ..new })
             }
-            Found::OtherPlan(_) => Err(Unusable::OtherPlan),
-            Found::Unreadable => Err(Unusable::Unreadable),
+            ParsedState::OtherPlan(_) => Err(Unusable::OtherPlan),
+            ParsedState::Unreadable => Err(Unusable::Unreadable),
         }
     }
 
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn another_plan_begins_only_after_the_way_back_and_with_an_empty_journal() {
+    fn another_plan_begins_only_after_a_rollback_and_with_an_empty_journal() {
         assert_eq!(parse(&after_a_step("forward", json!({})), "b").err(), Some(Unusable::OtherPlan));
         let mut data = after_a_step("back", json!({}));
         for (plan_id, entries) in [("a", 1), ("b", 0), ("b", 0)] {

@@ -14,7 +14,7 @@ fn unknown(error: MemberError) -> LinkError {
 
 impl ZooKeeperLink {
     /// Each is answered with what stands afterwards: the proposal is for a dataVersion that is gone then, and cannot apply late.
-    pub(super) async fn change_isrs_in_tree(
+    pub(super) async fn change_isrs_in_zookeeper(
         &self,
         image: &Image,
         changes: &[IsrChange],
@@ -47,7 +47,7 @@ impl ZooKeeperLink {
         Ok(replies.collect())
     }
 
-    pub(super) async fn take_producer_ids_from_tree(&self) -> Result<ProducerIdBlock, LinkError> {
+    pub(super) async fn take_producer_ids_from_zookeeper(&self) -> Result<ProducerIdBlock, LinkError> {
         let ids = self.config.member.take_producer_ids(self.config.broker_id).await.map_err(unknown)?;
         Ok(ProducerIdBlock { first_producer_id: ids.start, size: (ids.end - ids.start) as i32 })
     }

@@ -330,7 +330,7 @@ fn pushed_part(image: &Image) -> (Vec<(BrokerId, Vec<Endpoint>)>, Image) {
 struct Cluster {
     tree: MemoryCluster,
     brokers: Vec<Broker>,
-    ruler: usize,
+    controller: usize,
 }
 
 async fn start_cluster() -> Cluster {
@@ -352,30 +352,30 @@ async fn start_cluster_serving(extra_apis: &[ApiKey]) -> Cluster {
     for broker in &brokers {
         until(broker, |image| image.cluster.brokers.len() == 2).await;
     }
-    let rules = |broker: &Broker| broker.link.config.controller.active_epoch().is_some();
-    let mut ruler = brokers.iter().position(rules);
-    while ruler.is_none() {
+    let is_controller = |broker: &Broker| broker.link.config.controller.active_epoch().is_some();
+    let mut controller = brokers.iter().position(is_controller);
+    while controller.is_none() {
         tokio::task::yield_now().await;
-        ruler = brokers.iter().position(rules);
+        controller = brokers.iter().position(is_controller);
     }
-    let ruler = ruler.expect("somebody rules");
-    let controller_id = brokers[ruler].link.config.broker_id;
+    let controller = controller.expect("there is a controller");
+    let controller_id = brokers[controller].link.config.broker_id;
     let znode = ControllerZnode { controller_id: Some(controller_id), kraft_controller_epoch: -1 };
     for broker in &brokers {
         broker.tell.send(Notice::Controller(znode.clone())).unwrap();
         let mut seen = broker.link.tree();
         timeout(TIMEOUT, seen.wait_for(|seen| seen.controller.controller_id.is_some())).await.unwrap().unwrap();
     }
-    Cluster { tree, brokers, ruler }
+    Cluster { tree, brokers, controller }
 }
 
 async fn create_orders(cluster: &Cluster) {
     let topic =
         CreatableTopic { name: "orders".to_owned(), num_partitions: 3, replication_factor: 2, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
-    let created: CreateTopicsResponse = ask(&cluster.brokers[cluster.ruler], 7, &request).await.unwrap();
+    let created: CreateTopicsResponse = ask(&cluster.brokers[cluster.controller], 7, &request).await.unwrap();
     assert_eq!(created.topics[0].error_code, 0, "{:?}", created.topics[0].error_message);
-    let known = cluster.brokers[cluster.ruler].image.load().image;
+    let known = cluster.brokers[cluster.controller].image.load().image;
     assert!(known.topics.by_name.contains_key("orders"), "the answer waits for the broker's own view");
 }
 
@@ -386,13 +386,16 @@ async fn a_topic_is_pushed_to_both_brokers_and_deleted_when_both_have_acknowledg
     for broker in &cluster.brokers {
         until(broker, |image| image.topics.get("orders").is_some_and(|topic| topic.partitions.len() == 3)).await;
         assert_eq!(pushed_part(&broker.image.load().image), pushed_part(&cluster.tree.image()));
-        assert_eq!(broker.link.controller_for_clients(), Some(cluster.brokers[cluster.ruler].link.config.broker_id));
+        assert_eq!(
+            broker.link.controller_for_clients(),
+            Some(cluster.brokers[cluster.controller].link.config.broker_id)
+        );
     }
 
     let request = DeleteTopicsRequest { topic_names: vec!["orders".to_owned()], ..Default::default() };
-    let deleted: DeleteTopicsResponse = ask(&cluster.brokers[cluster.ruler], 5, &request).await.unwrap();
+    let deleted: DeleteTopicsResponse = ask(&cluster.brokers[cluster.controller], 5, &request).await.unwrap();
     assert_eq!(deleted.responses[0].error_code, 0);
-    let own = cluster.brokers[cluster.ruler].image.load().image;
+    let own = cluster.brokers[cluster.controller].image.load().image;
     let orders = own.topics.get("orders").filter(|topic| !own.sidecar.topic_deletions.contains(&topic.topic_id));
     assert_eq!(orders, None, "what a broker has answered it shows");
     let deadline = Instant::now() + TIMEOUT;
@@ -412,7 +415,7 @@ async fn a_topic_is_pushed_to_both_brokers_and_deleted_when_both_have_acknowledg
 async fn isr_changes_and_producer_ids_go_to_the_controller_and_come_back() {
     let cluster = start_cluster().await;
     create_orders(&cluster).await;
-    let follower = &cluster.brokers[1 - cluster.ruler];
+    let follower = &cluster.brokers[1 - cluster.controller];
     until(follower, |image| image.topics.by_name.contains_key("orders")).await;
     let own_id = follower.link.config.broker_id;
     let image = follower.image.load().image;
@@ -443,7 +446,7 @@ async fn isr_changes_and_producer_ids_go_to_the_controller_and_come_back() {
 async fn a_controlled_shutdown_hands_leaderships_over() {
     let cluster = start_cluster().await;
     create_orders(&cluster).await;
-    let leaver = &cluster.brokers[1 - cluster.ruler];
+    let leaver = &cluster.brokers[1 - cluster.controller];
     let own_id = leaver.link.config.broker_id;
     let beat = heartbeat(Vec::new());
     let reply = leaver.link.heartbeat(beat.clone()).await.unwrap();
@@ -461,7 +464,7 @@ async fn a_controlled_shutdown_hands_leaderships_over() {
 async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     let cluster = start_cluster().await;
     create_orders(&cluster).await;
-    let (ruler, other) = (&cluster.brokers[cluster.ruler], &cluster.brokers[1 - cluster.ruler]);
+    let (controller, other) = (&cluster.brokers[cluster.controller], &cluster.brokers[1 - cluster.controller]);
     let own_id = other.link.config.broker_id;
     let partitions = || {
         let image = cluster.tree.image();
@@ -479,11 +482,11 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     assert_eq!(*other.member.log_dir_notices.lock(), [own_id; 2], "a replica has failed by itself");
 
     // What the store makes of the notice (tests/it/zookeeper_controller.rs).
-    ruler.push.log_dir_failed(own_id);
-    let ruler_id = ruler.link.config.broker_id;
+    controller.push.log_dir_failed(own_id);
+    let active_id = controller.link.config.broker_id;
     let expected: Vec<_> = before
         .into_iter()
-        .map(|(id, leader, isr)| if id == lost { (id, ruler_id, vec![ruler_id]) } else { (id, leader, isr) })
+        .map(|(id, leader, isr)| if id == lost { (id, active_id, vec![active_id]) } else { (id, leader, isr) })
         .collect();
     let deadline = Instant::now() + TIMEOUT;
     while partitions() != expected {
@@ -495,7 +498,7 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
 #[tokio::test]
 async fn an_admin_request_is_forwarded_with_the_clients_principal() {
     let cluster = start_cluster().await;
-    let other = &cluster.brokers[1 - cluster.ruler];
+    let other = &cluster.brokers[1 - cluster.controller];
     for (user, expected) in [("eve", ErrorCode::TOPIC_AUTHORIZATION_FAILED), ("ann", ErrorCode::NONE)] {
         let topic =
             CreatableTopic { name: user.to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
@@ -513,7 +516,7 @@ async fn an_admin_request_is_forwarded_with_the_clients_principal() {
 #[tokio::test]
 async fn a_forwarded_request_waits_for_an_election() {
     let cluster = start_cluster().await;
-    let other = &cluster.brokers[1 - cluster.ruler];
+    let other = &cluster.brokers[1 - cluster.controller];
     let elected = other.link.znode.send_replace(ControllerZnode { controller_id: None, kraft_controller_epoch: -1 });
     let request = CreateTopicsRequest::default();
     let mut response = std::pin::pin!(ask(other, 7, &request));
@@ -526,7 +529,7 @@ async fn a_forwarded_request_waits_for_an_election() {
 async fn nothing_is_forwarded_to_apache_kafka_or_to_a_listener_without_envelope() {
     for advertised in [ApiKey::ENVELOPE, NODE_API] {
         let cluster = start_cluster_serving(&[advertised]).await;
-        let refused = ask(&cluster.brokers[1 - cluster.ruler], 7, &CreateTopicsRequest::default()).await;
+        let refused = ask(&cluster.brokers[1 - cluster.controller], 7, &CreateTopicsRequest::default()).await;
         assert_eq!(refused, Err(LinkError::Refused(ErrorCode::NOT_CONTROLLER)));
     }
 }
@@ -619,11 +622,11 @@ async fn whoever_is_asked_writes_quotas() {
 #[tokio::test]
 async fn a_deposed_broker_does_not_wait_for_its_term_once_it_hears_of_another() {
     let cluster = start_cluster().await;
-    let link = &cluster.brokers[1 - cluster.ruler].link;
+    let link = &cluster.brokers[1 - cluster.controller].link;
     let named = |controller_id, kraft_controller_epoch| ControllerZnode { controller_id, kraft_controller_epoch };
     link.znode.send_replace(named(Some(link.config.broker_id), -1));
-    let mut rules = std::pin::pin!(link.rules());
-    assert!(timeout(Duration::ZERO, &mut rules).await.is_err());
+    let mut is_controller = std::pin::pin!(link.is_controller());
+    assert!(timeout(Duration::ZERO, &mut is_controller).await.is_err());
     link.znode.send_replace(named(Some(3000), 4));
-    assert_eq!(timeout(Duration::ZERO, rules).await, Ok(false));
+    assert_eq!(timeout(Duration::ZERO, is_controller).await, Ok(false));
 }

@@ -366,14 +366,14 @@ enum Stored {
 }
 
 /// A ZooKeeper in which `orders` has this id and these configs, and all brokers have a dynamic default.
-struct FakeTree {
+struct FakeZooKeeper {
     orders: Mutex<(TopicId, Stored)>,
     reads: std::sync::atomic::AtomicU64,
 }
 
-impl FakeTree {
-    fn start(stored: Stored) -> (Arc<FakeTree>, RpcInlet, watch::Receiver<Image>) {
-        let tree = Arc::new(FakeTree { orders: Mutex::new((ORDERS, stored)), reads: 0.into() });
+impl FakeZooKeeper {
+    fn start(stored: Stored) -> (Arc<FakeZooKeeper>, RpcInlet, watch::Receiver<Image>) {
+        let tree = Arc::new(FakeZooKeeper { orders: Mutex::new((ORDERS, stored)), reads: 0.into() });
         let (inlet, image) = start_on(&empty(), Some(tree.clone()));
         (tree, inlet, image)
     }
@@ -384,7 +384,7 @@ impl FakeTree {
 }
 
 #[async_trait]
-impl TopicsInTree for FakeTree {
+impl TopicsInTree for FakeZooKeeper {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         let read_number = self.reads.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         let mut configs = Vec::new();
@@ -419,7 +419,7 @@ fn retention(image: &watch::Receiver<Image>) -> Option<String> {
 
 #[tokio::test]
 async fn a_replica_waits_for_the_configs_of_its_topic_and_the_dynamic_defaults() {
-    let (tree, inlet, image) = FakeTree::start(Stored::Unreachable);
+    let (tree, inlet, image) = FakeZooKeeper::start(Stored::Unreachable);
     let metadata = update_metadata(told(1, 0, 0, &[1, 2]), &[1, 2]);
     assert_eq!(inlet.update_metadata(&metadata).await, Err(ASK_AGAIN));
     assert_eq!(inlet.leader_and_isr(&leader_and_isr(role(0, 0))).await, Err(ASK_AGAIN));
@@ -438,7 +438,7 @@ async fn a_replica_waits_for_the_configs_of_its_topic_and_the_dynamic_defaults()
 
 #[tokio::test]
 async fn a_topic_without_a_local_replica_needs_its_configs_only_when_it_gets_one() {
-    let (tree, inlet, image) = FakeTree::start(Stored::Retention("7"));
+    let (tree, inlet, image) = FakeZooKeeper::start(Stored::Retention("7"));
     let elsewhere = update_metadata(told(2, 0, 0, &[2]), &[1, 2]);
     inlet
         .update_metadata(&UpdateMetadataRequest { topic_states: Vec::new().into(), ..elsewhere.clone() })
@@ -456,7 +456,7 @@ async fn a_topic_without_a_local_replica_needs_its_configs_only_when_it_gets_one
 #[tokio::test]
 async fn a_recreated_topic_gets_its_own_configs_and_a_late_notice_does_not_undo_them() {
     for sent_id in [OTHER_ID, TopicId::ZERO] {
-        let (tree, inlet, image) = FakeTree::start(Stored::Retention("1"));
+        let (tree, inlet, image) = FakeZooKeeper::start(Stored::Retention("1"));
         inlet.update_metadata(&update_metadata(told(2, 4, 4, &[2]), &[1, 2])).await.unwrap();
         let resources = image.borrow().configs.by_resource.keys().cloned().collect();
         let late_notice = tree.configs(resources).await.unwrap();

@@ -42,7 +42,7 @@ impl MetadataSource for ScriptedLog {
     }
 }
 
-struct FakeTree {
+struct FakeZooKeeper {
     view: watch::Sender<TreeView>,
     calls: Mutex<Vec<&'static str>>,
     undo_addresses: Mutex<Vec<String>>,
@@ -51,7 +51,7 @@ struct FakeTree {
 }
 
 #[async_trait]
-impl TreeSide for FakeTree {
+impl TreeSide for FakeZooKeeper {
     fn tree(&self) -> watch::Receiver<TreeView> {
         self.view.subscribe()
     }
@@ -115,7 +115,7 @@ fn copy() -> Vec<Record> {
     [topic(), vec![state(ZkMigrationState::Migration)]].concat()
 }
 
-fn broker_rules(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> TreeView {
+fn controller_view(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> TreeView {
     TreeView { controller: ControllerZnode { controller_id, kraft_controller_epoch }, is_current: true }
 }
 
@@ -137,7 +137,7 @@ struct Bench {
     source: SwitchingSource,
     log: mpsc::Sender<SourceEvent>,
     later_logs: Arc<Mutex<Vec<mpsc::Sender<SourceEvent>>>>,
-    tree: Arc<FakeTree>,
+    tree: Arc<FakeZooKeeper>,
     image: Arc<ImageCell>,
     link: Arc<LinkCell>,
     inlet: RpcInlet,
@@ -165,8 +165,8 @@ impl Bench {
             }
         };
         let quorum = watch::Sender::new(Some(QuorumSide { observe: Arc::new(observe), link: Arc::new(NoLink) }));
-        let tree = Arc::new(FakeTree {
-            view: watch::Sender::new(broker_rules(Some(2), -1)),
+        let tree = Arc::new(FakeZooKeeper {
+            view: watch::Sender::new(controller_view(Some(2), -1)),
             calls: Mutex::default(),
             undo_addresses: Mutex::default(),
             asked_before_registered: AtomicU64::new(0),
@@ -233,14 +233,14 @@ impl Bench {
     }
 
     /// Fwd2 to Fwd4, as this broker sees it.
-    async fn move_forward(&mut self) {
-        self.tree.view.send_replace(broker_rules(Some(3000), 7));
+    async fn migrate(&mut self) {
+        self.tree.view.send_replace(controller_view(Some(3000), 7));
         self.write_and_run(10, copy()).await;
     }
 
-    async fn moved_forward() -> Bench {
+    async fn migrated() -> Bench {
         let mut bench = Bench::new();
-        bench.move_forward().await;
+        bench.migrate().await;
         bench
     }
 
@@ -259,7 +259,7 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn a_log_before_the_copy_is_watched_and_not_followed() {
     let mut bench = Bench::new();
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     bench.write(3, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(bench.run().await, Vec::<&str>::new());
     assert_eq!((bench.authority(), bench.progress.observed_offset()), (Authority::ZooKeeper, 3));
@@ -267,7 +267,7 @@ async fn a_log_before_the_copy_is_watched_and_not_followed() {
 
 #[tokio::test(start_paused = true)]
 async fn the_copy_is_followed_as_a_whole_and_the_link_goes_with_it() {
-    let mut bench = Bench::moved_forward().await;
+    let mut bench = Bench::migrated().await;
     assert_eq!(bench.authority(), Authority::KRaft);
     // Until the amended registration is answered, Fetch says −1.
     assert_eq!(bench.link.load().broker_epoch.value, -1);
@@ -279,12 +279,12 @@ async fn the_copy_is_followed_as_a_whole_and_the_link_goes_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_a_broker_rules_the_tree_the_log_is_not_followed() {
+async fn the_log_is_not_followed_while_a_broker_is_the_controller() {
     let mut bench = Bench::new();
     bench.write_and_run(10, copy()).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     // The claim is seen later than the copy.
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     assert_eq!(bench.run().await, ["image", "caught up"]);
     assert_eq!(bench.authority(), Authority::KRaft);
 }
@@ -294,7 +294,7 @@ async fn a_broker_that_switches_late_follows_the_deletions_since_the_copy() {
     let mut bench = Bench::new();
     let removal = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS });
     bench.write_and_run(10, [copy(), vec![removal.into()]].concat()).await;
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     assert_eq!(bench.run().await, ["image", "caught up"]);
     assert!(bench.image.load().image.topics.by_id.is_empty());
 }
@@ -303,7 +303,7 @@ async fn a_broker_that_switches_late_follows_the_deletions_since_the_copy() {
 #[tokio::test(start_paused = true)]
 async fn a_record_that_does_not_fit_is_left_out_alone() {
     let mut bench = Bench::new();
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     let misfit =
         MetadataRecord::Partition(PartitionRecord { topic_id: Uuid::from_bytes([8; 16]), ..Default::default() });
     bench.write_and_run(10, [vec![misfit.into()], copy()].concat()).await;
@@ -317,7 +317,7 @@ async fn a_log_that_cannot_be_read_to_its_end_is_not_followed() {
     bench.write(10, copy()).await;
     bench.log.send(SourceEvent::Fault(SourceFault::Unreadable("test".to_owned()))).await.unwrap();
     bench.run().await;
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     assert_eq!(bench.run().await, Vec::<&str>::new());
     assert_eq!(bench.authority(), Authority::ZooKeeper);
 }
@@ -325,7 +325,7 @@ async fn a_log_that_cannot_be_read_to_its_end_is_not_followed() {
 #[tokio::test(start_paused = true)]
 async fn a_log_that_lacks_a_local_replica_blocks() {
     let mut bench = Bench::new();
-    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    bench.tree.view.send_replace(controller_view(Some(3000), 7));
     bench.write_and_run(10, vec![state(ZkMigrationState::Migration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     assert_eq!(bench.progress.blocked(), ["KM504 orders"]);
@@ -336,9 +336,9 @@ async fn a_log_that_lacks_a_local_replica_blocks() {
 
 #[tokio::test(start_paused = true)]
 async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
-    let mut bench = Bench::moved_forward().await;
+    let mut bench = Bench::migrated().await;
     // A broker has taken `/controller` without a rollback.
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.run().await;
     assert_eq!(bench.authority(), Authority::KRaft);
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
@@ -354,8 +354,8 @@ async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
 async fn a_process_without_roles_takes_none_from_the_log_into_a_rollback() {
     let mut bench = Bench::new();
     bench.source.parts.membership = new_process();
-    bench.move_forward().await;
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    bench.migrate().await;
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(*bench.image.load().image, Image::empty(Dialect::ZOOKEEPER));
 }
@@ -363,15 +363,15 @@ async fn a_process_without_roles_takes_none_from_the_log_into_a_rollback() {
 /// A controller never repeats a request that was answered, even with an error.
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_has_not_seen_the_rollback_makes_the_controller_send_again() {
-    let mut bench = Bench::moved_forward().await;
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    let mut bench = Bench::migrated().await;
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.run().await;
     assert_eq!(bench.push(false).await, Err(crate::metadata_source::rpc::ASK_AGAIN));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_push_of_the_successor_waits_for_the_way_back() {
-    let mut bench = Bench::moved_forward().await;
+async fn a_push_of_the_successor_waits_for_the_switch_back() {
+    let mut bench = Bench::migrated().await;
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     let inlet = bench.inlet.clone();
     let request =
@@ -379,20 +379,20 @@ async fn a_push_of_the_successor_waits_for_the_way_back() {
     let pushed = tokio::spawn(async move { inlet.update_metadata(&request).await });
     bench.run().await;
     assert!(!pushed.is_finished());
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.run().await;
     assert_eq!(pushed.await.unwrap(), Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_second_move_reads_the_log_from_its_beginning_and_waits_for_its_end() {
-    let mut bench = Bench::moved_forward().await;
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    let mut bench = Bench::migrated().await;
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     bench.log = bench.later_logs.lock().remove(0);
     // History first: MIGRATION is in it, and is not the end.
-    bench.tree.view.send_replace(broker_rules(Some(3000), 9));
+    bench.tree.view.send_replace(controller_view(Some(3000), 9));
     bench.log.send(SourceEvent::Records { stamp: stamp(10), records: copy() }).await.unwrap();
     bench.run().await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
@@ -404,7 +404,7 @@ async fn a_second_move_reads_the_log_from_its_beginning_and_waits_for_its_end() 
 
 #[tokio::test(start_paused = true)]
 async fn the_end_of_the_mirror_closes_the_session_once() {
-    let mut bench = Bench::moved_forward().await;
+    let mut bench = Bench::migrated().await;
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.write_and_run(41, vec![state(ZkMigrationState::PostMigration)]).await;
     assert_eq!(*bench.tree.calls.lock(), ["close"]);
@@ -412,7 +412,7 @@ async fn the_end_of_the_mirror_closes_the_session_once() {
 
 #[tokio::test(start_paused = true)]
 async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it() {
-    let mut bench = Bench::moved_forward().await;
+    let mut bench = Bench::migrated().await;
     let address = |connect: &str| undo::zookeeper_connect_record(Some(connect.to_owned()));
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.write_and_run(41, vec![address("second")]).await;
@@ -429,10 +429,10 @@ async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registration_that_is_answered_during_the_way_back_counts() {
-    let mut bench = Bench::moved_forward().await;
+async fn a_registration_that_is_answered_during_the_switch_back_counts() {
+    let mut bench = Bench::migrated().await;
     bench.tree.asked_before_registered.store(1, Ordering::SeqCst);
-    bench.tree.view.send_replace(broker_rules(Some(2), -1));
+    bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;
     assert_eq!((bench.authority(), bench.link.load().broker_epoch.value), (Authority::ZooKeeper, CZXID));
 }
@@ -445,7 +445,7 @@ async fn another_log_is_read_from_its_beginning() {
     let causes: [Cause; 4] = [
         |bench| bench.log.try_send(SourceEvent::Fault(SourceFault::Diverged("test".to_owned()))).unwrap(),
         |bench| bench.log.try_send(SourceEvent::Fault(SourceFault::OtherLog("test".to_owned()))).unwrap(),
-        |bench| bench.progress.read_anew(),
+        |bench| bench.progress.restart_reading(),
         |bench| bench.quorum.send_modify(|_| ()),
     ];
     for cause in causes {
@@ -456,7 +456,7 @@ async fn another_log_is_read_from_its_beginning() {
         bench.run().await;
         assert_eq!(bench.progress.observed_offset(), -1, "what was read says nothing of the quorum that is there now");
         bench.log = bench.later_logs.lock().remove(0);
-        bench.move_forward().await;
+        bench.migrate().await;
         assert_eq!((bench.authority(), bench.progress.observed_offset()), (Authority::KRaft, 10));
         // A log that is followed is held on to, whatever a voter says.
         bench.log.send(SourceEvent::Fault(SourceFault::OtherLog("test".to_owned()))).await.unwrap();

@@ -17,7 +17,7 @@ use super::OfflineCommand;
 const OLD_CLIENTS: &str = "Apache Kafka 4 rejects Java clients, Streams and Connect before 2.1, the Scala clients, and \
     any other client that uses only API versions older than those of Kafka 2.1. Upgrade them first. docs/offline.md \
     shows how to find them.";
-const NO_WAY_BACK: &str = "cancel undoes the conversion until the first node starts with its new properties file. \
+const POINT_OF_NO_RETURN: &str = "cancel undoes the conversion until the first node starts with its new properties file. \
     After that, only a backup of the log directories leads back to ZooKeeper.";
 
 pub(super) fn screen(command: &OfflineCommand, report: &Report, exit_code: Exit) -> String {
@@ -41,7 +41,7 @@ pub(super) fn screen(command: &OfflineCommand, report: &Report, exit_code: Exit)
     if !report.is_blocked() {
         text += &list(if report.is_executed { "done     " } else { "would    " }, &report.steps);
         if report.target.is_some() {
-            text += &wrapped("undo     ", NO_WAY_BACK);
+            text += &wrapped("undo     ", POINT_OF_NO_RETURN);
         }
     }
     text + &wrapped(&format!("exit {exit_code}   "), &verdict(command, report))

@@ -36,7 +36,7 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
         )));
     }
     let mut findings = tree::findings(&summary, &brokers::descriptions(&asked), None);
-    findings.arming_follows = true;
+    findings.will_send_settings = true;
     let connectors = places.to_brokers();
     let answers = summary.brokers.iter().map(|(id, broker)| ask(&connectors, *id, broker, &asked[id]));
     let mut brokers = BTreeMap::new();

@@ -52,7 +52,7 @@ impl Preview<'_> {
         trouble(procedure, id, status).unwrap_or_else(|| format!("runs {}", procedure.program(id, status.setup())))
     }
 
-    fn way_forward(&self) -> String {
+    fn steps_forward(&self) -> String {
         let procedure = self.observed.procedure;
         let mut text = String::new();
         for (number, step) in (1..).zip(&procedure.steps) {
@@ -67,7 +67,7 @@ impl Preview<'_> {
         text
     }
 
-    fn way_back(&self) -> String {
+    fn steps_back(&self) -> String {
         let procedure = self.observed.procedure;
         let mut text = String::from(if self.coming.steps.is_empty() {
             "No step is taken back.\n"
@@ -115,7 +115,7 @@ impl Preview<'_> {
         for (id, host) in self.hosts {
             text += &wrapped("node     ", &format!("{} on {host} {}", procedure.node_name(*id), self.state(*id)));
         }
-        let steps = if self.direction == Direction::Back { self.way_back() } else { self.way_forward() };
+        let steps = if self.direction == Direction::Back { self.steps_back() } else { self.steps_forward() };
         format!("{text}{}\n{steps}\n", self.duration())
     }
 

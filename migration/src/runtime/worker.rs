@@ -31,7 +31,7 @@ const LAST_PUSHES_INTERVAL: Duration = Duration::from_millis(10);
 const VERIFY_ATTEMPTS_MAX: u32 = 5;
 const VERIFY_PAUSE: Duration = Duration::from_millis(300);
 /// Differences that a command is answered with; `kedge migrate verify` lists more.
-const DIFFERENCES_TOLD_MAX: usize = 20;
+const DIFFERENCES_SHOWN_MAX: usize = 20;
 
 /// What is needed to carry out a [`Work`].
 #[derive(Clone)]
@@ -182,7 +182,11 @@ impl Worker {
         let voters = self.ports.quorum.voters();
         self.ports.fleet.meet(brokers.clone(), voters.clone(), &mut findings.files).await;
         findings.apache_brokers = self.ports.fleet.inspect_apache_brokers(apache_brokers).await;
-        findings.files.closed_to_brokers.extend(fleet::ways_of_apache_brokers(&self.ports, &image, &findings));
+        findings.files.closed_to_brokers.extend(fleet::failed_connections_of_apache_brokers(
+            &self.ports,
+            &image,
+            &findings,
+        ));
         findings.files.record_unchecked(&brokers, &voters);
         Ok(findings)
     }
@@ -271,7 +275,7 @@ impl Worker {
 /// What a proof that is not equal says.
 fn why(proof: &Proof) -> Vec<String> {
     let differences = proof.differences.iter().map(|difference| format!("{} {}", difference.class, difference.name));
-    proof.reasons.iter().cloned().chain(differences).take(DIFFERENCES_TOLD_MAX).collect()
+    proof.reasons.iter().cloned().chain(differences).take(DIFFERENCES_SHOWN_MAX).collect()
 }
 
 /// What either of two readers has seen.

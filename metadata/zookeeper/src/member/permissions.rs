@@ -65,7 +65,7 @@ impl Actor {
         let mut acls = self.read_acls(&mut found).await;
         self.list_notices(znodes::TOKEN_CHANGES).await?;
         for root in znodes::SECURITY_ROOTS.into_iter().filter(|root| !znodes::is_of_acls(root)) {
-            Reader { zk: &zk, armed: None }.walk(&mut found, root).await?;
+            Reader { zk: &zk, watches: None }.walk(&mut found, root).await?;
         }
         let (mut security, bad) = security::read(&found);
         if bad != self.unreadable {
@@ -89,7 +89,7 @@ impl Actor {
         let zk = self.zk()?;
         for (list, root) in znodes::ACL_CHANGES.into_iter().zip(znodes::ACLS) {
             self.list_notices(list).await?;
-            Reader { zk: &zk, armed: None }.walk(found, root).await?;
+            Reader { zk: &zk, watches: None }.walk(found, root).await?;
         }
         Ok(())
     }

@@ -430,7 +430,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "may not go from Final to Seizing")]
-    fn an_illegal_move_panics() {
+    fn an_illegal_transition_panics() {
         let _ = Final.move_to(Seizing);
     }
 

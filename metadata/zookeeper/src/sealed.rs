@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn passwords_are_encoded_in_the_tree_and_plain_beside_it() {
+    async fn passwords_are_encoded_in_zookeeper_and_plain_for_the_reader() {
         let cluster = ModelCluster::new(true);
         cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, Vec::new()))).expect("an empty tree");
         let plain = br#"{"version":1,"config":{"listener.name.a.ssl.key.password":"tiger","log.cleaner.threads":"2"}}"#;

@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn findings_are_what_the_tree_and_its_brokers_say() {
+    fn findings_are_what_zookeeper_and_the_brokers_say() {
         let summary = summary(&[
             ("/brokers/ids/1", r#"{"version":5,"endpoints":["PLAINTEXT://a:1"]}"#),
             ("/brokers/ids/1003", r#"{"version":5,"endpoints":["PLAINTEXT://a:2"]}"#),

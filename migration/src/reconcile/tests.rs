@@ -89,7 +89,7 @@ fn a_copy_is_one_transaction_that_ends_with_the_state() {
 /// A reassignment in progress continues, and so does an old tool's request for it. A rollback leaves both in
 /// ZooKeeper.
 #[test]
-fn a_move_in_flight_is_carried_there_and_back() {
+fn a_reassignment_in_progress_survives_a_migration_and_a_rollback() {
     let moving = records::PartitionRecord {
         topic_id: topic_id(1),
         partition_id: 0,
@@ -235,7 +235,7 @@ fn with_migrating_directories(record: Record) -> Record {
 }
 
 #[test]
-fn what_the_tree_cannot_hold_is_not_mirrored() {
+fn what_zookeeper_cannot_hold_is_not_written() {
     let tree = Arc::new(image(Dialect::ZOOKEEPER, &[]));
     let mut queue = MirrorQueue::default();
     queue.listed(tree);

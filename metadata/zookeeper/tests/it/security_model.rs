@@ -236,7 +236,7 @@ async fn a_quota_is_removed_while_other_quotas_of_the_user_remain() {
 
 /// Apache Kafka's dual-write sends no notification for tokens, and stops at a name with a slash or at a missing parent.
 #[tokio::test]
-async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
+async fn dual_write_maintains_the_security_znodes_of_an_old_cluster() {
     let (cluster, _broker) = with_controller().await;
     let quorum = open_mirror(&cluster, 3000);
     let claim = seize(&quorum, 3000, 4).await.expect("seized");

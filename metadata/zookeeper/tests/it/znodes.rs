@@ -87,7 +87,7 @@ fn everything_a_real_cluster_wrote_is_written_the_same() {
 }
 
 #[test]
-fn a_real_tree_becomes_an_image() {
+fn real_znodes_become_an_image() {
     let tree = fixture();
     let read = read_image(&tree);
     assert!(read.bad.is_empty() && read.topics_without_id.is_empty(), "{:?}", read.bad);

@@ -39,7 +39,7 @@ async fn a_real_tree_is_moved_and_taken_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_tree_on_zookeeper_3_4_is_moved_and_taken_back() {
+async fn a_cluster_on_zookeeper_3_4_is_migrated_and_rolled_back() {
     migrate_and_roll_back(ZooKeeperVersion::V3_4_14).await;
 }
 

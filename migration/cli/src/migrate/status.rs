@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn the_screens_of_a_move() {
+    fn the_screens_of_a_migration() {
         let mut joining = status("joining");
         joining.waiting = Some("broker 2 is not registered with the quorum".to_owned());
         joining.generation = 1;

@@ -335,7 +335,7 @@ async fn a_log_that_lacks_a_local_replica_blocks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
+async fn the_switch_back_needs_the_log_and_zookeeper_to_agree() {
     let mut bench = Bench::migrated().await;
     // A broker has taken `/controller` without a rollback.
     bench.tree.view.send_replace(controller_view(Some(2), -1));
@@ -385,7 +385,7 @@ async fn a_push_of_the_successor_waits_for_the_switch_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_move_reads_the_log_from_its_beginning_and_waits_for_its_end() {
+async fn a_second_migration_reads_the_log_from_its_beginning_and_waits_for_its_end() {
     let mut bench = Bench::migrated().await;
     bench.tree.view.send_replace(controller_view(Some(2), -1));
     bench.write_and_run(20, vec![state(ZkMigrationState::PreMigration)]).await;

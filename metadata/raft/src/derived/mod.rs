@@ -335,6 +335,8 @@ impl DerivedLog {
         };
         for segment in self.segments.drain(..at) {
             files::remove_optional(&segment.path)?;
+            // If a power loss kept a later deletion and undid this one, the log would have a gap, with which a passive voter does not start.
+            files::sync_dir(&self.dir)?;
         }
         self.start_offset = start_offset;
         self.epochs.truncate_start(start_offset);

@@ -15,7 +15,7 @@ use crate::{
     features,
 };
 
-/// What the log looks like to the controller that takes over. Meaningless under ZooKeeper.
+/// The state of the metadata log when a controller becomes active. It is not used in ZooKeeper mode.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LogState {
     /// A metadata transaction was begun and not ended.
@@ -59,8 +59,8 @@ fn has_lost_final_state(context: &Context<'_>) -> bool {
         && image.sidecar.migration.as_ref().is_some_and(|facts| facts.phase == MigrationPhase::Final)
 }
 
-/// A quorum that was started once without `zookeeper.metadata.migration.enable` and has not been used since may still become
-/// the target of a move. In Kafka such a log says NONE for ever, and has to be wiped.
+/// A quorum that was once started without `zookeeper.metadata.migration.enable`, and has not been used since, may still
+/// become the target of a migration. In Kafka such a metadata log keeps the state NONE, and has to be deleted.
 fn may_still_prepare(context: &Context<'_>) -> bool {
     let image = context.image;
     context.settings.zookeeper_metadata_migration_enable
@@ -86,9 +86,9 @@ pub fn remove_fenced_broker_from_copy(context: &mut Context<'_>) -> Decision<boo
     }
 }
 
-/// Brings a tree that was read whole into order: deletions that must not be are withdrawn, leaders and ISRs are made to
-/// agree with the brokers that are there, which may have changed while nobody ruled or nobody looked. KRaft: nothing, the
-/// log was never out of sight.
+/// Corrects the metadata after a full load from ZooKeeper. It withdraws the topic deletions that are not allowed, and
+/// makes leaders and ISRs agree with the live brokers, which may have changed while no controller was active or
+/// watching. In KRaft mode it does nothing, because the metadata log has every change.
 pub fn revisit(context: &mut Context<'_>) -> Decision<()> {
     if context.image.dialect.authority != Authority::ZooKeeper {
         return Decision::unchanged(());

@@ -1,4 +1,56 @@
 //! Leader elections: ElectLeaders, and what happens to partitions when brokers come and go.
+//!
+//! # Guarantee
+//!
+//! A clean election chooses a replica that was given every committed record of the partition. A record is committed
+//! once the leader's high watermark has passed it, which is when a producer with `acks=all` gets its answer and
+//! consumers can read it. Followers truncate their logs to match their leader, so a leader without such a record would
+//! destroy the remaining copies too.
+//!
+//! # Why it holds
+//!
+//! The argument is Kafka's, and rests on one invariant: *every member of the ISR that the controller has stored was
+//! given every committed record*. The leader keeps its side of it, by raising the high watermark only to what all
+//! members have, and by proposing only followers that have caught up (`broker/replica/src/leader.rs`). The controller
+//! keeps the other side:
+//!
+//! - It adds a member only at the request of the current leader, made on the current state of the partition
+//!   ([`crate::isr`]). It may remove members by itself, because a subset of the ISR satisfies the invariant too. The
+//!   leader goes on waiting for a removed member until it learns of the change, which is only slower.
+//! - It elects a member of the ISR (`PartitionChange::clean_leader`), and every election raises the leader epoch. A
+//!   former leader that has not heard of the election needs the new leader's fetches to commit anything, and gets none.
+//!   It cannot drop the new leader from the ISR either, because its AlterPartition carries the old epoch.
+//! - It never stores an empty ISR (`PartitionChange::build`). The last member stays in it, and the partition has no
+//!   leader until that member returns. An empty ISR would lose the knowledge of which replica is safe to elect.
+//!
+//! Two elections go outside the ISR and are still clean: that of a former member since whose departure nothing can have
+//! been committed, and that of a replica whose log has proved to be the most complete one. [`crate::log_comparison`]
+//! makes both, and has their argument.
+//!
+//! "Was given" is not "still has". Like Kafka, Kedge acknowledges records before they are synced, so a power loss or a
+//! replaced disk can leave a member of the ISR without them. A restarted broker therefore leaves every ISR that has
+//! another member ([`crate::brokers`]). If it is elected all the same, it serves nobody until the logs are compared.
+//!
+//! # What the order protects
+//!
+//! Leader, ISR and epochs of a partition change in one record. If an unclean election wrote the leader first and the
+//! ISR later, a failover of the controller in between would leave an ISR whose members lack what the new leader
+//! commits, and one of them could then be elected as if it were clean.
+//!
+//! Each decision is computed on an image that includes all earlier ones, and the store commits it only while this
+//! controller is the active one. This crate assumes both of its caller. Two elections that were computed on the same
+//! image could otherwise name two leaders for one epoch. Followers would take their different records at the same
+//! offset for the same record, and never truncate either.
+//!
+//! # What is not guaranteed
+//!
+//! An unclean election gives up the records that only the absent replicas have. It happens only if an operator asks for
+//! it, sets `unclean.leader.election.enable`, or sets a timeout for the comparison of logs. Records that were
+//! acknowledged with `acks=1` can be lost in any election. With `min.insync.replicas=1`, a committed record may have a
+//! single copy.
+//!
+//! `tests/it/properties.rs` checks the state of every partition after random sequences of requests, in both dialects.
+//! `broker/simulator` runs these decisions with real logs, and checks that no acknowledged record is lost.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +90,7 @@ pub struct ElectLeadersResult {
 
 /// Elects preferred leaders, or uncleanly where there is none.
 ///
-/// Asked for all partitions, those that need nothing are left out of the response.
+/// If the request is for all partitions, the response leaves out those that need no election.
 pub fn elect_leaders(context: &mut Context<'_>, request: &ElectLeadersRequest) -> Decision<Vec<ElectLeadersResult>> {
     elect_leaders_and_end_waits(context, &Waits::default(), request)
 }
@@ -156,8 +208,8 @@ pub(crate) fn leave_isrs(image: &Image, settings: &Settings, broker_id: BrokerId
 /// Takes replicas whose log directory has failed out of ISR and leadership: those for which a broker in ZooKeeper mode answers
 /// KAFKA_STORAGE_ERROR.
 ///
-/// Nothing else is kept of it. A replica that cannot be used does not fetch, and so stays out of the ISR; as the last member it may
-/// be elected again, and is then refused again.
+/// The controller does not remember the failure. An offline replica does not fetch, and so stays out of the ISR. If it
+/// is the last member, it may be elected again, and its broker then answers with the same error.
 pub fn replicas_offline(context: &mut Context<'_>, broker_id: BrokerId, replicas: &[TopicIdPartition]) -> Decision<()> {
     let image = context.image;
     let units = replicas.iter().filter_map(|at| {
@@ -190,20 +242,24 @@ pub(crate) fn revisit_leaderless(image: &Image, settings: &Settings, arriving: O
             units.extend(record.map(|record| partition_unit(at, record)));
         } else if partition.leader == PartitionImage::NO_LEADER {
             let change = PartitionChange::new(image, at, partition).election_of_topic(settings, &topic.name);
-            // As in Kafka, an election on ZooKeeper drops the members that are down. They wait for that before they register.
-            let change = change.retain_isr(|member| {
-                image.dialect.authority == Authority::KRaft
-                    || Some(member) == arriving
-                    || image.cluster.is_active(member)
-            });
+            let change = change.retain_isr(|member| stays_in_leaderless_isr(image, member, arriving));
             units.extend(change.brokers(brokers).build().map(|record| partition_unit(at, record)));
         }
     }
     units
 }
 
-/// Gives partitions that nobody has decided on yet their first state: what a ZooKeeper controller does when an old tool
-/// has written a topic or a partition into the tree.
+/// Whether a member stays in the ISR of a partition without a leader, when an election is tried.
+///
+/// As in Kafka, an election on ZooKeeper drops the members that are down. They may have lost records, and after an
+/// unclean shutdown a Kedge broker waits for this removal before it registers. KRaft has removed them already, when it
+/// fenced them. If no member is left, the stored ISR does not change.
+fn stays_in_leaderless_isr(image: &Image, member: BrokerId, arriving: Option<BrokerId>) -> bool {
+    image.dialect.authority == Authority::KRaft || Some(member) == arriving || image.cluster.is_active(member)
+}
+
+/// Gives their first leader and ISR to the partitions that have none. A ZooKeeper controller does this when an old tool
+/// has written a topic or a partition directly to ZooKeeper.
 pub fn elect_new_partitions(context: &mut Context<'_>) -> Decision<()> {
     let image = context.image;
     let mut units = Vec::new();
@@ -216,8 +272,8 @@ pub fn elect_new_partitions(context: &mut Context<'_>) -> Decision<()> {
     Decision { units, response: () }
 }
 
-/// Makes every partition agree with the brokers that are there: dead members leave the ISR, leaders that cannot lead
-/// are replaced, partitions without a state get one. A topic that waits for its deletion is left alone.
+/// Makes every partition agree with the live brokers: dead members leave the ISR, leaders that cannot lead are
+/// replaced, and partitions without a state get one. A topic that waits for its deletion is left alone.
 pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<DecisionUnit> {
     let mut units = Vec::new();
     for (at, topic, partition) in image.topics.partitions() {

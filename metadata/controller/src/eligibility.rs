@@ -1,8 +1,17 @@
 //! Ends the eligibility of the former members of an ISR when its last member may commit records alone.
 //!
-//! Each change of a partition derives the eligibility again, and both stores keep the result. A lowered `min.insync.replicas` is no change
-//! of the partition, so the controller makes one. Otherwise the value could be raised again, and nothing would show that records were
-//! committed in between.
+//! [`crate::log_comparison`] elects a former member only if nothing can have been committed since it left. That is
+//! known if the last member has had a `min.insync.replicas` of 2 or more *at every moment* since then. The image keeps
+//! this as a flag of the partition. Each change of the partition derives the flag again, once it is false it stays so
+//! until the ISR grows, and both stores keep it.
+//!
+//! A lowered `min.insync.replicas` is no change of the partition, so the controller makes one: it raises the leader
+//! epoch. Without that, an operator could lower the value to 1, the last member could commit records alone, and the
+//! operator could raise the value again. Nothing would show the interval, and a former member could be elected cleanly
+//! without those records.
+//!
+//! [`end_outdated`] sees only the present value. The runtime calls it in the commit after the one that changed the
+//! config, and when a controller becomes active. A value that is raised again before that call goes unnoticed.
 
 use kedge_metadata_state::{
     Image, Touched,

@@ -1,4 +1,25 @@
 //! AlterPartition: a leader changes its partition's ISR (KIP-497, KIP-704, KIP-903).
+//!
+//! This is how a follower joins an ISR, so it has to keep the invariant of [`crate::election`]: every member was given
+//! every committed record. Only the leader knows how far a follower has fetched. The controller takes its word, and
+//! checks that the word is still current. A request can be delayed for any time, and three epochs rule out what may
+//! have happened meanwhile.
+//!
+//! The *leader epoch* shows that the sender still leads. Without that check, a deposed leader could shrink the ISR to
+//! itself, and commit records that the new leader never sees.
+//!
+//! The *partition epoch* shows that the request builds on the stored ISR. Suppose that a request to add B is delayed,
+//! that its retry succeeds, and that the leader later drops B and commits more records. The first request would then
+//! bring B back without them.
+//!
+//! The *broker epoch* of each member shows that the process which fetched is still the registered one (`is_eligible`).
+//! Otherwise B could catch up, lose its disk, register again, and join with an empty log because of a request that was
+//! made for its former process. This check is possible only in KRaft mode, and only if the follower's fetch carried its
+//! epoch. A Kedge broker that slips through still knows that its log may be incomplete, and does not lead without a
+//! [comparison](crate::log_comparison).
+//!
+//! A request for the ISR that is stored already succeeds whatever its partition epoch is, so a leader can repeat a
+//! request whose response was lost. `tests/it/isr.rs` tests the rejections.
 
 use std::collections::BTreeSet;
 
@@ -83,8 +104,8 @@ pub struct PartitionState {
     pub partition_epoch: i32,
 }
 
-/// Changes ISRs on the word of their leader. Per partition it is the change or an error; only a stale broker epoch
-/// refuses the whole request.
+/// Changes ISRs at the request of their leader. Each partition has its own result. Only a stale broker epoch of the
+/// sender fails the whole request.
 pub fn alter_partition(
     context: &mut Context<'_>,
     request: &AlterPartitionRequest,
@@ -127,7 +148,7 @@ fn resolve<'a>(image: &'a Image, topic: &TopicReference) -> Result<&'a TopicImag
     .map(|topic| topic.as_ref())
 }
 
-/// What a change amounts to. Both a record and an error are possible: see NEW_LEADER_ELECTED.
+/// The result of one partition's change. It can have both a record and an error, as with NEW_LEADER_ELECTED.
 struct Altered {
     record: Option<PartitionChangeRecord>,
     state: Result<PartitionState, ErrorCode>,
@@ -144,8 +165,8 @@ fn alter_one(
     check_epochs(broker_id, partition, change)?;
     let isr: Vec<BrokerId> = change.new_isr.iter().map(|(member, _)| *member).collect();
     if isr == partition.isr && change.leader_recovery_state == partition.leader_recovery_state {
-        // Nothing to do: the leader sends again what it got no answer to. The record may have raised the partition epoch
-        // in the meantime, so an older one is no objection.
+        // The leader may be repeating a request whose response was lost. The first attempt has then raised the
+        // partition epoch, so this case has to come before the check of that epoch.
         return Ok(Altered { record: None, state: Ok(state_of(partition)) });
     }
     if change.partition_epoch < partition.partition_epoch {
@@ -181,7 +202,8 @@ fn alter_one(
     Ok(Altered { record: Some(record), state: Ok(state_of(&merged)) })
 }
 
-/// A leader ahead of this controller knows a newer one: this one has been deposed and does not know it yet.
+/// Checks that the sender leads in the current leader epoch. An epoch above the controller's own comes from a newer
+/// controller, so this one has been replaced and does not know it yet.
 fn check_epochs(
     broker_id: BrokerId,
     partition: &PartitionImage,
@@ -210,8 +232,8 @@ fn check_isr(partition: &PartitionImage, change: &AlterPartitionChange, isr: &[B
     Ok(())
 }
 
-/// The broker may be in an ISR: alive, and the incarnation that the leader saw. ZooKeeper controllers do not look at the
-/// incarnation.
+/// Whether a broker may be in an ISR: it is active, and is still the process whose fetches the leader saw. As in Kafka,
+/// a ZooKeeper controller does not check the latter.
 fn is_eligible(image: &Image, member: BrokerId, broker_epoch: i64) -> bool {
     let Some(registration) = image.cluster.brokers.get(&member) else { return false };
     registration.is_active()

@@ -1,10 +1,17 @@
-//! TransferLeadership: a leader that cannot serve its partition has another in-sync replica elected (`docs/decisions/0042-giving-way.md`).
+//! TransferLeadership: a leader that cannot serve its partition has another in-sync replica elected
+//! (`docs/decisions/0042-giving-way.md`).
 //!
-//! The ISR stays as it is, because the former leader may still store new records.
+//! This is a clean election like any other in [`crate::election`]. The sender's list of successors only narrows the
+//! choice among the members of the ISR as the controller has it, so an outdated list cannot elect a replica that lacks
+//! committed records. The request counts only in the leader epoch in which it was made, so a delayed one cannot depose
+//! a later leader.
+//!
+//! The ISR stays as it is. The former leader may still store new records, and its log may have the only intact copy of
+//! records that are damaged elsewhere.
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, records::PartitionChangeRecord};
+use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, image::PartitionImage, records::PartitionChangeRecord};
 
 use crate::{Context, Decision, election::partition_unit, partition_change::PartitionChange};
 
@@ -32,13 +39,19 @@ fn elect(image: &Image, broker_id: BrokerId, transfer: &Transfer) -> Option<Part
     if partition.leader != broker_id || partition.leader_epoch != transfer.leader_epoch {
         return None;
     }
-    let change = PartitionChange::new(image, at, partition);
-    let may_lead = |replica: &BrokerId| {
-        *replica != broker_id
+    let leader = successor(image, partition, transfer)?;
+    Some(PartitionChangeRecord { leader, ..partition.leader_epoch_bump(at.topic_id, at.partition_id)? })
+}
+
+/// The replica that takes over: the first in the assignment that is in the ISR, is available, and has told the leader
+/// that it is healthy. The first condition makes the election clean, and the last keeps the partition from moving to a
+/// replica with the same problem.
+fn successor(image: &Image, partition: &PartitionImage, transfer: &Transfer) -> Option<BrokerId> {
+    let change = PartitionChange::new(image, transfer.at, partition);
+    partition.replicas.iter().copied().find(|replica| {
+        *replica != partition.leader
             && transfer.successors.contains(replica)
             && partition.isr.contains(replica)
             && change.is_acceptable(*replica)
-    };
-    let leader = partition.replicas.iter().copied().find(may_lead)?;
-    Some(PartitionChangeRecord { leader, ..partition.leader_epoch_bump(at.topic_id, at.partition_id)? })
+    })
 }

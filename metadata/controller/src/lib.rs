@@ -20,7 +20,18 @@
 //! Finding a broker's partitions scans all partitions. This happens when a broker joins, leaves or shuts down, and never for an
 //! ordinary heartbeat.
 //!
-//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented. [`log_comparison`] takes their place.
+//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented. [`log_comparison`] takes their
+//! place.
+//!
+//! # Safety arguments
+//!
+//! - [`election`]: why an election loses no committed record. Read this one first.
+//! - [`isr`]: why a leader's change of the ISR keeps that true.
+//! - [`brokers`]: the order in which a broker leaves its ISRs, is fenced and returns.
+//! - [`log_comparison`]: what happens if an in-sync replica has lost records. [`eligibility`] keeps one of its premises
+//!   true.
+//!
+//! The broker's half of each argument is in `broker/replica`, whose first page lists it.
 
 pub mod acls;
 pub mod activation;

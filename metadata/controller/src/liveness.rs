@@ -1,7 +1,7 @@
-//! Which brokers are heard of: the heartbeat clock of the KRaft controller (Kafka's `BrokerHeartbeatManager`).
+//! The sessions of the brokers in KRaft mode (Kafka's `BrokerHeartbeatManager`).
 //!
-//! Soft state: never in the log, rebuilt at activation, when every broker gets a fresh session. Whether a broker is
-//! fenced is not kept here; that is in the image.
+//! This state is not persisted. A new active controller gives every broker a fresh session. Whether a broker is fenced
+//! is in the image.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use kedge_metadata_state::{BrokerId, Image, MonotonicTime};
 
 use crate::Settings;
 
-/// When each registered broker was last heard of, and how far it had followed the metadata.
+/// The time of each registered broker's last heartbeat, and how much of the metadata log it had applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Liveness {
     session_timeout_ms: i64,
@@ -31,8 +31,8 @@ struct Contact {
 }
 
 impl Liveness {
-    /// The state of a new active controller. `last_offset` is the last offset of the log: where a registration stands exactly is
-    /// not known any more, and this is not too early.
+    /// The state of a new active controller. `last_offset` is the last offset of the metadata log. It stands in for the
+    /// offsets of the registrations, which are not known, and cannot unfence a broker too early.
     pub fn activate(image: &Image, session_timeout_ms: i64, now: MonotonicTime, last_offset: i64) -> Liveness {
         let fresh = Contact {
             last_contact: now,
@@ -45,8 +45,8 @@ impl Liveness {
         Liveness { session_timeout_ms, brokers, in_zookeeper: BTreeSet::new() }
     }
 
-    /// The same where the controller's own node has a broker too. Both are one process: if it registered as another incarnation, that
-    /// one is dead, and nobody has to wait for its session to end.
+    /// Ends the session of the previous broker process on a combined node. Broker and controller are one process there,
+    /// so a registration of another incarnation is certainly dead.
     pub fn without_former_self(mut self, image: &Image, settings: &Settings) -> Liveness {
         let registered = image.cluster.brokers.get(&settings.node_id).map(|broker| broker.incarnation_id);
         if settings.own_incarnation_id.is_some_and(|own| registered != Some(own))
@@ -98,7 +98,7 @@ impl Liveness {
         self.brokers.remove(&broker_id);
     }
 
-    /// A broker was heard of.
+    /// Notes a heartbeat.
     pub(crate) fn touch(&mut self, broker_id: BrokerId, metadata_offset: i64, now: MonotonicTime) {
         if let Some(contact) = self.brokers.get_mut(&broker_id) {
             contact.last_contact = now;
@@ -106,8 +106,9 @@ impl Liveness {
         }
     }
 
-    /// The controller waited for its log and heard nobody in between. If that took half a session or more, whoever had a
-    /// session when it began has a third of one left now: time for the heartbeat that follows a late answer.
+    /// Extends the sessions after the controller has waited for the metadata log, and so could take no heartbeat. If
+    /// that took half a session or more, each broker whose session was valid at `from` has at least a third of one
+    /// left, which is time for its next heartbeat.
     pub fn excuse_silence(&mut self, from: MonotonicTime, now: MonotonicTime) {
         let session_timeout_ms = self.session_timeout_ms;
         if now - from < session_timeout_ms / 2 {
@@ -162,13 +163,9 @@ impl Liveness {
     }
 
     /// The unfenced broker that was silent longest, if its session is over.
-    ///
-    /// After a controller failover all sessions end together, and the broker that is fenced last stays in its ISRs. That should be one
-    /// with complete logs.
     pub fn stale_broker(&self, image: &Image, now: MonotonicTime) -> Option<BrokerId> {
-        let (broker_id, contact) = self
-            .unfenced(image)
-            .min_by_key(|(broker_id, contact)| (contact.last_contact, contact.has_stopped_cleanly, *broker_id))?;
+        let (broker_id, contact) =
+            self.unfenced(image).min_by_key(|(broker_id, contact)| fencing_order(*broker_id, contact))?;
         self.is_expired(contact, now).then_some(broker_id)
     }
 
@@ -177,4 +174,13 @@ impl Liveness {
         let active = self.unfenced(image).filter(|(_, contact)| contact.controlled_shutdown_offset.is_none());
         active.map(|(_, contact)| contact.metadata_offset).min().unwrap_or(i64::MAX)
     }
+}
+
+/// The order in which brokers with expired sessions are fenced, lowest first.
+///
+/// The broker that is fenced last stays in its ISRs, and is the one that can lead again. That should be the one that
+/// was alive longest. After a controller failover all sessions end together, and it should then be one that has shut
+/// down cleanly, because its logs are complete.
+fn fencing_order(broker_id: BrokerId, contact: &Contact) -> (MonotonicTime, bool, BrokerId) {
+    (contact.last_contact, contact.has_stopped_cleanly, broker_id)
 }

@@ -1,14 +1,61 @@
 //! CompareLogs: chooses the leader of a partition whose elected leader may have lost records
 //! (`docs/decisions/0029-comparing-logs.md`).
 //!
-//! That broker does not serve the partition yet. It reports where its own log ends, and where those of the followers end that have
-//! tried to fetch from it. It repeats the request until it may lead, or until another replica is elected.
+//! [`crate::election`] elects a replica that was given every committed record, but a crash or a bad disk can have taken
+//! some away. The broker knows when that is possible. It then becomes a *candidate*, which does not serve the
+//! partition. It reports where its own log ends, and where those of the followers end that have tried to fetch from it.
+//! It repeats the request until it may lead, or until another replica is elected.
+//! `broker/replica/src/partition/candidate.rs` is that half.
 //!
-//! If a partition has no leader, a former member of its ISR sends the same request to stand for election. That it does so shows that it
-//! runs Kedge, and will compare its log if it has to.
+//! # Guarantee
 //!
-//! A replica that is absent may have the only copy of committed records. So only an operator gives it up: with an unclean election,
-//! with `unclean.leader.election.enable`, or with a timeout, of which there is none by default.
+//! If at most one replica has lost records, and the candidate reports [`SenderLog::InDoubt`], a comparison that ends
+//! cleanly chooses a leader that has every committed record. This needs a `min.insync.replicas` of 2 or more. With 1, a
+//! committed record may never have had a second copy.
+//!
+//! # Why it holds
+//!
+//! The *last full ISR* is the ISR as it was when it last had several members. The high watermark does not rise while
+//! the ISR is below `min.insync.replicas`, so each of those members was given every committed record. The code calls
+//! them *holders*. Of any two holders, at least one has lost nothing, so two reports are enough (`has_enough_reports`).
+//! If that ISR is not known, every replica has to report.
+//!
+//! Logs are ranked by their last leader epoch, and then by their end offset ([`LogEnd`]). A holder that has lost
+//! committed records is left with a prefix of the intact holder's log, and so ranks lower. A replica that is not a
+//! holder can rank higher and still lack committed records. Suppose that A writes x, B is elected and writes y at the
+//! same offset, and A is elected again and commits x with C after B has left the ISR. B then has the latest epoch, and
+//! lacks x. Such a replica therefore counts only if its last epoch is that of the best holder (`candidates`).
+//!
+//! The winner becomes the only member of the ISR, in a new leader epoch, because the comparison has proved nothing
+//! about the others. They join again when they have caught up. If the winner's own log may be incomplete, it becomes a
+//! candidate in turn.
+//!
+//! # What the order protects
+//!
+//! A report counts only in the leader epoch in which it was made (`current`). In that epoch nobody serves the
+//! partition, so no log grows, and the rejected fetches truncate nothing. A report from an earlier epoch could
+//! understate a log that has grown since, and that replica would have to truncate committed records.
+//!
+//! A request can arrive after the candidate has been told to lead. Another replica is therefore elected only if the
+//! partition epoch is unchanged too. If the ISR has one member, committing takes an expansion, which raises that epoch.
+//! If it has several, the leader can commit without any change here, so only its members may be elected (`electable`).
+//!
+//! # Standing for election
+//!
+//! If a partition has no leader, a former member of its ISR sends the same request. That it does so shows that it runs
+//! Kedge, and will compare its log if it has to. It is elected only if nothing can have been committed since it left
+//! the ISR (`may_stand`, and [`crate::eligibility`]).
+//!
+//! # What is not guaranteed
+//!
+//! A replica that is absent may have the only copy of committed records, and time says nothing about whether it will
+//! return. So only an operator gives it up: with an unclean election, with `unclean.leader.election.enable`, with a
+//! timeout, of which there is none by default, or by recovering the quorum without that broker. The election is then
+//! marked as unclean. A candidate that reports [`SenderLog::ProbablyComplete`] normally waits only for the running
+//! replicas. If several replicas have lost records, the best of those that report in time wins, and it may lack some.
+//!
+//! `tests/it/log_comparison/model.rs` explores every short history of three replicas. It finds the history above if the
+//! last full ISR is withheld. The simulator finds the planted bug `LogsAreNotCompared`.
 
 use std::collections::BTreeMap;
 
@@ -42,6 +89,22 @@ pub struct LogEnd {
 impl LogEnd {
     /// That of a log that never had a record.
     pub const EMPTY: LogEnd = LogEnd { last_epoch: -1, end_offset: 0 };
+
+    /// Whether this log has the same history as one that ends at `other`, as far as the shorter of them goes.
+    ///
+    /// An epoch has one leader, and a follower matches that leader's log before it appends a record of the epoch. Of
+    /// two logs that end in the same epoch, one is therefore a prefix of the other. Different epochs prove nothing.
+    fn continues(self, other: LogEnd) -> bool {
+        self.last_epoch == other.last_epoch
+    }
+
+    /// Whether this log may lead instead of a holder's whose records have all been deleted.
+    ///
+    /// Such a log has no epoch, so any log with a record would rank higher. But one that ends earlier would issue the
+    /// same offsets again, and one that ends at the same offset would only bring deleted records back.
+    fn may_replace_expired(self, expired: LogEnd) -> bool {
+        self == expired || self.end_offset > expired.end_offset
+    }
 }
 
 /// What the sender knows of its own log.
@@ -139,7 +202,9 @@ pub fn compare_logs(
         match election.choose(may_wait) {
             Ok((leader, state)) if leader == broker_id && state == partition.leader_recovery_state => Verdict::Lead,
             Ok((leader, recovery_state)) => {
-                // A delayed request must not replace a leader that has committed records since, for which it needs a larger ISR.
+                // This request may have been delayed, and the sender may be leading by now. If it was alone in the ISR,
+                // it has to expand that before it commits anything, which raises the partition epoch. The reports are
+                // then out of date, and must not elect another replica.
                 if comparison.partition_epoch == partition.partition_epoch {
                     changes.extend(election.record(leader, recovery_state).map(|record| (at, record)));
                 }
@@ -234,6 +299,8 @@ impl Election<'_> {
         isr.len() == 1 && *leader_epoch == 0 && *partition_epoch == 0
     }
 
+    /// The replicas that may have committed records which `leader` lacks: the holders that have not reported while
+    /// reports are still needed, and otherwise the replicas that have reported a better log but cannot lead now.
     fn may_have_more_than(&self, leader: BrokerId) -> Vec<BrokerId> {
         let is_in_doubt = self.comparison.sender_log == SenderLog::InDoubt || self.contradicts_holders(leader);
         if is_in_doubt && !self.has_enough_reports() {
@@ -279,6 +346,7 @@ impl Election<'_> {
         }
     }
 
+    /// Those of `replicas` that have not reported.
     fn silent(&self, replicas: &[BrokerId]) -> Vec<BrokerId> {
         replicas.iter().copied().filter(|replica| !self.comparison.log_ends.contains_key(replica)).collect()
     }
@@ -295,22 +363,29 @@ impl Election<'_> {
         let report = |replica: &BrokerId| Some((*replica, *self.comparison.log_ends.get(replica)?));
         let holder_ends = || holders.iter().filter_map(report).map(|(_, end)| end);
         let best = holder_ends().max().unwrap_or(LogEnd::EMPTY);
-        // A log whose records have all expired has no epoch. A log that ends earlier would issue its offsets again, and one that ends
-        // there too would bring deleted records back.
         let expired_end = holder_ends().filter(|end| end.last_epoch < 0 && end.end_offset > 0).max();
         let takes_any = best == LogEnd::EMPTY || !self.has_enough_reports();
         let counts = move |(replica, end): &(BrokerId, LogEnd)| {
-            (takes_any || holders.contains(replica) || end.last_epoch == best.last_epoch)
-                && expired_end.is_none_or(|expired| *end == expired || end.end_offset > expired.end_offset)
+            (takes_any || holders.contains(replica) || end.continues(best))
+                && expired_end.is_none_or(|expired| end.may_replace_expired(expired))
         };
         self.electable().iter().filter_map(report).filter(counts)
     }
 
-    /// Of equal logs, that of the present leader.
+    /// The best of the candidates that can lead now. It is the present leader if there is none.
     fn most_complete_available(&self) -> BrokerId {
         let present = self.partition.leader;
         let available = self.candidates().filter(|(replica, _)| *replica == present || self.can_lead(*replica));
-        available.max_by_key(|(replica, end)| (*end, *replica == present)).map_or(present, |(replica, _)| replica)
+        available.max_by_key(|(replica, end)| self.rank(*replica, *end)).map_or(present, |(replica, _)| replica)
+    }
+
+    /// The order of the candidates, of which the greatest leads.
+    ///
+    /// The later epoch wins before the longer log, because a long log of an earlier epoch may end with records that
+    /// were never committed. Of equal logs, that of the present leader wins. Otherwise two replicas that are both in
+    /// doubt could hand the partition back and forth for ever.
+    fn rank(&self, replica: BrokerId, end: LogEnd) -> (LogEnd, bool) {
+        (end, replica == self.partition.leader)
     }
 
     fn can_lead(&self, replica: BrokerId) -> bool {

@@ -1,5 +1,10 @@
-//! One partition's next state: leader, ISR and reassignment, as one PartitionChangeRecord (Kafka's
+//! Computes one partition's next leader, ISR and replicas, as one PartitionChangeRecord (Kafka's
 //! `PartitionChangeBuilder`).
+//!
+//! [`crate::election`] has the safety argument. Its rules for the choice of a leader are `clean_leader` and
+//! `unclean_leader` here. A reassignment removes its old replicas only in a record whose ISR has all the new ones
+//! (`complete_reassignment`). Brokers delete the log of a removed replica, so an earlier removal could delete the only
+//! copies of committed records.
 
 use std::borrow::Cow;
 
@@ -30,7 +35,7 @@ pub enum Election {
     Unclean,
 }
 
-/// Brokers that count otherwise than the image says, because this very decision changes them.
+/// The brokers whose state the present decision changes, which the image does not show yet.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct BrokerChange {
     /// Leaving: out of every ISR, never a leader.
@@ -39,7 +44,7 @@ pub(crate) struct BrokerChange {
     pub(crate) arriving: Option<BrokerId>,
 }
 
-/// A change of one partition in the making. Scans make one for every partition, so one that changes nothing allocates nothing.
+/// Builds the change of one partition. Scans create one for every partition, so it allocates only if something changes.
 pub(crate) struct PartitionChange<'a> {
     image: &'a Image,
     at: TopicIdPartition,
@@ -127,7 +132,8 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
-    /// Moves the partition to other replicas. Whatever an earlier order was adding, and this one does not name, goes at once.
+    /// Reassigns the partition. A replica that an earlier reassignment was adding, and that this one does not name, is
+    /// removed at once.
     pub(crate) fn reassign(mut self, replicas: &[BrokerId]) -> Self {
         let origin = self.partition.origin();
         let without = |all: &[BrokerId], some: &[BrokerId]| -> Vec<BrokerId> {
@@ -166,7 +172,8 @@ impl<'a> PartitionChange<'a> {
             record.isr = Some(vec![leader]);
             recovery_state = LeaderRecoveryState::Recovering;
         } else if !self.target.isr.is_empty() && self.target.isr != self.partition.isr {
-            // An ISR is never written empty: its last member stays, so that it is known who may lead again.
+            // An empty ISR is never stored. Its last member stays in it, because that is the only record of which
+            // replica has every committed record and may lead again.
             record.isr = Some(self.target.isr.to_vec());
         }
         if record.leader == NO_LEADER_CHANGE && self.must_bump_leader_epoch(&record) {
@@ -184,23 +191,40 @@ impl<'a> PartitionChange<'a> {
 
     /// The leader, and whether it was elected from outside the ISR.
     fn elect(&self) -> (BrokerId, bool) {
-        let target = &self.target;
-        let may_lead = |replica: BrokerId| target.isr.contains(&replica) && self.is_acceptable(replica);
-        let replicas = || target.replicas.iter().copied();
-        let preferred = replicas().next().filter(|_| self.election == Election::Preferred);
-        let clean = preferred.into_iter().chain([self.partition.leader]).chain(replicas()).find(|it| may_lead(*it));
-        if let Some(leader) = clean {
+        if let Some(leader) = self.clean_leader() {
             return (leader, false);
         }
         let is_allowed = |(settings, name)| is_unclean_leader_election_enabled(self.image, settings, name);
-        // A Kedge broker then compares its log with the others. Apache Kafka does not, so those that left the ISR last come first.
-        let left_last = || replicas().filter(|replica| self.partition.previous_isr.replicas.contains(replica));
         if (self.election == Election::Unclean || self.topic.is_some_and(is_allowed))
-            && let Some(leader) = left_last().chain(replicas()).find(|replica| self.is_acceptable(*replica))
+            && let Some(leader) = self.unclean_leader()
         {
             return (leader, true);
         }
         (PartitionImage::NO_LEADER, false)
+    }
+
+    /// The member of the ISR that is to lead, if one is available.
+    ///
+    /// Each member was given every committed record, so the order among them does not matter for safety. A preferred
+    /// election tries the first replica first. Otherwise the present leader stays, which spares the clients a failover,
+    /// and after it the order of the assignment decides.
+    fn clean_leader(&self) -> Option<BrokerId> {
+        let target = &self.target;
+        let replicas = || target.replicas.iter().copied();
+        let preferred = replicas().next().filter(|_| self.election == Election::Preferred);
+        let mut in_order = preferred.into_iter().chain([self.partition.leader]).chain(replicas());
+        in_order.find(|replica| target.isr.contains(replica) && self.is_acceptable(*replica))
+    }
+
+    /// The replica that is to lead although no member of the ISR is available.
+    ///
+    /// The controller does not know the logs, but the replicas that left the ISR last probably lack the fewest records,
+    /// so they come first. That matters for an Apache Kafka broker, which leads at once. A Kedge broker first compares
+    /// its log with those of the running replicas, and may hand the partition to one of them.
+    fn unclean_leader(&self) -> Option<BrokerId> {
+        let replicas = || self.target.replicas.iter().copied();
+        let left_last = replicas().filter(|replica| self.partition.previous_isr.replicas.contains(replica));
+        left_last.chain(replicas()).find(|replica| self.is_acceptable(*replica))
     }
 
     /// The broker may lead this partition: alive, and its replica's directory has not failed.
@@ -218,15 +242,16 @@ impl<'a> PartitionChange<'a> {
         placed.filter(|(replica, _)| **replica == broker_id).all(|(_, at)| is_directory_online(registration, at))
     }
 
-    /// Some replica learns of its partitions by LeaderAndIsr: ZooKeeper mode, or a KRaft controller in the middle of a
-    /// migration, where Apache bumps too.
+    /// Whether a replica gets its roles from LeaderAndIsr requests, as in ZooKeeper mode or in migration mode. Apache
+    /// Kafka's KRaft controller also raises the leader epoch for an ISR shrink during a migration.
     fn has_pushed_replica(&self) -> bool {
         let brokers = &self.image.cluster.brokers;
         self.partition.replicas.iter().filter_map(|replica| brokers.get(replica)).any(|it| it.is_migrating_zk_broker)
     }
 
-    /// The change must raise the leader epoch although the leader stays: followers that were dropped must not be
-    /// believed, and replicas that learn of the change by LeaderAndIsr take only a higher leader epoch.
+    /// Whether the change must raise the leader epoch although the leader stays. A new epoch fences the fetches of a
+    /// replica that was removed. And a broker that gets the change in a LeaderAndIsr request may ignore it unless the
+    /// leader epoch is higher.
     fn must_bump_leader_epoch(&self, record: &PartitionChangeRecord) -> bool {
         let PartitionChange { partition, target, .. } = self;
         let dialect = &self.image.dialect;
@@ -288,7 +313,8 @@ pub(crate) fn first_state(
     })
 }
 
-/// The first state of a partition that the tree names; a reassignment in flight stays in flight.
+/// The first state of a partition that has an assignment in ZooKeeper, but no `state` znode. A reassignment in progress
+/// continues.
 pub(crate) fn elect_new(
     image: &Image,
     at: TopicIdPartition,

@@ -7,17 +7,18 @@ use kedge_metadata_state::{Authority, BrokerId, MonotonicTime, image::BrokerRegi
 use super::{broker_down, broker_up, fence};
 use crate::{Context, Decision, liveness::Liveness};
 
-/// Brokers that were taken for dead while ZooKeeper still has their znodes, each with the time at which that is doubted. Soft state.
+/// The brokers that are presumed dead although ZooKeeper still has their znodes, each with the time at which it counts
+/// as alive again. This is not persisted.
 #[derive(Clone, Debug, Default)]
 pub struct PresumedDead(BTreeMap<BrokerId, (Arc<BrokerRegistration>, MonotonicTime)>);
 
 impl PresumedDead {
-    /// ZooKeeper has spoken about a broker; if that is about an earlier registration, it says nothing.
+    /// Ends the presumption after an event of the broker's znode, unless the event is about an earlier registration.
     pub fn settle(&mut self, broker_id: BrokerId, broker_epoch: i64) {
         self.0.retain(|id, (known, _)| *id != broker_id || known.broker_epoch > broker_epoch);
     }
 
-    /// A broker whose session has outlasted the doubt: it lives.
+    /// A broker whose znode has outlasted the presumption, so that it must be alive.
     pub fn due(&self, now: MonotonicTime) -> Option<BrokerId> {
         self.0.iter().find(|(_, (_, until))| *until <= now).map(|(broker_id, _)| *broker_id)
     }
@@ -31,8 +32,9 @@ impl PresumedDead {
     }
 }
 
-/// Nothing listens where the broker of this epoch did. Any other epoch is another process, and stays. One that lives all the same is
-/// back with its next heartbeat, or under ZooKeeper after `presumed_dead_ms`. Responds whether it left now.
+/// Removes the broker of this epoch, whose address refuses connections. A registration with another epoch is another
+/// process, and stays. A broker that is alive after all returns with its next heartbeat, or in ZooKeeper mode after
+/// `presumed_dead_ms`. The response says whether it was removed.
 pub fn process_ended(
     context: &mut Context<'_>,
     liveness: &mut Liveness,

@@ -1,6 +1,8 @@
-//! Brokers by their ephemeral znodes: seen, gone, bounced; and the ControlledShutdown request of ZooKeeper mode.
+//! Brokers in ZooKeeper mode: their ephemeral znodes appear, vanish or are replaced, and they send ControlledShutdown.
+//! The [parent module](super) has the safety argument.
 //!
-//! The records that register and unregister are for the controller's image; the tree has the ephemerals instead.
+//! The records that register and unregister a broker only change the controller's image. In ZooKeeper, the znode is the
+//! registration.
 
 use kedge_metadata_state::{
     BrokerEpoch, BrokerId, ErrorCode, PartitionId,
@@ -20,8 +22,8 @@ use crate::{
 
 /// A broker's znode appeared or changed.
 ///
-/// With a larger czxid than the one known the broker was away in between ("bounced"): it goes first, then comes, and its
-/// replicas have to earn their place in the ISRs again.
+/// A czxid above the known one means that the broker has registered again ("bounced"), and may have restarted. It is
+/// removed and then added, so its replicas have to catch up before they rejoin their ISRs.
 pub fn broker_up(context: &mut Context<'_>, seen: &BrokerRegistration) -> Decision<()> {
     let mut registration = seen.clone();
     registration.fenced = false;

@@ -102,15 +102,15 @@ pub fn heartbeat(
     Decision { units, response: Ok(reply) }
 }
 
-/// A heartbeat that waited too long in the queue (Kafka: half an interval) only proves that its sender is alive.
+/// Handles a heartbeat that has waited too long in the queue (in Kafka, half an interval). It only renews the session.
 pub fn late_heartbeat(context: &Context<'_>, liveness: &mut Liveness, request: &HeartbeatRequest) -> ApiResult<()> {
     registration_of_epoch(context.image, request.broker_id, request.broker_epoch)?;
     liveness.touch(request.broker_id, request.current_metadata_offset, context.monotonic_now);
     Ok(())
 }
 
-/// Fences the broker that was silent longest, if its session is over. One at a time, so that the next one is fenced on
-/// what this one left; call again at once while it returns somebody.
+/// Fences the broker that was silent longest, if its session is over. It fences only one, so that the next decision
+/// sees the ISRs that this one leaves. Call it again at once while it returns a broker.
 pub fn fence_one_stale_broker(context: &mut Context<'_>, liveness: &mut Liveness) -> Decision<Option<BrokerId>> {
     let Some(broker_id) = liveness.stale_broker(context.image, context.monotonic_now) else {
         return Decision::unchanged(None);

@@ -13,6 +13,19 @@
 //! - [`DiskWatch`]: notices a log directory whose file operations do not return.
 //! - [`FileCache`]: a bounded cache of file descriptors.
 //!
+//! # Safety arguments
+//! Each of these modules begins with what it guarantees, and why:
+//! - `damage`: how disk damage is detected, classified, reported, repaired and tested. **Begin there for a new kind of
+//!   damage.**
+//! - `partition_log::load`: recovery after a crash, and the marker files on which it relies.
+//! - `partition_log::truncate`: truncation. `partition_log::maintain`: flushes and retention.
+//! - `partition_log::replace`: how compaction and repair swap segments. `partition_log::rewrite`: which batches a
+//!   repair may write.
+//! - `partition_log::completeness`, `manager::incomplete`, `manager::shutdown`: how a log knows that it may have lost
+//!   records.
+//! - `manager::duplicates`: which of two logs of a partition is kept.
+//! - `producer_state`: why a retried batch is stored once, also after a restart, a truncation or a failover.
+//!
 //! # Threads
 //! All methods take `&self` and block on disk I/O. The crate uses no async runtime, so the caller chooses the threads.
 //! Appends, segment rolls, retention and truncation hold one lock per partition; readers never wait for it. Offsets are

@@ -1,8 +1,53 @@
-//! What a log remembers of idempotent and transactional producers, and its `.snapshot` files (Kafka's `ProducerStateManager`). Pure.
+//! What a log remembers of idempotent and transactional producers, and its `.snapshot` files (Kafka's
+//! `ProducerStateManager`). Pure.
 //!
-//! Per producer id: its epoch and its last five batches, so that a retried batch is answered with its first offset instead of being
-//! stored twice, and a gap is refused. Of transactions it is known where the open ones start, which bounds read_committed readers, and
-//! which were aborted, which `.txnindex` keeps.
+//! For each producer ID, the state has the epoch and the last five batches. It also has the first offset of each open
+//! transaction, which bounds `read_committed` consumers. The aborted transactions go into the `.txnindex` files.
+//!
+//! # Guarantee
+//!
+//! While a log knows a producer, it stores that producer's batches at most once and in the order of their sequences,
+//! and it rejects an older epoch. A retry of a remembered batch is answered with the offsets of the original. This
+//! holds across a failover, a restart and a truncation. The last stable offset does not pass a transaction until its
+//! marker is committed.
+//!
+//! # Why it holds
+//!
+//! The state is a function of the log's batches. Leaders, followers and recovery all compute it with
+//! [`ProducerState::apply`], so a new leader knows exactly the batches that it has. If a batch was lost with the former
+//! leader, the new one does not know it either, and stores the retry. If it was replicated, the retry is a duplicate.
+//! Only a leader calls [`ProducerState::admit`], because a follower has to store whatever its leader has.
+//!
+//! A snapshot is only a shortcut: the state as of the offset in its name. One is written at each roll and at a clean
+//! shutdown, and is synced before the recovery point passes it. It has a CRC, and a damaged one is replaced by an older
+//! one and a longer replay. What has to be prevented is a snapshot that is intact but describes other batches. A
+//! truncation therefore removes the snapshots above the new end, and rebuilds the state from an earlier one
+//! (`partition_log/producers.rs`). Recovery ignores those above the segment at which it begins. A rebuild that needs
+//! damaged batches waits for their repair, and never skips them (`partition_log/suspended_recovery.rs`).
+//!
+//! # What the order protects
+//!
+//! An append holds one lock while it admits the batch, writes it, applies it and publishes the new log end
+//! (`partition_log/append.rs`). If the lock were released after `admit`, a batch and its retry could both pass. If
+//! `apply` came before a write that then failed, the retry would be acknowledged as a duplicate of a batch that is not
+//! in the log. A duplicate is not acknowledged at once either: with `acks=all`, it waits for the high watermark like
+//! the original.
+//!
+//! The first unstable offset, and the index entry of an aborted transaction, are published before the log end. A
+//! consumer could otherwise see a transaction's first batch as stable, or pass an abort marker without knowing what it
+//! aborts. A transaction also stays unstable until the high watermark has passed its marker, because a failover could
+//! still truncate that.
+//!
+//! # What is not guaranteed
+//!
+//! A producer that the log does not know may begin with any sequence, as in Kafka. That is the case after
+//! `producer.id.expiration.ms` without a write, so a retry after that time is stored again. It also lets a producer's
+//! second batch overtake a first one that was rejected, which `broker/replica/src/retries` prevents. A snapshot has
+//! only each producer's last batch. A retry of an earlier one after a restart can therefore get
+//! OUT_OF_ORDER_SEQUENCE_NUMBER, but is not stored twice.
+//!
+//! `producer_state/tests.rs` tests the rules, and `tests/it/manager/truncation.rs` and `recovery.rs` beside it test the
+//! rebuild. The simulator checks that every acknowledged record is read once and in order.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -65,7 +110,7 @@ pub enum ProducerStateError {
         /// The producer.
         producer_id: i64,
     },
-    /// A marker has come since the coordinator was asked.
+    /// A marker has been appended since the coordinator verified the transaction.
     #[error("the transaction of producer {producer_id} may have ended and must be verified with the coordinator again")]
     Unverified {
         /// The producer.
@@ -93,7 +138,7 @@ impl ProducerStateError {
             ProducerStateError::InvalidProducerEpoch { .. } => ErrorCode::INVALID_PRODUCER_EPOCH,
             ProducerStateError::OutOfOrderSequence { .. } => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
             ProducerStateError::InvalidTxnState { .. } => ErrorCode::INVALID_TXN_STATE,
-            // "Try again" to every client; the next try gets the coordinator's own verdict.
+            // Every client retries this error, and the retry is verified with the coordinator again.
             ProducerStateError::Unverified { .. } => ErrorCode::NOT_ENOUGH_REPLICAS,
             ProducerStateError::TransactionCoordinatorFenced { .. } => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
         }
@@ -151,6 +196,9 @@ impl ProducerEntry {
     }
 
     /// The remembered batch of which `header` is a retry.
+    ///
+    /// A producer never changes a batch that it retries, so the epoch and both sequences have to match. A batch that
+    /// merely overlaps a stored one is not a duplicate, and fails the check of its sequence.
     fn original_of(&self, header: &BatchHeader) -> Option<ProducerBatch> {
         let is_same = |batch: &&ProducerBatch| {
             batch.last_sequence == header.last_sequence() && batch.base_sequence() == header.base_sequence
@@ -190,7 +238,7 @@ pub enum AppendOrigin {
     Client,
     /// The group or transaction coordinator: no sequences.
     Coordinator,
-    /// The leader's copy, or the log itself being replayed: checked once already.
+    /// A follower's copy of its leader's batches, or a replay of the log. The leader has checked them.
     Replication,
 }
 
@@ -275,7 +323,7 @@ impl ProducerState {
         }
         let producer_id = header.producer_id;
         let Some(entry) = self.producers.get(&producer_id) else {
-            // Nothing known (expired, deleted by retention, or new): any sequence may start.
+            // The producer is new or has expired, so there is no sequence to compare with.
             return Ok(Admission::Append);
         };
         if origin == AppendOrigin::Client
@@ -366,7 +414,10 @@ impl ProducerState {
         aborted
     }
 
-    /// Forgets producers that wrote nothing for `expiration_ms` (`producer.id.expiration.ms`) and have no open transaction.
+    /// Forgets the producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`).
+    ///
+    /// One with an open transaction stays, however old it is. Its marker would otherwise end nothing, so the last
+    /// stable offset would never move again, and an abort would leave no entry in the transaction index.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         self.producers.retain(|_, entry| {
             entry.current_txn_start_offset.is_some() || now_ms.saturating_sub(entry.last_timestamp_ms) < expiration_ms

@@ -32,6 +32,15 @@ impl TruncatedRetention {
     pub fn keeps_nothing(self) -> bool {
         self.retention_ms == 0 || self.retention_bytes == 0
     }
+
+    /// Whether a file of this age is deleted, if it and all newer ones together have `total_bytes`.
+    ///
+    /// The file may be the only copy of committed records, so nothing is deleted without a limit that an operator has
+    /// set. The oldest files go first, because the operator has had the most time to rescue them.
+    fn deletes(self, age_ms: i64, total_bytes: u64) -> bool {
+        let is_too_old = self.retention_ms >= 0 && age_ms > self.retention_ms;
+        is_too_old || u64::try_from(self.retention_bytes).is_ok_and(|limit| total_bytes > limit)
+    }
 }
 
 fn time_of(file_name: &str) -> Option<i64> {
@@ -141,9 +150,7 @@ pub(crate) fn apply_retention(
     let mut total_bytes: u64 = 0;
     for (time_ms, path) in files.iter().rev() {
         total_bytes += file_system.stat(path).map_err(LogError::storage("stat", path))?.0;
-        let is_too_old = retention.retention_ms >= 0 && now_ms.saturating_sub(*time_ms) > retention.retention_ms;
-        let is_too_large = u64::try_from(retention.retention_bytes).is_ok_and(|limit| total_bytes > limit);
-        if is_too_old || is_too_large {
+        if retention.deletes(now_ms.saturating_sub(*time_ms), total_bytes) {
             tracing::info!("deleting {} due to the retention of truncated records", path.display());
             file_system.remove_file(path).map_err(LogError::storage("remove", path))?;
         }

@@ -1,7 +1,9 @@
 //! Transactions whose first batch waits for their coordinator's word (KIP-890, Kafka's `VerificationStateEntry`). Pure.
 //!
-//! Only a coordinator ends a transaction, so a batch that it does not know of would hold `read_committed` readers up for ever. A leader
-//! takes a [`Guard`], asks the coordinator, and appends only if no marker has come in between.
+//! Only a coordinator ends a transaction, so a batch that it does not know of would block `read_committed` consumers
+//! for ever. A leader takes a [`Guard`], asks the coordinator, and appends only if no marker has arrived in between.
+//! The guard has to be taken first. If the transaction ended between the coordinator's answer and a later guard, the
+//! batch would open a new one that nobody ends.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +11,12 @@ use kedge_protocol::batch::BatchHeader;
 
 use crate::producer_state::ProducerStateError;
 
-/// Leave to append a batch of a transaction; a marker of its producer makes it void.
+/// The permission to append a batch of a transaction. A marker of its producer revokes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guard {
     /// The transaction is open in this log: the coordinator knows of it.
     Open,
-    /// Good once the coordinator has said that the partition belongs to the transaction.
+    /// Valid once the coordinator has confirmed that the partition belongs to the transaction.
     ToVerify(u64),
 }
 
@@ -64,7 +66,8 @@ impl Verifications {
         Ok(())
     }
 
-    /// A batch is in the log. If it is of a transaction, that is open or over by it.
+    /// Notes an appended batch. A transactional one has opened or ended its transaction, which revokes the guards that
+    /// were taken before.
     pub(crate) fn appended(&mut self, header: &BatchHeader) {
         if header.is_transactional() {
             self.by_producer.remove(&header.producer_id);

@@ -1,7 +1,18 @@
-//! Which logs may be incomplete after a clean shutdown. After any other shutdown, all may be.
+//! Decides which logs may be incomplete after a clean shutdown. After any other shutdown, all may be.
 //!
-//! Those of a directory that is an older copy are, and those that may have been incomplete before the shutdown. A file lists the latter. It has the
-//! format of an offset checkpoint, with each log's end offset. Apache Kafka ignores it.
+//! A clean shutdown proves only that the logs are as that process left them. Two things can still be wrong.
+//!
+//! The process may have stopped before a log had caught up after an earlier crash. A quick restart would then make a
+//! short log count as complete. So the shutdown lists such logs in a file, before it writes the clean-shutdown marker.
+//! The file has the format of an offset checkpoint, with each log's end offset, and Apache Kafka ignores it. If it is
+//! damaged, every log counts as listed.
+//!
+//! Or the whole directory may be an older copy, such as a restored snapshot, which is consistent in itself
+//! (`docs/decisions/0041-a-disk-does-not-vouch-for-itself.md`). The marker therefore has the broker epoch of the
+//! process that wrote it, and [`LogManager::check_for_older_copies`] compares that with the last registration that the
+//! cluster knows. The caller has to do so before any replica gets a role. Until then the marker is kept under another
+//! name, and it is removed only after the result is stored. A start that failed in between would otherwise turn a known
+//! loss into an ordinary crash. The simulator finds the planted bug `OlderDiskIsTrusted`.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -39,10 +50,15 @@ fn is_in_doubt(log: &PartitionLog) -> bool {
     log.completeness() <= Completeness::Doubtful
 }
 
-/// What the broker's previous registration says of a directory that a process with the registration `closed_by` has closed cleanly.
+/// What the broker's previous registration says of a directory that a process with the registration `closed_by` has
+/// closed cleanly.
+///
+/// If both are the same, no process has served since, and the directory is current. If a later one has registered, it
+/// may have acknowledged records that this copy lacks. If the store knows none, or only an earlier one, nothing is
+/// proved either way.
 ///
 /// A marker without a registration, or with one from the other store, may be of any age: a backup from before a migration has one.
-fn judge(closed_by: Option<LastRegistration>, previous: Option<LastRegistration>) -> Completeness {
+fn completeness_of_closed_dir(closed_by: Option<LastRegistration>, previous: Option<LastRegistration>) -> Completeness {
     let Some(previous) = previous else { return Completeness::Unconfirmed };
     match closed_by.and_then(|closed_by| order(closed_by, previous)) {
         Some(Ordering::Equal) => Completeness::Complete,
@@ -68,7 +84,7 @@ impl LogManager {
         self.in_every_dir(|index, dir| {
             let Some(shutdown) = dir.unchecked_shutdown.or(dir.clean_shutdown) else { return Ok(()) };
             let closed_by = shutdown.registration;
-            let completeness = judge(closed_by, previous);
+            let completeness = completeness_of_closed_dir(closed_by, previous);
             let path = dir.path.display();
             if closed_by.zip(previous).and_then(|(first, second)| order(first, second)) == Some(Ordering::Less) {
                 tracing::warn!(

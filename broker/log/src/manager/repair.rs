@@ -1,4 +1,12 @@
 //! The manager's part of scrub and repair: it keeps the cleaner away from a repair, and remembers when each log was scrubbed.
+//!
+//! `partition_log/rewrite.rs` has the argument for what a repair writes. Two rules belong here. A repair and the
+//! cleaner use the same `.cleaned` names, so a repair holds the cleaner's claim on the log until its files are gone.
+//!
+//! And before a compacted log is replaced with another replica's copy, its cleaner checkpoint is reset. The copy may
+//! have old values below that checkpoint, whose keys the cleaner would not map again. It could then drop a tombstone
+//! and keep the value that the tombstone deletes. A crash between the reset and the swap only costs a cleaning, while
+//! the other order could bring deleted keys back.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

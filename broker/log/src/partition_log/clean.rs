@@ -1,4 +1,25 @@
-//! Cleans a compacted log: reads its keys, writes what is left of its segments, and has them replaced.
+//! Compacts a log: reads its keys, writes what is left of its segments, and has them [replaced](super::replace).
+//! [`crate::cleaner`] has the rules for what is left.
+//!
+//! # Guarantee
+//!
+//! A record is removed only if a later, committed record has its key, if its transaction was aborted, if it has no key,
+//! or if it is a tombstone or a transaction marker whose retention is over. After a crash at any point, reading the log
+//! gives the same latest value for each key as before.
+//!
+//! # Why it holds
+//!
+//! Only sealed segments below the last stable offset are read. A later record could still be truncated or aborted, and
+//! the value that it replaced would be gone. Aborted records are not entered into the map of keys, for the same reason.
+//! The map has a 128-bit hash in the place of each key, with new random hash keys for each cleaning, so a producer
+//! cannot construct a collision.
+//!
+//! Groups of segments are replaced oldest first. In the other order, a crash could leave a log in which a tombstone is
+//! gone and the value that it deleted is not.
+//!
+//! The cleaner stops at damage, and does not pass over it. It gives a rewritten batch a new CRC, which would make
+//! damaged bytes look intact for good. And it checks the order of the offsets, because a raised one would make an old
+//! value pass for the newest, and remove the real one.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -95,7 +116,7 @@ impl PartitionLog {
         match cleaning.run(last_of_producers) {
             Ok(cleaned) => Ok(Some(cleaned)),
             Err(Interruption::Void) => Ok(None),
-            // What others took away is no fault of the disk.
+            // Retention or a truncation has removed the files. That is not a failure of the disk.
             Err(Interruption::Failed(_)) if !self.is_offline() && !self.has_still(cleaning.segments, disruptions) => {
                 Ok(None)
             }
@@ -119,7 +140,7 @@ struct Cleaning<'a> {
 
 impl Cleaning<'_> {
     fn run(&mut self, last_of_producers: BTreeMap<i64, LastOfProducer>) -> std::result::Result<Cleaned, Interruption> {
-        // Two hash functions with keys of their own make 16 bytes that nobody can foresee.
+        // Two hash functions with independent random keys give 16 bytes that a producer cannot predict.
         let hashers = [RandomState::new(), RandomState::new()];
         let hash = |key: &[u8]| [hashers[0].hash_one(key), hashers[1].hash_one(key)];
         let (newest, mapped_to, aborted) = self.read_keys(hash)?;
@@ -138,7 +159,8 @@ impl Cleaning<'_> {
             self.segments[..count].iter().map(|segment| (segment.base_offset, segment.size_bytes())).collect();
         let bytes_before = sizes.iter().map(|(_, size_bytes)| size_bytes).sum();
         let mut bytes_after = 0;
-        // Oldest first: a tombstone is never gone before what it deletes.
+        // The oldest segments are replaced first, so that a tombstone is never removed before the values that it
+        // deletes.
         for count in group_segments(&sizes, self.range.end_offset, u64::from(self.config.segment_bytes)) {
             bytes_after += self.clean_group(&self.segments[..count], &mut survivors)?;
             self.segments = &self.segments[count..];
@@ -244,7 +266,8 @@ impl Cleaning<'_> {
                     Survivor::Gone => return Ok(true),
                     Survivor::Whole => batch.bytes,
                     Survivor::Rewritten(mut bytes) => {
-                        // Kafka 1.1 to 2.1 kept epochs for old formats: a follower that named a lower one would be told to cut.
+                        // Kafka 1.1 to 2.1 recorded leader epochs for old message formats too. The new batch gets that
+                        // epoch, because a follower that reported a lower one would be told to truncate.
                         if batch.header.is_legacy() {
                             let header =
                                 BatchHeader::parse(&bytes).map_err(|source| corrupt(segment, batch, source))?;
@@ -290,7 +313,7 @@ impl Cleaning<'_> {
                 return Err(Interruption::Void);
             }
             let batch = view(header, position as usize, bytes);
-            // A batch that is written again gets a CRC that is right: damage would never be found.
+            // A batch that is rewritten gets a new CRC, after which its damage could never be found.
             batch.validate_crc().map_err(|source| corrupt(segment, &batch, source))?;
             // A wrong offset would make an old value of a key pass for the newest.
             if !offsets.contains(&header.base_offset) || !offsets.contains(&header.last_offset()) {

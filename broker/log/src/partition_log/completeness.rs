@@ -1,6 +1,13 @@
 //! How sure a replica is that its log has every record that it once had (`docs/decisions/0029-comparing-logs.md`).
 //!
-//! After a crash, every log is in doubt. A known loss has to outlast that, so it is stored as an empty file in the log's directory.
+//! An elected replica leads at once only if its log is [`Completeness::Complete`], so an error in that direction can
+//! lose committed records, and one in the other only costs a comparison of logs. Anything may therefore lower the
+//! value, and only [`PartitionLog::confirm_complete`] raises it: when the replica has fetched up to its leader's log
+//! end, or has been allowed to lead.
+//!
+//! A restart must not raise it either. After a crash, every log is at best doubtful. A clean shutdown lists the logs
+//! that are not complete (`manager/incomplete.rs`). A known loss also has to outlast a crash, so it is stored as an
+//! empty file in the log's directory. A truncation that gives committed records up creates that file first.
 
 use kedge_files::names::LOSS_MARKER;
 

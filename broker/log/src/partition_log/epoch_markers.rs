@@ -4,6 +4,10 @@
 //! first batch of an epoch, the log therefore creates the empty file `<offset>.epoch-<epoch>.deleted`. It says that the batches from
 //! there to the next marker have this epoch and consecutive offsets. With `-gaps` after the epoch, it says only the former.
 //!
+//! The marker has to precede the batch. Recovery assumes that no batch has a higher epoch than the last marker, and
+//! would "correct" an intact batch whose marker a crash had prevented. For the same reason, a truncation removes the
+//! markers before it cuts, because other batches will be appended at their offsets.
+//!
 //! Like a [roll marker](super::roll_markers), it needs no sync, and a program that does not maintain it removes it. Removing the oldest
 //! marker is always safe, because nothing is assumed about the batches before the first one.
 

@@ -6,6 +6,11 @@
 //! - `kedge-segment-<base offset>-<bytes>-<CRC>.deleted` has a segment's size, and the CRC of its transaction index. It is created once
 //!   the segment is synced, and removed before the segment changes or goes.
 //!
+//! The rule for both is that a marker never claims a file that a crash could leave missing or different. If a segment's
+//! marker were created before the sync, or removed after the segment, a crash in between would look like a lost file.
+//! The replica would fill it with zeros, and wait for the repair of records that may be nowhere. If retention removed
+//! the first segment before it renamed the start marker, the same would happen to records that were meant to go.
+//!
 //! A journaling file system commits the changes of a directory in order, so no crash leaves a marker that claims too much, and none
 //! needs a sync. Apache Kafka and Kedge 0.2.0 remove all `.deleted` files when they load a log, so no marker outlives their changes.
 

@@ -1,4 +1,57 @@
-//! Opening a partition's directory: leftovers, recovery after a crash, leader epochs and producers (Kafka's `LogLoader`).
+//! Opens a partition's directory: it clears what an interrupted change has left, recovers from a crash, and loads the
+//! leader epochs and the producer state (Kafka's `LogLoader`).
+//!
+//! # Guarantee
+//!
+//! After a crash or a power loss at any point, including one during this recovery, the log has every record that was
+//! synced, and no hole where a write was lost. Its indexes, leader epochs and producer state describe exactly the
+//! batches that it keeps. If it may have lost records, its [`Completeness`] says so.
+//!
+//! # Why it holds
+//!
+//! The *recovery point* divides the log. Everything below it was synced, with its indexes, leader epochs and producer
+//! snapshots, before the checkpoint could name it (`maintain.rs`). A truncation lowers the checkpoint before it changes
+//! a file (`truncate.rs`). The checkpoint can therefore be too low, which costs time, but not too high. Recovery
+//! verifies every batch from the segment with the recovery point on, and computes everything else from those batches.
+//! After a clean shutdown it checks only that the log ends where the checkpoint says.
+//!
+//! Verification can fail for two reasons that look alike. If the bad batch was neither synced nor committed, as far as
+//! the checkpoints know, it is taken for a torn write. The log ends there, and the later segments are removed.
+//! Otherwise it is [damage](crate::damage), and the intact records behind it may be the only copy. They are kept, and
+//! the recovery is [suspended](super::suspended_recovery) until the repair. If nothing intact follows, the log ends
+//! there too, but the bytes are saved first (`save_before_cut`), and the log counts as lost.
+//!
+//! Three kinds of marker supply what the batches cannot tell. A [roll marker](super::roll_markers) shows that a sealed
+//! segment has lost whole batches, which would otherwise look like compaction. [Epoch markers](super::epoch_markers)
+//! confirm the epochs and offsets of the last batches, by which logs are compared. [File markers](super::file_markers)
+//! show that a synced segment is missing, which would otherwise look like retention.
+//!
+//! # What the order protects
+//!
+//! [`Loader::load`] has these steps:
+//!
+//! 1. It reads the markers. Their names end with `.deleted`, so the next step would remove them.
+//! 2. It finishes or undoes an interrupted [swap](super::replace). Until then, a segment may exist under another name,
+//!    and the next step would take it for lost.
+//! 3. It fills lost segments with zeros. The log start offset is settled later, because a missing first segment would
+//!    raise it, and followers would then delete their copies too.
+//! 4. It verifies the segments, and cuts a torn end. Later segments are removed newest first, and the torn one is cut
+//!    last. If the cut came first, a second crash would leave an intact segment, a hole and more segments, with nothing
+//!    to show the hole.
+//! 5. It creates the loss marker if the log ends below what the checkpoints prove. This precedes the lowering of those
+//!    checkpoints, after which nothing else would show the loss.
+//! 6. It syncs what it has cut, and only then removes the roll markers and accepts appends. Otherwise a second power
+//!    loss could bring the cut bytes back, mixed with new ones.
+//!
+//! # Assumptions and limits
+//!
+//! A sync that has succeeded is durable, and the file system commits the changes of a directory in order, as ext4 and
+//! XFS do. Records that were committed but not synced can be lost, as in Kafka, and replication has to bring them back.
+//! A log that is not a replica's ([`OpenLog::is_replica`]) has no repair, and ends at the first damage that recovery
+//! meets.
+//!
+//! `tests/it/crash.rs` cuts the power at random moments. `tests/it/manager/recovery.rs` damages each batch in turn, and
+//! crashes at every point of a suspended recovery.
 
 mod epochs;
 mod lost_files;
@@ -34,8 +87,8 @@ use crate::segment::Segment;
 use crate::topic_config::TopicConfig;
 use crate::transaction_index;
 
-/// Told, inside the append lock, that a truncation lowered a partition's recovery point: the checkpoints on disk must not claim more
-/// when it returns.
+/// Called under the append lock when a truncation lowers a partition's recovery point. When it returns, no checkpoint
+/// on disk may claim more than that offset.
 pub type RecoveryPointLowered = Arc<dyn Fn(&TopicPartition, i64) -> Result<()> + Send + Sync>;
 
 /// How to open a partition's log.
@@ -59,7 +112,7 @@ pub struct OpenLog {
     pub high_watermark: i64,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
-    /// Keeps the checkpoints of recovery points and of cleaned offsets honest; None where the caller keeps no such file.
+    /// Lowers the checkpoints before a truncation. None if the caller keeps no such files.
     pub recovery_point_lowered: Option<RecoveryPointLowered>,
     /// That of its log directory.
     pub reserve: Option<Arc<Reserve>>,
@@ -260,7 +313,8 @@ impl Loader {
                 _ => self.remove(&name)?,
             }
         }
-        // Last: they are what tells a part from the whole, should this start end here.
+        // The `.cleaned` files are removed last. If this start is interrupted too, only they show that the `.swap`
+        // files are incomplete.
         for name in cleaned {
             self.remove(&name)?;
         }
@@ -292,7 +346,7 @@ impl Loader {
         let (size_bytes, _) = file_system.stat(&path).map_err(LogError::storage("stat", &path))?;
         let file = file_system.open(&path, false).map_err(LogError::storage("open", &path))?;
         let mut scanner = crate::scan::BatchScanner::new(&*file, &path, 0, size_bytes);
-        // At least the segment of the same name gives way, with all its files, even if nothing was left of it.
+        // The segment of the same name is replaced with all its files, even if the cleaner has left no batch of it.
         let mut next_offset = base_offset + 1;
         while let Some((_, header)) = scanner.next()? {
             next_offset = header.next_offset();
@@ -365,7 +419,8 @@ impl Loader {
                 self.remove_segment(&segment)?;
                 continue;
             }
-            // A missing offset index means that nobody knows what happened here: the segment is verified and all are rebuilt.
+            // A missing offset index suggests that something has happened to the segment, so it is verified, and all
+            // its indexes are rebuilt.
             let has_index = kinds.contains(&FileKind::OffsetIndex);
             if !kinds.contains(&FileKind::TimeIndex) {
                 segment.time_index.file().create()?;
@@ -486,7 +541,8 @@ impl Loader {
         };
         state.expire(self.open.cache.clock().now_ms(), self.open.producer_expiration_ms);
         state.truncate_from_start(log_start_offset);
-        // Snapshots that belong to no segment are litter, but for the one at the log end. Those in the last segment can wait.
+        // A snapshot is obsolete unless a segment begins or the log ends at its offset. Those inside the last segment
+        // are removed later; see `Appender::outdated_snapshots`.
         let is_litter = |offset: &&i64| !self.segments.contains_key(offset) && **offset != log_end_offset;
         self.outdated_snapshots.extend(self.snapshots.iter().filter(is_litter));
         self.snapshots.retain(|offset| !self.outdated_snapshots.contains(offset));
@@ -502,6 +558,24 @@ impl Loader {
         Ok(state)
     }
 
+    /// What this log's own files say about its completeness. The manager may lower that, by what it knows of the log
+    /// directory.
+    ///
+    /// A log is lost if something proves that it once had more, or if it is empty although its partition is not new. A
+    /// crash proves no loss, but leaves no proof of the opposite either, because unsynced batches can vanish without a
+    /// trace.
+    fn completeness(&self) -> Completeness {
+        if self.has_lost_end || self.has_loss_marker {
+            Completeness::Lost
+        } else if self.open.is_new {
+            Completeness::Complete
+        } else if self.report.bytes_truncated > 0 || self.recovering_from.is_some() || !self.open.clean_shutdown {
+            Completeness::Doubtful
+        } else {
+            Completeness::Complete
+        }
+    }
+
     fn finish(
         self,
         topic_id: Option<Uuid>,
@@ -511,15 +585,7 @@ impl Loader {
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
             if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
-        let completeness = if self.has_lost_end || self.has_loss_marker {
-            Completeness::Lost
-        } else if self.open.is_new {
-            Completeness::Complete
-        } else if self.report.bytes_truncated > 0 || self.recovering_from.is_some() || !self.open.clean_shutdown {
-            Completeness::Doubtful
-        } else {
-            Completeness::Complete
-        };
+        let completeness = self.completeness();
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
             follower: if self.open.topic_partition.is_internal() { Writer::Coordinator } else { Writer::Copy },
@@ -570,7 +636,8 @@ impl Loader {
             log.await_flush();
         }
         if self.report.bytes_truncated > 0 || self.report.segments_removed > 0 || !log.roll_markers().is_empty() {
-            // The cut is on disk, and the markers are gone, before anything is appended.
+            // The cut is made durable, and the roll markers are removed, before anything is appended. A marker that
+            // stayed would make the next recovery cut the new records too.
             log.sync_segments(true)?;
             log.write_leader_epochs()?;
         }

@@ -1,40 +1,46 @@
-//! What keeps a log in shape: flush, retention, truncation, log start, clean close, deletion of files.
+//! Flushes a log, applies its retention, closes it, and deletes its files.
+//!
+//! # The recovery point
+//!
+//! [Recovery](super::load) trusts everything below the recovery point, so a flush raises that point last: after the
+//! segments, the sealed segments' indexes, the producer snapshots, the leader epochs and the directory are durable. It
+//! raises it only to the log end that it read *before* the syncs, because appends continue meanwhile. A failed sync
+//! takes the log offline and is never repeated. The kernel may have dropped the pages that it could not write, and a
+//! second sync would then succeed without them.
+//!
+//! # Retention
+//!
+//! Retention deletes only whole segments from the start of the log, and only below the high watermark
+//! (`count_expired_segments`). It does nothing while the topic's configs are unknown, because the broker's defaults
+//! could delete a compacted topic or one with a longer retention. It records the new log start offset before it removes
+//! a file. A crash in between leaves segments below the start, which the next pass deletes. In the other order, they
+//! would look [lost](super::file_markers).
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use kedge_config_schema::log_config::LogConfig;
 use kedge_files::write_aside;
 use kedge_protocol::{MonotonicTime, Uuid};
 use parking_lot::MutexGuard;
 
-use super::producers::replay_producers;
-use super::{Appender, Completeness, OfflineCause, PartitionLog};
+use super::{Appender, OfflineCause, PartitionLog};
 use crate::checkpoint::{
     LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
 };
-use crate::damage::Damage;
 use crate::deletions::Deleted;
 use crate::error::{LogError, Result};
 use crate::names::FileKind;
-use crate::producer_state::ProducerState;
 use crate::segment::Segment;
-use crate::truncated::{Destination, Tail};
 
-/// The files of a segment, the one first without which the others are nothing.
+/// The files of a segment. The `.log` file is first, because recovery discards the others without it.
 pub(super) const SEGMENT_FILES: [FileKind; 4] =
     [FileKind::Log, FileKind::TransactionIndex, FileKind::OffsetIndex, FileKind::TimeIndex];
 
 /// Producers' clocks may be ahead by this much before it is worth a warning.
 const FUTURE_TIMESTAMP_MS: i64 = 3_600_000;
-
-/// What a truncation does with the records that it removes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Truncated {
-    Delete,
-    Save,
-}
 
 impl PartitionLog {
     /// Makes everything up to the present log end durable and moves the recovery point there.
@@ -55,7 +61,7 @@ impl PartitionLog {
             if self.directory_dirty.swap(false, Ordering::AcqRel) { self.sync_directory() } else { Ok(()) }
         });
         if flushed.as_ref().is_err_and(LogError::is_out_of_descriptors) {
-            // No sync has failed, it was not tried.
+            // The sync was not attempted, so no page has been dropped, and the log can stay online.
             self.directory_dirty.store(true, Ordering::Release);
             return flushed;
         }
@@ -113,7 +119,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// When it is to be flushed: at once if segments were sealed since the last time, else when `flush.ms` is over, if ever.
+    /// When the next flush is due: at once if a segment has been sealed since the last one, and otherwise after
+    /// `flush.ms`, if that is set.
     pub(crate) fn flush_due_ms(&self) -> Option<MonotonicTime> {
         let recovery_point = self.recovery_point();
         if self.log_end_offset() <= recovery_point {
@@ -174,11 +181,42 @@ impl PartitionLog {
     pub fn apply_retention(&self) -> Result<usize> {
         let Ok(config) = self.config() else { return Ok(0) };
         let now_ms = self.cache.clock().now_ms();
-        // A flush syncs every segment it saw; none may go meanwhile. The flush lock always comes before the append lock.
+        // A flush syncs every segment that it has seen, so none may be deleted meanwhile. The flush lock is always
+        // taken before the append lock.
         let _flush = self.flush_lock();
         let mut appender = self.appender();
         self.check_online()?;
         let segments = self.segments();
+        let expired = self.count_expired_segments(&segments, &config, now_ms)?;
+        if expired == 0 {
+            return Ok(0);
+        }
+        if expired == segments.len() {
+            // Everything goes, so the log needs a new, empty segment first.
+            self.roll_to(&mut appender, self.log_end_offset())?;
+        }
+        let segments = self.segments();
+        let (gone, kept) = segments.split_at(expired);
+        self.move_log_start(&mut appender, kept[0].base_offset)?;
+        self.replace_segments(kept.to_vec());
+        // Should one of the renames fail, its files are found again at the next start, below the log start.
+        for segment in gone {
+            tracing::info!("deleting {} due to retention", segment.log.path().display());
+            self.remove_segment_files(segment, &mut appender.snapshots, config.file_delete_delay_ms)?;
+            // This lets a waiting append run, so that it waits for one segment and not for thousands. The flush lock
+            // keeps truncations out.
+            MutexGuard::bump(&mut appender);
+        }
+        Ok(expired)
+    }
+
+    /// How many of the oldest segments retention deletes.
+    ///
+    /// A segment expires if it lies below the log start offset, if the log has `retention.bytes` without it, or if its
+    /// newest record is older than `retention.ms`. The count ends at the first segment that stays, so that no gap
+    /// arises. It also ends at the first one with a record that is not committed. A follower may still have to fetch
+    /// that, and the log start offset must not pass the high watermark.
+    fn count_expired_segments(&self, segments: &[Arc<Segment>], config: &LogConfig, now_ms: i64) -> Result<usize> {
         let high_watermark = self.high_watermark();
         let log_start_offset = self.log_start_offset();
         let mut excess_bytes = i128::from(self.size_bytes()) - i128::from(config.retention_bytes);
@@ -217,24 +255,6 @@ impl PartitionLog {
             excess_bytes -= i128::from(segment.size_bytes());
             expired = index + 1;
         }
-        if expired == 0 {
-            return Ok(0);
-        }
-        if expired == segments.len() {
-            // Everything goes, so the log needs a new, empty segment first.
-            self.roll_to(&mut appender, self.log_end_offset())?;
-        }
-        let segments = self.segments();
-        let (gone, kept) = segments.split_at(expired);
-        self.move_log_start(&mut appender, kept[0].base_offset)?;
-        self.replace_segments(kept.to_vec());
-        // Should one of the renames fail, its files are found again at the next start, below the log start.
-        for segment in gone {
-            tracing::info!("deleting {} due to retention", segment.log.path().display());
-            self.remove_segment_files(segment, &mut appender.snapshots, config.file_delete_delay_ms)?;
-            // A producer waits for one segment, not for thousands. The flush lock keeps truncations out.
-            MutexGuard::bump(&mut appender);
-        }
         Ok(expired)
     }
 
@@ -266,125 +286,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Cuts the log so that it ends at `end_offset`; nothing happens if it ends there or before. Returns whether anything was cut.
-    pub fn truncate_to(&self, end_offset: i64) -> Result<bool> {
-        Ok(self.truncate(end_offset, Truncated::Delete)?.is_some())
-    }
-
-    /// The same, but the records are first saved in the log directory. Returns their files. After [`LogError::NotSaved`], the log is
-    /// unchanged.
-    pub fn truncate_and_save(&self, end_offset: i64) -> Result<Vec<PathBuf>> {
-        Ok(self.truncate(end_offset, Truncated::Save)?.unwrap_or_default())
-    }
-
-    /// Returns the files with the saved records, or None if nothing was cut.
-    fn truncate(&self, end_offset: i64, records: Truncated) -> Result<Option<Vec<PathBuf>>> {
-        assert!(end_offset >= 0, "truncation to {end_offset}");
-        // No flush may move the recovery point past the cut while it happens.
-        let _flush = self.flush_lock();
-        let mut appender = self.appender();
-        self.check_online()?;
-        if end_offset >= self.log_end_offset() {
-            let mut epochs = self.epochs.write();
-            epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
-            return Ok(None);
-        }
-        let end_offset = self.before_damage(end_offset)?;
-        // These read the headers that the truncation relies on. Damage there is thus found while the log is still whole and usable.
-        let producers = match self.check_cut(end_offset).and_then(|()| self.producers_before(&appender, end_offset)) {
-            // The end of the recovery computes the state.
-            Err(LogError::KnownDamage { .. }) if self.is_recovering() => ProducerState::new(end_offset),
-            Err(problem) if problem.is_damage() || problem.is_bad_sector() => return Err(problem),
-            read => self.or_offline(read)?,
-        };
-        // A segment that is deleted can be saved without a copy, so the first one is not merely emptied.
-        let deletes_all = records == Truncated::Save && self.segments()[0].base_offset >= end_offset;
-        let saved = match records {
-            Truncated::Save => {
-                self.save_from(end_offset, deletes_all).map_err(|it| LogError::NotSaved(Box::new(it)))?
-            }
-            Truncated::Delete => Vec::new(),
-        };
-        tracing::info!("truncating {} from {} to {end_offset}", self.topic_partition, self.log_end_offset());
-        self.or_offline(match deletes_all {
-            true => self.restart_at(&mut appender, end_offset),
-            false => self.cut(&mut appender, end_offset, producers),
-        })?;
-        Ok(Some(saved))
-    }
-
-    /// See [`Segment::check_cut`].
-    fn check_cut(&self, end_offset: i64) -> Result<()> {
-        self.segment_at(end_offset)
-            .map_or(Ok(()), |(segment, offset_limit)| segment.check_cut(end_offset, offset_limit))
-    }
-
-    /// The last segment that begins at or below an offset, and the offset at which it ends.
-    pub(super) fn segment_at(&self, record_offset: i64) -> Option<(Arc<Segment>, i64)> {
-        let segments = self.segments();
-        let (up_to, later) =
-            segments.split_at(segments.partition_point(|segment| segment.base_offset <= record_offset));
-        Some((up_to.last()?.clone(), later.first().map_or_else(|| self.log_end_offset(), |next| next.base_offset)))
-    }
-
-    /// The position of an offset inside a damaged part is not known, so a truncation removes that whole part.
-    fn before_damage(&self, end_offset: i64) -> Result<i64> {
-        let is_around = |damage: &Damage| damage.offsets.start < end_offset && end_offset < damage.offsets.end;
-        let Some(damage) = self.damage().into_iter().find(is_around) else { return Ok(end_offset) };
-        self.lower_completeness(Completeness::Lost)?;
-        Ok(damage.offsets.start)
-    }
-
-    fn save_from(&self, end_offset: i64, deletes_all: bool) -> Result<Vec<PathBuf>> {
-        let segments = self.segments();
-        let kept = if deletes_all { 0 } else { segments.partition_point(|segment| segment.base_offset <= end_offset) };
-        let tail = match segments[..kept].last() {
-            Some(segment) => {
-                segment.start_of(end_offset)?.map(|(position, first_offset)| Tail { segment, position, first_offset })
-            }
-            None => None,
-        };
-        self.save(tail, &segments[kept..])
-    }
-
-    /// Saves records in the log directory; see [`crate::truncated`].
-    pub(super) fn save(&self, tail: Option<Tail<'_>>, whole: &[Arc<Segment>]) -> Result<Vec<PathBuf>> {
-        let destination = Destination {
-            cache: &self.cache,
-            directory: &self.directory(),
-            topic_partition: &self.topic_partition,
-            reserve: self.reserve.as_deref(),
-        };
-        destination.save(tail, whole)
-    }
-
-    fn cut(&self, appender: &mut Appender, end_offset: i64, producers: ProducerState) -> Result<()> {
-        let segments = self.segments();
-        if segments[0].base_offset > end_offset {
-            return self.restart_at(appender, end_offset);
-        }
-        self.shrink_offsets(appender, end_offset)?;
-        self.remove_epoch_markers(appender)?;
-        let kept = segments.partition_point(|segment| segment.base_offset <= end_offset);
-        self.replace_segments(segments[..kept].to_vec());
-        // Newest first, so that a crash leaves no gap.
-        for segment in segments[kept..].iter().rev() {
-            self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
-        }
-        self.remove_roll_markers_of(&segments[kept - 1])?;
-        self.forget_segment(&segments[kept - 1])?;
-        self.truncate_segment(&segments[kept - 1], end_offset)?;
-        let mut epochs = self.epochs.write();
-        epochs.cache.truncate_from_end(end_offset);
-        epochs.dirty = true;
-        drop(epochs);
-        self.write_leader_epochs()?;
-        self.replace_producers(appender, end_offset, producers)?;
-        self.mark_last_batch(appender);
-        Ok(())
-    }
-
-    /// A change that stopped half-way leaves memory and disk apart: no append may follow.
+    /// Takes the log offline if `result` is an error. After a change that has stopped half-way, memory and disk differ,
+    /// so no append may follow.
     pub(super) fn or_offline<T>(&self, result: Result<T>) -> Result<T> {
         if let Err(error) = &result {
             self.offline.get_or_init(|| match error {
@@ -395,127 +298,6 @@ impl PartitionLog {
             });
         }
         result
-    }
-
-    /// Throws everything away and starts an empty log at `start_offset` (a follower whose leader's log starts later than its own
-    /// ends; a metadata log after a snapshot was installed).
-    pub fn truncate_fully_and_start_at(&self, start_offset: i64) -> Result<()> {
-        assert!(start_offset >= 0, "a log cannot start at {start_offset}");
-        let _flush = self.flush_lock();
-        let mut appender = self.appender();
-        self.check_online()?;
-        self.or_offline(self.restart_at(&mut appender, start_offset))
-    }
-
-    fn restart_at(&self, appender: &mut Appender, start_offset: i64) -> Result<()> {
-        let old = self.segments();
-        self.shrink_offsets(appender, start_offset)?;
-        self.remove_epoch_markers(appender)?;
-        for segment in old.iter() {
-            self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
-        }
-        self.remove_outdated_snapshots(appender)?;
-        for offset in std::mem::take(&mut appender.snapshots) {
-            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
-        }
-        self.record_start(appender, start_offset)?;
-        let segment = Segment::create(&self.cache, &self.directory, start_offset)?;
-        self.replace_segments(vec![Arc::new(segment)]);
-        self.log_start_offset.store(start_offset, Ordering::Release);
-        self.log_end_offset.store(start_offset, Ordering::Release);
-        self.high_watermark.store(start_offset, Ordering::Release);
-        self.recovery_point.store(start_offset, Ordering::Release);
-        self.directory_dirty.store(true, Ordering::Release);
-        let mut epochs = self.epochs.write();
-        epochs.cache.clear();
-        epochs.dirty = true;
-        drop(epochs);
-        self.write_leader_epochs()?;
-        appender.producers = ProducerState::new(start_offset);
-        self.publish_unstable_offset(&appender.producers);
-        Ok(())
-    }
-
-    /// Lowers every published offset to `end_offset`, before the bytes go. The checkpoints go first of all: after a crash, what is appended
-    /// over the cut would not be verified otherwise, or lie below the log start.
-    fn shrink_offsets(&self, appender: &Appender, end_offset: i64) -> Result<()> {
-        if end_offset < self.log_start_offset() {
-            self.record_start(appender, end_offset)?;
-        }
-        self.disruptions.fetch_add(1, Ordering::AcqRel);
-        self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
-        self.log_end_offset.fetch_min(end_offset, Ordering::AcqRel);
-        self.log_start_offset.fetch_min(end_offset, Ordering::AcqRel);
-        self.directory_dirty.store(true, Ordering::Release);
-        self.recovery_point.fetch_min(end_offset, Ordering::AcqRel);
-        match &self.recovery_point_lowered {
-            Some(lowered) => lowered(&self.topic_partition, end_offset),
-            None => Ok(()),
-        }
-    }
-
-    pub(super) fn remove_outdated_snapshots(&self, appender: &mut Appender) -> Result<()> {
-        for offset in std::mem::take(&mut appender.outdated_snapshots) {
-            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
-        }
-        Ok(())
-    }
-
-    /// For a log that lacks some of its deleted records. They may have ended a transaction that such a snapshot has as open.
-    pub(super) fn remove_snapshots_below_start(&self, appender: &mut Appender) -> Result<()> {
-        while let Some(offset) = appender.snapshots.first().copied().filter(|it| *it < self.log_start_offset()) {
-            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
-            appender.snapshots.remove(&offset);
-        }
-        Ok(())
-    }
-
-    /// The producer state that a truncation to `end_offset` leaves. It begins with the newest good snapshot that is not inside
-    /// the segment to be cut.
-    pub(super) fn producers_before(&self, appender: &Appender, end_offset: i64) -> Result<ProducerState> {
-        let segments = self.segments();
-        let mut state = ProducerState::new(self.log_start_offset().min(end_offset));
-        let Some((last_kept, _)) = self.segment_at(end_offset) else { return Ok(state) };
-        // Damage among deleted records is never repaired, so a snapshot before it is of no use.
-        let log_start_offset = self.log_start_offset();
-        let is_usable = |offset: &&i64| {
-            let deleted = **offset..log_start_offset;
-            deleted.is_empty() || segments.iter().all(|segment| segment.check_undamaged(deleted.clone()).is_ok())
-        };
-        for offset in appender.snapshots.range(..=last_kept.base_offset).rev().take_while(is_usable) {
-            if let Some(loaded) = self.snapshot_at(*offset)? {
-                state = loaded;
-                break;
-            }
-        }
-        replay_producers(&mut state, segments.iter(), end_offset)?;
-        Ok(state)
-    }
-
-    /// For a log that now ends at `end_offset`: removes the later snapshots, and puts `state` in force.
-    pub(super) fn replace_producers(
-        &self,
-        appender: &mut Appender,
-        end_offset: i64,
-        mut state: ProducerState,
-    ) -> Result<()> {
-        for offset in appender.snapshots.split_off(&(end_offset + 1)) {
-            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
-        }
-        state.expire(self.cache.clock().now_ms(), self.producer_expiration_ms);
-        state.truncate_from_start(self.log_start_offset());
-        state.on_high_watermark(self.high_watermark());
-        appender.producers = state;
-        self.publish_unstable_offset(&appender.producers);
-        Ok(())
-    }
-
-    /// Forgets producers that wrote nothing for `producer.id.expiration.ms`.
-    pub fn expire_producers(&self) {
-        let now_ms = self.cache.clock().now_ms();
-        let mut appender = self.appender();
-        appender.producers.expire(now_ms, self.producer_expiration_ms);
-        appender.verifications.expire(now_ms, self.producer_expiration_ms);
     }
 
     /// Writes the topic id into `partition.metadata`, or checks it. [`LogError::InconsistentTopicId`] if another one is there.
@@ -548,7 +330,7 @@ impl PartitionLog {
             if log_end_offset > 0 {
                 self.write_producer_snapshot(&mut appender, log_end_offset, true)?;
             }
-            // An unwritten file is the same as an empty one to us, not to those who look for it.
+            // The checkpoint is written even if it is empty, because other programs may expect the file.
             self.epochs.write().dirty = true;
         }
         self.sync_segments(true)?;

@@ -21,6 +21,7 @@ mod roll_markers;
 mod scrub;
 mod sealed;
 mod suspended_recovery;
+mod truncate;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

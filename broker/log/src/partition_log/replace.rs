@@ -1,4 +1,31 @@
-//! Puts cleaned or repaired segments in the place of those that they were made from; [`crate::cleaner`] has the protocol.
+//! Puts cleaned or repaired segments in the place of those that they were made from.
+//!
+//! # Guarantee
+//!
+//! A reader, and a start after a crash at any point, find either all the old segments or all the new ones. The files
+//! and their names are those of Kafka's cleaner, so Apache Kafka can finish the swap too. [`crate::cleaner`] shows
+//! them.
+//!
+//! # What the order protects
+//!
+//! The new files are written and synced as `.cleaned`, which a start deletes. They are then renamed to `.swap`, last
+//! segment first, and each `.log` after its indexes. A start discards every `.swap` file at or after a remaining
+//! `.cleaned` one, so the rename of the first segment's `.log` is the single step that commits the swap. In another
+//! order, a start could put one new segment in the place of an old one that was split in two, and lose the records of
+//! the other half.
+//!
+//! The directory is synced before the first old file is removed. A power loss could otherwise keep the removal and lose
+//! the rename, and the start would delete the only copy as `.cleaned`. The markers with the old segments' sizes are
+//! removed before all of this, because the new files would look damaged beside them.
+//!
+//! An error up to and including that sync is undone by renaming the files back. If `.swap` files stayed while the log
+//! went on, a later start would complete the swap over whatever had been truncated or appended since. A later error
+//! takes the log offline, and the next start finishes the work.
+//!
+//! The new segments were written without a lock. Under the flush lock, [`PartitionLog::has_still`] therefore checks
+//! that the sources are still the log's, and that it has not been truncated. The swap would otherwise bring removed
+//! records back. `a_crash_at_any_point_of_a_repair_leaves_the_old_segments_or_the_new_ones` and `tests/it/cleaner.rs`
+//! test this.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,7 +41,8 @@ const CLEANED: &str = ".cleaned";
 const SWAP: &str = ".swap";
 
 impl PartitionLog {
-    /// Truncations and moves of the directory so far. What was learned of the log before one does not hold after it.
+    /// How often the log has been truncated, or its directory renamed. Work that was begun at a lower count is out of
+    /// date.
     pub(crate) fn disruptions(&self) -> u64 {
         self.disruptions.load(Ordering::Acquire)
     }
@@ -66,13 +94,14 @@ impl PartitionLog {
         }
         sources.iter().try_for_each(|source| self.forget_segment(source))?;
         if let Err(error) = self.to_swap(cleaned) {
-            // A start would finish a whole swap, whatever became of the log meanwhile.
+            // The files are renamed back, because a later start would complete this swap, however the log has changed
+            // by then.
             for segment in cleaned {
                 self.or_offline(self.rename_files(segment, SWAP, CLEANED, SEGMENT_FILES))?;
             }
             return Err(error);
         }
-        // There is no way back from here: what fails now leaves files that only a start puts in order.
+        // The swap is committed. After a failure from here on, only the next start can put the files in order.
         self.or_offline(self.finish_swap(sources, cleaned, config.file_delete_delay_ms))?;
         if let Err(problem) = self.record_synced_segments() {
             tracing::warn!("{problem}; the next flush records this segment");

@@ -1,6 +1,27 @@
-//! Writes new segments for a repair, and puts them in the place of the damaged ones as the cleaner does ([`crate::cleaner`]).
+//! Writes new segments for a repair, and has them [swapped in](super::replace). The caller decides where each batch
+//! comes from: this log, or another replica.
 //!
-//! The caller decides where each batch comes from: this log, or another replica. The old files are not changed.
+//! # Guarantee
+//!
+//! A repair writes only batches of this log's own history, in the order of their offsets. The exception is a
+//! transaction marker that is restored after an accepted loss (`scrub/lost_markers.rs`). The old files do not change
+//! before [`Rewrite::commit`], so a repair that fails or is interrupted leaves the log's records as they were.
+//!
+//! # Why it holds
+//!
+//! [`Rewrite::push`] takes only [`VerifiedBatches`], which only this module creates. A correct CRC does not make
+//! another replica's batch the right one, because that replica may have diverged, and have another leader's record at
+//! the same offset. [`PartitionLog::verify`] therefore also requires the leader epoch that this log has for the offset
+//! (`has_had`). That replica's disk can be damaged too, so if two offsets are out of order, neither batch is taken.
+//! This log's own batches are checked again as they are copied, because the damage may have grown since the scrub.
+//!
+//! Only sealed segments are rewritten, and the active one is rolled first if it is affected. Appends can therefore
+//! continue, and none is lost in the swap. The transaction index of a new segment keeps the stored entries. A
+//! transaction that began in an earlier segment cannot always be reconstructed, and without its entry consumers would
+//! get aborted records.
+//!
+//! If the new segments may lack something, the old ones are saved *before* the swap, so that a crash cannot leave the
+//! log with neither.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -113,8 +134,11 @@ impl PartitionLog {
         (count > 0 || is_complete).then(|| VerifiedBatches::new(records, &headers[..count], wanted, is_complete))
     }
 
-    /// Whether another replica's batch is the one that this log had. An offset and a leader epoch identify a record. Without
-    /// epochs, it has to be committed on both replicas.
+    /// Whether another replica's batch is the one that this log had.
+    ///
+    /// A leader epoch has one leader, which writes each offset once, so an offset and an epoch identify a record on
+    /// every replica. Old message formats have no epochs. There the batch has to be committed on both replicas, because
+    /// only committed records are certain to be the same.
     fn has_had(&self, header: &BatchHeader, committed_end: i64) -> bool {
         match self.leader_epoch_of(header.last_offset()).filter(|_| header.partition_leader_epoch >= 0) {
             Some(leader_epoch) => leader_epoch == header.partition_leader_epoch,

@@ -4,6 +4,10 @@
 //! that, because compaction leaves gaps too. A roll therefore first creates the empty file `<base offset>.size-<bytes>.deleted`.
 //! If recovery finds the segment shorter than that, the log ends there.
 //!
+//! If the new segment were created first, a power loss could leave both segments and no marker. The replica would then
+//! have a hole in the middle of its log, which no follower's truncation and no comparison of logs would find, because
+//! they look only at its end.
+//!
 //! - The size is in the name, so the marker needs no sync: a journaling file system commits a directory's changes in order.
 //! - A marker is removed once its segment is synced, and always before the segment is truncated or compacted.
 //! - Apache Kafka and earlier versions of Kedge remove all `.deleted` files when they load a log. No marker outlives their changes.

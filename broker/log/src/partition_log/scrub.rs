@@ -1,7 +1,16 @@
-//! Scrubs a log: checks its segments in steps, marks their damaged parts, and corrects the indexes.
+//! Scrubs a log: checks its segments in steps, marks their damaged parts, and corrects the indexes. [`crate::damage`]
+//! has the whole path.
 //!
-//! It reads the segments from the disk, past the page cache. A step takes no lock while it reads. The result for a segment counts only if the log still has that segment, and was not
-//! truncated meanwhile. Otherwise that part of the log is checked again.
+//! It reads the segments from the disk, past the page cache, which could hide damage until the next restart. It never
+//! removes a record.
+//!
+//! A step takes no lock while it reads, so it can see a segment that is being truncated or replaced, and take that for
+//! damage. The result for a segment therefore counts only if, under the flush lock, the log still has that segment and
+//! has not been truncated. Otherwise that part of the log is checked again. The active segment's size, its end offset
+//! and its indexes are read together under the append lock, so that an append does not look like a mismatch.
+//!
+//! Indexes are corrected only for a segment without damage. A transaction index that was computed from the remaining
+//! batches could lack an abort, and would replace the only record of it.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -3,7 +3,13 @@
 //! The log keeps the records after the damage. Its producer state and transaction indexes lack the damaged batches, so it accepts no
 //! append, has no stable offsets and writes no producer snapshot until [`PartitionLog::finish_recovery`] has computed them again.
 //!
-//! The empty file `<base offset>.recovering.deleted` makes the next start recover from the same segment.
+//! Each of those restrictions prevents a wrong answer. The damaged batch may be an abort marker, without which a
+//! consumer would get aborted records. It may be a producer's last batch, whose retry would be stored twice. And a
+//! snapshot that was written without it would keep the error after the repair.
+//!
+//! The empty file `<base offset>.recovering.deleted` makes the next start recover from the same segment. It is synced
+//! before the log is used, and removed only after the new transaction indexes and snapshots are synced. A crash between
+//! the repair and that point would otherwise leave an intact log with wrong indexes, and nothing to show it.
 //!
 //! If the producer snapshot of that offset is lost, recovery also waits for the earlier records from which it is rebuilt. It never gives
 //! those up, because that could remove most of the log.
@@ -60,7 +66,8 @@ impl PartitionLog {
         }
         let delete = || self.truncate_to(end_offset).map(|_| Vec::new());
         let saved_in = match if saves { self.truncate_and_save(end_offset) } else { delete() } {
-            // This is what any power loss leaves, and it must not keep a replica from starting.
+            // The records were not synced before the crash, so any power loss could have taken them. A full disk must
+            // not keep the replica from starting then.
             Err(LogError::NotSaved(cause)) if cause.is_disk_full() && end_offset >= self.recovery_point_at_start => {
                 delete()?
             }

@@ -1,4 +1,10 @@
 //! Checks the CRCs and the order of the offsets in a segment, and finds where each damaged part begins and ends.
+//!
+//! A wrong CRC condemns one batch, but a wrong offset shows only as a conflict between two, and either may be the
+//! damaged one. A batch therefore counts as intact only after the next one has confirmed its offset, or the end of the
+//! segment has. Where the evidence does not say which is wrong, the damaged part takes in both. A part that is too
+//! large costs a few more fetched batches. One that is too small would leave a wrong offset in the log, behind which
+//! consumers skip records.
 
 use std::ops::Range;
 use std::path::Path;
@@ -176,11 +182,7 @@ impl BatchCheck {
             self.unconfirmed = Some(batch);
             return;
         }
-        // An offset that is too high leaves a gap before its batch.
-        let may_be_too_high = |previous: &mut IntactBatch| {
-            previous.header.base_offset > self.next_offset && base_offset >= self.next_offset
-        };
-        let Some(previous) = self.unconfirmed.take_if(may_be_too_high) else {
+        let Some(previous) = self.unconfirmed.take_if(|it| may_be_raised(it, self.next_offset, base_offset)) else {
             self.doubt_before_damage(&misplaced(base_offset));
             self.confirm(visit);
             return self.begin_damage_with(&batch);
@@ -382,6 +384,15 @@ impl BatchCheck {
         let end = position + header.size_bytes() as u64;
         Ok(end == self.size_bytes || (end < self.size_bytes && self.header_at(scanner, end)?.is_ok()))
     }
+}
+
+/// Whether `previous` may be the damaged one of two batches whose offsets are out of order.
+///
+/// `expected_offset` is where the batch before both of them ends. A raised offset leaves a gap after that, and the
+/// following batch, which begins at `following_offset`, still fits behind it. In any other case, the offset of the
+/// following batch was lowered.
+fn may_be_raised(previous: &IntactBatch, expected_offset: i64, following_offset: i64) -> bool {
+    previous.header.base_offset > expected_offset && following_offset >= expected_offset
 }
 
 /// The inner result of a read: the file could be read, but its bytes may be wrong.

@@ -3,6 +3,8 @@
 //! - `batches` reads a segment, and separates its intact batches from its damaged parts.
 //! - `indexes`, `transactions` and `epochs` compare the intact batches with the files that describe them.
 //! - `lost_markers` finds the transaction markers among records that no replica has.
+//!
+//! [`crate::damage`] says where these checks belong in the path from detection to repair, and how to add one.
 
 mod batches;
 mod epochs;

@@ -1,4 +1,12 @@
-//! Rebuilds a segment's indexes from its batches, after a crash or when they do not match the log.
+//! Verifies one segment and rebuilds its indexes, after a crash or when they do not match the log.
+//!
+//! `partition_log/load.rs` has the argument for recovery. This module draws its line between a torn write and damage
+//! ([`RecoveryBounds::is_repairable_up_to`]), and removes no record itself. It returns how much of the segment to keep,
+//! because the caller has to save the rest and remove the later segments before the cut.
+//!
+//! A batch reaches the indexes and the producer state only once it is certain to be kept. Otherwise the log could
+//! remember a batch that it has cut, and answer the producer's retry as a duplicate without storing it. A read error
+//! fails the recovery, and never counts as a torn write, because a second read might succeed.
 
 use std::sync::atomic::Ordering;
 
@@ -27,6 +35,12 @@ pub(crate) struct RecoveryBounds {
 }
 
 impl RecoveryBounds {
+    /// Whether damage that ends at `offset` is left for a repair, instead of ending the log.
+    ///
+    /// The checkpoints prove that the records below `repairable_end` were synced or committed. If they were synced, no
+    /// crash explains the damage. If they were committed, other replicas have them, and the records behind them may be
+    /// needed. Above that offset, damage is what an ordinary power loss leaves, and no other replica need ever have had
+    /// those records.
     fn is_repairable_up_to(self, offset: i64) -> bool {
         self.repairable_end.is_some_and(|end| offset <= end)
     }

@@ -125,6 +125,12 @@ impl EpochRecovery {
         self.recorded.epoch_of(batch.base_offset).filter(|_| !self.unrecorded.contains(&batch.base_offset))
     }
 
+    /// The right epoch of a batch, if the one in its header is damaged.
+    ///
+    /// The record can be the damaged side too, so it wins only if the batches on both sides agree with it. Failing
+    /// that, epochs never decrease along a log, so one that does not lie between those of its neighbours is wrong. It
+    /// is replaced with the earlier of the two. An epoch that is too high is the more dangerous error, because it could
+    /// make a short log win a comparison.
     fn correction(&self, batch: BatchEpoch, next: Option<BatchEpoch>) -> Option<i32> {
         let found = batch.leader_epoch;
         let agrees = |other: BatchEpoch| self.recorded_epoch(other).is_none_or(|epoch| epoch == other.leader_epoch);

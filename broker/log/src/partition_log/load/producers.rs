@@ -1,4 +1,6 @@
 //! The producer state of a log that is being opened: the newest intact snapshot, and the batches after it.
+//!
+//! [`crate::producer_state`] has the safety argument.
 
 use super::Loader;
 use crate::error::{LogError, Result};

@@ -1,4 +1,6 @@
 //! Verifies the segments that a crash may have torn, and rebuilds their indexes, the leader epochs and the producer state.
+//!
+//! The [parent module](super) has the safety argument.
 
 use std::sync::Arc;
 
@@ -43,9 +45,9 @@ impl Loader {
         let bounds =
             RecoveryBounds { end_offset: Some(end_offset), known: KnownOffsets::default(), repairable_end: None };
         segment.recover(&self.open.config, bounds, &mut producers, |_| ())?;
-        // The next recovery may begin behind it.
+        // The indexes are synced now, because the next recovery may begin at a later segment and trust them.
         segment.sync(true)?;
-        // Last, because until now only the record shows that the index is wrong.
+        // The file marker is removed last. Until the new index is durable, only its CRC shows that the index is wrong.
         self.forget_record(segment.base_offset)
     }
 
@@ -88,7 +90,8 @@ impl Loader {
     }
 
     fn recover_from(&mut self, scan_from: i64) -> Result<()> {
-        // They describe a log that may have been cut.
+        // The later snapshots may include batches that the crash has lost, so they are not used. Those at the start of
+        // a segment are written again.
         self.outdated_snapshots = self.snapshots.split_off(&(scan_from + 1));
         let segments: Vec<Arc<Segment>> = self.segments.range(scan_from..).map(|(_, it)| it.clone()).collect();
         segments.iter().try_for_each(|segment| self.forget_record(segment.base_offset))?;
@@ -193,7 +196,8 @@ impl Loader {
                 self.remove(&marker.file_name())?;
             }
         }
-        // Newest first and the cut last, so that a crash leaves no gap.
+        // The later segments are removed newest first, and this one is cut last. After another crash, the torn end is
+        // then still there to show that the remaining segments have to go.
         later.iter().rev().try_for_each(|segment| self.remove_segment(segment))?;
         self.report.bytes_truncated += segment.size_bytes() - size_bytes;
         segment.cut_after(recovered)
@@ -228,7 +232,8 @@ fn save_before_cut(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Re
             );
             Ok(())
         }
-        // This is what any power loss leaves, and it must not keep a replica from starting.
+        // The bytes were never synced, so this is what any power loss leaves. A full disk must not keep the replica
+        // from starting then.
         Err(error) if error.is_disk_full() && offsets.start >= open.recovery_point => {
             tracing::error!(%error, "{} is truncated at offset {} without a copy", path.display(), offsets.start);
             Ok(())

@@ -2,6 +2,14 @@
 //! replica is damaged or offline, or its disk is full or stalled.
 //!
 //! Only an in-sync replica that has none of these problems takes over. If there is none, this one keeps leading, and serves what it can.
+//!
+//! None of this can cost a committed record. The broker changes no role by itself, and the controller checks the
+//! successor against its own ISR (`metadata/controller/src/leadership_transfer.rs`). The followers' answers about their
+//! health may be out of date, which at worst moves the partition twice.
+//!
+//! The followers are asked before the controller, because the same problem often affects all replicas, as when every
+//! disk fills up. A leader that stepped down without asking would hand the partition around, or leave it without a
+//! leader, although it could still serve most reads.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

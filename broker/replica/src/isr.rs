@@ -1,4 +1,12 @@
-//! ISR changes on their way to the controller (AlterPartition, KIP-497): one request in flight, everything that waits in it.
+//! Sends the leaders' ISR proposals to the controller (AlterPartition, KIP-497). One request is in flight at a time,
+//! and carries all proposals that are ready.
+//!
+//! [`crate::leader`] has the safety argument. This module keeps two of its conditions. A request without a response may
+//! have been committed, so it settles nothing: the same proposal is sent again, with the same epochs. And a proposal
+//! that leaves the leader alone in the ISR is sent only after the log has been synced for that very proposal
+//! ([`crate::last_replica`]). In the other order, a power loss just after the controller's commit would leave the only
+//! member of the ISR without acknowledged records. An earlier sync does not count, because more records may have been
+//! committed since.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,8 +34,8 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Most proposals in one request.
 const CHANGES_PER_REQUEST_MAX: usize = 10_000;
 
-/// Partitions that wait for something, each once. What it is stays with the partition: an ISR to propose can be withdrawn by newer
-/// metadata.
+/// A set of partitions that have work for a task. The work itself stays with the partition, because newer metadata can
+/// withdraw it, as it can an ISR proposal.
 #[derive(Debug, Default)]
 pub(crate) struct PartitionQueue {
     waiting: Mutex<BTreeSet<TopicIdPartition>>,
@@ -49,7 +57,7 @@ impl PartitionQueue {
         taken
     }
 
-    /// What waits; waits itself until there is something.
+    /// Takes the queued partitions, and waits if there are none.
     pub(super) async fn next(&self) -> Vec<TopicIdPartition> {
         loop {
             let taken = self.take();
@@ -131,7 +139,8 @@ pub(crate) async fn send(context: &ReplicaContext, proposals: &[(Arc<Partition>,
             leader_epoch: proposal.leader_epoch,
             partition_epoch: proposal.partition_epoch,
             new_isr: proposal.isr.iter().map(with_epoch).collect(),
-            // A leader that was elected uncleanly has nothing left to recover from: its log is the truth (KIP-704).
+            // A leader that serves after an unclean election has nothing left to recover, because the others have to
+            // match its log (KIP-704).
             leader_recovery_state: LeaderRecoveryState::Recovered,
         });
         asked.push((partition, proposal));

@@ -1,13 +1,36 @@
-//! The last in-sync replica syncs its log, so that a power loss there costs no acknowledged record.
+//! Syncs the log of the last in-sync replica, so that a power loss there costs no acknowledged record.
 //!
-//! Only the last member of an ISR can be elected, and the other replicas truncate to whatever it has after a restart (KIP-966). With
-//! `min.insync.replicas` of 2 or more nothing is committed while it is alone, so one sync covers all that was acknowledged. It happens
+//! With a `min.insync.replicas` of 2 or more, nothing is committed while the ISR has one member ([`crate::leader`]).
+//! One sync therefore covers every record that was acknowledged with `acks=all`, for as long as the replica stays
+//! alone. None of this is on the produce path, and a healthy partition is not synced.
 //!
-//! - before a leader proposes an ISR of only itself;
-//! - when a leader learns that it is the only member;
-//! - when all other members have gone silent, because the controller removes them without asking this broker.
+//! # Why it is needed beside the comparison of logs
 //!
-//! None of this is on the produce path, and a healthy partition is not synced.
+//! A last member that comes back with a shorter log normally does no harm, because it does not lead until the logs are
+//! compared (`partition/candidate.rs`). But the comparison can only find a copy that still exists, and it does not
+//! always run:
+//!
+//! - An Apache Kafka controller does not support it, and `kedge.log.comparison.timeout.ms=0` turns it off. The last
+//!   member then leads at once, and the others truncate to whatever it has.
+//! - It assumes that at most one replica has lost records. If the others left the ISR because they lost power, and this
+//!   one loses power later, only the sync has kept a copy.
+//! - It waits for a second replica, which may never return. After the unclean election that ends the wait, this log is
+//!   all that is left.
+//! - With `min.insync.replicas=1`, a crashed replica does not wait for stopped ones. `__consumer_offsets` often has
+//!   that value, and is synced all the same ([`expected_copies`]).
+//!
+//! # When it syncs
+//!
+//! - Before a leader proposes an ISR of only itself. [`crate::isr`] holds the proposal back until the sync has ended,
+//!   so there is no moment at which this replica is the only member and has not synced.
+//! - When a leader learns that it is the only member. The controller removes a dead broker without asking the leader,
+//!   so this sync can only follow the change.
+//! - When all other members have been silent for a few fetch intervals. That is normally well before their sessions
+//!   expire, and so before the controller removes them.
+//!
+//! The last two narrow the window, and do not close it. If all replicas lose power within it, acknowledged records can
+//! be lost, as in Kafka. The simulator finds the planted bug `LastReplicaDoesNotSync` with the comparison turned off,
+//! which is the first case above.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

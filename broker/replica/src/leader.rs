@@ -1,10 +1,47 @@
-//! What a leader knows of its followers, and what follows from it: high watermark, ISR changes (Kafka's `Partition` and
-//! `Replica`). Pure: time, offsets and who is alive come as arguments.
+//! A leader's view of its followers, and the high watermark and ISR changes that follow from it (Kafka's `Partition`
+//! and `Replica`). Pure: the time, the offsets and the live brokers are arguments.
 //!
-//! An ISR change is *pending* from the moment it is proposed until the controller's answer or the next metadata says otherwise.
-//! Meanwhile the high watermark waits for both the committed and the proposed members (the *maximal* ISR), so whichever of the two
-//! the controller ends up with, nothing acknowledged is missing on a member. Only the committed ISR counts for
+//! # Guarantee
+//!
+//! Every replica that the controller may elect cleanly has fetched every record below the high watermark. This is the
+//! leader's half of the invariant in `metadata/controller/src/election.rs`. The high watermark also rises only while
+//! the ISR has at least `min.insync.replicas` members, or all replicas if there are fewer. The comparison of logs and
+//! [`crate::last_replica`] rely on that.
+//!
+//! # Why it holds
+//!
+//! The leader does not always know which ISR the controller has. A change is *pending* from the moment it is proposed
+//! until the controller's answer or newer metadata settles it, and there is at most one. Meanwhile the controller has
+//! the committed ISR or the proposed one, or has removed members from either. The high watermark therefore waits for
+//! the members of both, the *maximal* ISR ([`LeaderState::high_watermark`]). Only the committed ISR counts for
 //! `min.insync.replicas`.
+//!
+//! A follower is proposed only if it has every committed record (`FollowerProgress::has_every_committed_record`), and from that
+//! moment on the high watermark waits for it. In a new leader epoch, the high watermark does not move until each member
+//! has fetched. The followers' known positions carry over only if this broker led the epoch just before
+//! ([`LeaderState::reelected`]), because they may have truncated for another leader otherwise.
+//!
+//! # What the order protects
+//!
+//! A shrink takes effect only after the controller has committed it. If the leader stopped waiting for B when it
+//! proposed to drop B, it could acknowledge a record and crash before the request arrived. The controller would elect
+//! B, which lacks the record.
+//!
+//! An expansion takes effect before the controller hears of it. If the leader began to wait for B only with the
+//! response, it could acknowledge a record while B is already electable.
+//!
+//! For the same reason, an error ends a proposal only if the controller has refused to add the replica
+//! (INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED). After any other error, this attempt or an earlier one may have been
+//! committed. The proposal then stays pending, and is either sent again or left for the metadata to settle
+//! ([`LeaderState::settle`]).
+//!
+//! # Assumptions and tests
+//!
+//! A fetch at an offset counts as proof that the follower has the leader's records below it. The caller has to check
+//! the fetch's leader epoch, and that the follower's log has not diverged, before it records the fetch
+//! (`partition/reading.rs`). A fetch does not prove that the records are on the follower's disk.
+//!
+//! The simulator finds the planted bugs `LeaderAloneCommits`, `LeaderShrinksAlone` and `AcknowledgesBelowMinIsr`.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +99,8 @@ pub(crate) struct FollowerProgress {
     refusal: Option<Refusal>,
 }
 
-/// The controller would not have a follower in the ISR. One that shuts down fetches on, and under ZooKeeper no metadata says that it does.
+/// The controller has refused to add a follower to the ISR. A broker that shuts down continues to fetch, and in
+/// ZooKeeper mode the metadata does not show the shutdown, so the leader pauses before it proposes that follower again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Refusal {
     /// The registration that was refused; another one may join at once.
@@ -94,6 +132,17 @@ impl FollowerProgress {
         self.log_end_offset == leader_log_end_offset || now_ms - self.last_caught_up_ms <= lag_max_ms
     }
 
+    /// Whether this follower has every committed record, and so may join the ISR.
+    ///
+    /// Reaching the high watermark is not enough. A new leader learned its high watermark as a follower, so that can
+    /// lie below records which its predecessor has acknowledged. All of those are below the offset at which this
+    /// leader's epoch began, so the follower has to reach that offset too.
+    fn has_every_committed_record(&self, high_watermark: i64, leader_epoch_start_offset: i64) -> bool {
+        self.log_end_offset >= high_watermark
+            && self.log_end_offset >= leader_epoch_start_offset
+            && self.log_end_offset != UNKNOWN_OFFSET
+    }
+
     fn record(&mut self, fetch: &FollowerFetch) {
         let reached_last_end =
             self.leader_end_at_last_fetch != UNKNOWN_OFFSET && fetch.fetch_offset >= self.leader_end_at_last_fetch;
@@ -118,7 +167,8 @@ impl FollowerProgress {
 struct PendingIsr {
     /// Tells this proposal from earlier ones when an answer arrives.
     number: u64,
-    /// With the broker epochs of now: a member that lost its log and registered anew must not pass for the one that was in sync.
+    /// Each member has its broker epoch at the time of the proposal. A retry with a later epoch would let a process
+    /// that has lost its log pass for the one that had caught up.
     isr: Vec<(BrokerId, i64)>,
     /// The controller answered in a way that only newer metadata can settle.
     awaits_metadata: bool,
@@ -151,7 +201,7 @@ pub(crate) enum ProposalOutcome {
     AwaitsMetadata,
     /// Send it again.
     Retry,
-    /// The answer is to something that no longer stands.
+    /// The answer is for a proposal that has been settled or replaced.
     Stale,
 }
 
@@ -266,9 +316,12 @@ impl LeaderState {
         self.followers.keys().any(|broker_id| !self.committed_isr.contains(broker_id))
     }
 
-    /// Metadata in the same leader epoch; fetch progress stays. A newer partition epoch, or another authority's (`is_absolute`),
-    /// also says what the ISR is and settles a pending proposal. The epoch we have brings only the assignment: the answer to
-    /// AlterPartition may have been here before its metadata. Returns whether anything is different now.
+    /// Applies metadata of the same leader epoch, and keeps the followers' progress. Returns whether anything has
+    /// changed.
+    ///
+    /// A newer partition epoch replaces the ISR and settles a pending proposal. So does any partition epoch after a
+    /// switch of the metadata source (`is_absolute`). The same partition epoch brings only the assignment, because the
+    /// response to AlterPartition can arrive before its metadata.
     pub(crate) fn update(&mut self, image: &PartitionImage, is_absolute: bool, now_ms: MonotonicTime) -> bool {
         assert_eq!(image.leader_epoch, self.leader_epoch, "an update stays in the leader epoch");
         if !is_absolute && image.partition_epoch < self.partition_epoch {
@@ -280,7 +333,8 @@ impl LeaderState {
                 || self.committed_isr != image.isr
                 || self.pending.is_some();
             self.partition_epoch = image.partition_epoch;
-            // One that the controller has removed, as for a failed disk, is not about to join. Nothing waits for it until it fetches.
+            // A member that the controller has removed, for example for a failed disk, is not about to join again. The
+            // high watermark does not wait for it until it has caught up once more.
             for removed in self.committed_isr.iter().filter(|member| !image.isr.contains(member)) {
                 self.followers.entry(*removed).and_modify(|it| it.last_caught_up_ms = MonotonicTime::LONG_AGO);
             }
@@ -409,7 +463,8 @@ impl LeaderState {
     /// Where the high watermark may stand: the smallest log end of the maximal ISR and of those caught up and about to join. None
     /// while the ISR is below `min.insync.replicas` (KIP-966) or a member has not fetched yet.
     ///
-    /// Waiting for who is about to join keeps a follower from chasing a high watermark that always runs ahead of it.
+    /// It waits for those that are about to join, because such a follower might otherwise never reach a high watermark
+    /// that keeps rising.
     pub(crate) fn high_watermark(
         &self,
         log_end_offset: i64,
@@ -444,9 +499,7 @@ impl LeaderState {
         eligible: Eligible<'_>,
     ) -> bool {
         let Some(follower) = self.followers.get(&broker_id) else { return false };
-        let is_in_sync = follower.log_end_offset >= high_watermark
-            && follower.log_end_offset >= self.leader_epoch_start_offset
-            && follower.log_end_offset != UNKNOWN_OFFSET;
+        let is_in_sync = follower.has_every_committed_record(high_watermark, self.leader_epoch_start_offset);
         let may_join = is_in_sync && self.pending.is_none() && !self.committed_isr.contains(&broker_id);
         if !may_join || follower.repeats_fetch || follower.is_paused() || !eligible(broker_id, follower.broker_epoch) {
             return false;
@@ -520,7 +573,8 @@ impl LeaderState {
             return ProposalOutcome::Stale;
         }
         match answer {
-            // Of a newer leader epoch, or older than what metadata has brought: metadata decides.
+            // The response is for another leader epoch, or is older than the metadata, so only the metadata can settle
+            // the proposal.
             Ok(committed)
                 if committed.leader_epoch != self.leader_epoch || committed.partition_epoch < self.partition_epoch =>
             {

@@ -23,6 +23,25 @@
 //! - [`api`]: handlers for requests to a leader.
 //! - [`link`]: this broker's requests to the controller.
 //!
+//! # Safety arguments
+//!
+//! The controller's half of the elections is in `metadata/controller/src/election.rs`. Each of these modules begins
+//! with its own argument:
+//!
+//! - `leader`: why every member of the ISR has every committed record. `isr` sends its proposals.
+//! - `partition`: why nothing is appended or acknowledged in a leader epoch that has ended.
+//! - `partition::following`, `fetcher::alignment`: why a follower's truncation removes no committed record.
+//! - `partition::candidate`: why a replica that has lost records does not pass the loss on. `last_replica` covers the
+//!   cases that this leaves.
+//! - `roles`: when a log may be deleted, or replaced with an empty one.
+//! - `scrub`: why a repair restores the same records, and who may give records up.
+//! - `retries`: why an idempotent producer's batch cannot overtake one that was rejected.
+//!
+//! **To handle a new kind of disk damage**, begin with `broker/log/src/damage.rs`. It describes the whole path through
+//! both crates: detection, classification, reporting, repair and tests.
+//!
+//! # Cost and metadata sources
+//!
 //! The cost of replication depends on the number of partitions that changed, not on the number of replicated partitions. On the leader, a
 //! `fetch_session` registers with its partitions and examines those that changed. On the follower, a fetcher lists only the partitions
 //! whose log changed (`followed`). Both also visit a few idle partitions in rotation (`sweep`). For the other idle partitions, the time of
@@ -165,20 +184,22 @@ pub struct ReplicaManager {
     fetch_sessions: Mutex<FetchSessions>,
     /// The first image decides which logs are strays.
     has_image: AtomicBool,
-    /// Metadata has given partitions to this broker: what comes with epochs of 0 from now on was just created.
+    /// The metadata has assigned partitions to this broker before. From then on, a partition that arrives with epochs
+    /// of 0 is a new one.
     has_hosted: AtomicBool,
     /// Set by [`ReplicaManager::check_for_older_disks`].
     previous_registration: OnceLock<Option<LastRegistration>>,
     /// A log directory that has hung works again.
     disk_returned: watch::Sender<bool>,
-    /// Held while metadata becomes roles.
+    /// Held while a metadata change is applied to the replicas.
     roles: Mutex<()>,
     /// No log directory is left.
     storage_lost: watch::Sender<bool>,
     /// The shutdown has begun to end the tasks and to close the logs.
     is_closing: AtomicBool,
     tasks: Mutex<Vec<JoinHandle<()>>>,
-    /// Those that work on every log directory in turn, and can get stuck in one. Empty before the start and after the stop.
+    /// The tasks that visit every log directory in turn, and can get stuck in one. It is empty before the start and
+    /// after the stop.
     disk_tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -250,7 +271,7 @@ impl ReplicaManager {
         &self.config
     }
 
-    /// The logs below.
+    /// The logs of the replicas.
     pub fn logs(&self) -> &Arc<LogManager> {
         &self.logs
     }
@@ -325,14 +346,14 @@ impl ReplicaManager {
         self.logs.dirs().iter().filter(is_failed).map(|dir| dir.directory_id).collect()
     }
 
-    /// Done when the last log directory has failed: this broker is of no use any more.
+    /// Completes when the last log directory has failed.
     pub async fn storage_lost(&self) {
         let mut storage_lost = self.storage_lost.subscribe();
         // The sender lives as long as this.
         let _ = storage_lost.wait_for(|lost| *lost).await;
     }
 
-    /// Done when a log directory that has hung works again. Only a restart brings it back.
+    /// Completes when a log directory that has hung responds again. Only a restart brings it back online.
     pub async fn disk_returned(&self) {
         // The sender lives as long as this.
         let _ = self.disk_returned.subscribe().wait_for(|has_returned| *has_returned).await;
@@ -343,7 +364,7 @@ impl ReplicaManager {
         self.logs.disk_watches().iter().any(|(_, watch)| watch.is_hung())
     }
 
-    /// The partition, or what a client that asks for it is told.
+    /// The partition, or the error code for a client that asks for it.
     pub fn find(&self, id: TopicIdPartition) -> Result<Arc<Partition>, ErrorCode> {
         let hosted = self.hosted.read();
         match hosted.get(&id) {
@@ -372,7 +393,7 @@ impl ReplicaManager {
         Ok(TopicIdPartition { topic_id, partition_id })
     }
 
-    /// Whether metadata names this broker as a partition's leader; its replica may still be on the way.
+    /// Whether the metadata names this broker as a partition's leader. Its replica may not have that role yet.
     pub fn is_to_lead(&self, topic_name: &str, partition_id: i32) -> bool {
         let image = self.context.image();
         let topic = image.topics.get(topic_name);
@@ -406,9 +427,9 @@ impl ReplicaManager {
 
     /// Whole batches of a led partition from `from_offset` (or the log start, if that is later) on; empty at the end.
     ///
-    /// Reads to the log end, not to the high watermark: for a coordinator that loads its state. A new leader's high watermark lags
-    /// behind what was acknowledged until its followers have fetched, and whatever a leader holds will be committed or it will not
-    /// lead any more; Kafka's loader does the same.
+    /// This is for a coordinator that loads its state. Like Kafka's loader, it reads to the log end, and not to the
+    /// high watermark. A new leader's high watermark can lie below acknowledged records until its followers have
+    /// fetched, and each record that the leader has will be committed unless it loses the leadership.
     pub fn read_committed_local(
         &self,
         id: TopicIdPartition,

@@ -1,4 +1,7 @@
-//! Port 3: what a broker asks of the controller, whichever authority it has.
+//! The broker's requests to the active controller, with one interface for ZooKeeper mode and KRaft mode.
+//!
+//! `broker/cluster/src/controller_link` has the two implementations. A migration or a rollback replaces the link of a
+//! running broker ([`crate::LinkCell`]).
 
 pub(crate) mod isr;
 mod none;
@@ -22,8 +25,8 @@ pub use none::NoLink;
 
 use crate::ImageCell;
 
-/// How long an answer to a client's change waits for this broker to show the change itself. Late is not wrong: it is decided, and
-/// clients have to ask again anywhere else.
+/// How long the response to an admin request waits for this broker's image to show the change. It succeeds after that
+/// time too, because the change is committed, and clients have to expect the same delay on other brokers.
 pub const SHOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why the controller did not answer.
@@ -32,16 +35,18 @@ pub enum LinkError {
     /// No controller is known or reachable; try again.
     #[error("no controller can be reached: {0}")]
     Unavailable(String),
-    /// The node asked does not rule (any more); try again.
+    /// The node is not the active controller; try again.
     #[error("the node that received the request is not the active controller")]
     NotController,
     /// The controller refused, with a Kafka code.
     #[error("the controller rejected the request: {}", .0.name())]
     Refused(ErrorCode),
-    /// Another broker with this id is registered in ZooKeeper; its own words. Nothing but its end cures it.
+    /// Another broker with this ID is registered in ZooKeeper, as the message says. A retry succeeds only after that
+    /// one has stopped.
     #[error("{0}")]
     DuplicateBroker(String),
-    /// ZooKeeper still holds the registration of this broker's process before, for a session time-out at most; its own words.
+    /// ZooKeeper still has the registration of this broker's previous process. That lasts for one session timeout at
+    /// most.
     #[error("{0}: waiting for the ZooKeeper session of this broker's previous process to expire")]
     FormerSelf(String),
     /// The request was sent and the answer lost.
@@ -49,7 +54,7 @@ pub enum LinkError {
     Unknown(String),
 }
 
-/// A broker's sign of life (BrokerHeartbeat, KIP-631). In ZooKeeper mode the session is the sign.
+/// A broker's heartbeat (BrokerHeartbeat, KIP-631). In ZooKeeper mode, the session shows that the broker is alive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
     /// Offset of the last metadata record the broker applied.
@@ -92,7 +97,7 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
     /// The broker that clients must send admin requests to; none while it is not known.
     fn controller_for_clients(&self) -> Option<BrokerId>;
 
-    /// Every broker hands admin requests on, so that clients may send them to any.
+    /// Whether every broker forwards admin requests, so that clients may send them to any broker.
     fn forwards(&self) -> bool {
         false
     }
@@ -100,8 +105,13 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
     /// Registers this process; the broker epoch.
     async fn register(&self, registration: Registration) -> Result<i64, LinkError>;
 
-    /// A sign of life under the present broker epoch. With `want_shut_down` it is the request for a controlled shutdown, in
-    /// ZooKeeper mode too, where the link turns it into ControlledShutdown.
+    /// Sends a heartbeat with the present broker epoch.
+    ///
+    /// This is also how a broker requests a controlled shutdown, in both modes: it sets `want_shut_down`, and the reply
+    /// says when it may stop. The ZooKeeper link translates such a heartbeat into a ControlledShutdown request (API key
+    /// 7), and builds the reply from the response. There is deliberately no separate method, so that the broker's
+    /// lifecycle is one state machine in both modes. If the metadata source switches during a shutdown, only the link
+    /// changes, and the state machine continues as before.
     async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatReply, LinkError>;
 
     /// Proposes ISRs; one reply per proposal, in order.
@@ -118,13 +128,14 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
         Err(LinkError::Unavailable("this link has no controller".to_owned()))
     }
 
-    /// Tells in which directories replicas of this broker are. ZooKeeper has no place for it: done at once.
+    /// Reports the log directories of this broker's replicas. ZooKeeper does not store them, so its link succeeds at
+    /// once.
     async fn assign_directories(&self, _assignments: Vec<DirectoryAssignment>) -> Result<(), LinkError> {
         Ok(())
     }
 
-    /// The offset that a group keeps in ZooKeeper (OffsetFetch version 0). Refused where there is no tree, as KRaft brokers of
-    /// Apache do.
+    /// The offset that a group keeps in ZooKeeper (OffsetFetch version 0). In KRaft mode it is refused, as by Apache
+    /// Kafka.
     async fn consumer_offset(&self, _partition: &ConsumerPartition) -> Result<Option<i64>, LinkError> {
         Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION))
     }
@@ -137,8 +148,8 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
     /// A fresh block of producer ids.
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError>;
 
-    /// Hands an admin request on: `body` is the request encoded in `context.api_version`, the result is the response body
-    /// in that version. The one place that knows who may serve what.
+    /// Passes an admin request to whoever serves it in this mode. `body` is the request, encoded in
+    /// `context.api_version`, and the result is the response body in that version.
     async fn admin(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError>;
 
     /// Waits until this broker's image has all that the controller has decided by now. (In ZooKeeper mode [`ControllerLink::admin`]
@@ -151,7 +162,8 @@ pub trait ControllerLink: Send + Sync + std::fmt::Debug {
         self.admin(context, body).await
     }
 
-    /// Creates topics that this broker itself needs: the right to do so is the broker's, not that of the client it serves.
+    /// Creates topics that this broker itself needs. That takes the broker's permissions, and not those of the client
+    /// that it serves.
     async fn create_internal_topics(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
         self.create_topics(context, body).await
     }

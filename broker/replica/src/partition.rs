@@ -1,8 +1,27 @@
-//! One replica of a partition: its log, its role, and who waits for it.
+//! One replica of a partition: its log, its role, and the requests that wait for it.
 //!
-//! `state` is the partition's change lock. Whoever changes role, leader epoch or ISR holds it for writing over the epoch check, the
-//! change itself and the move between fetchers; whoever appends or reads under a role holds it for reading until that is done. So
-//! nothing is ever written under a leader epoch that is over, and a fetch that is still on its way cannot touch a new leader's log.
+//! # Guarantee
+//!
+//! Once this replica has left a leader epoch, nothing is appended or truncated in the name of that epoch. A producer
+//! with `acks=all` is told of success only if its own records were committed.
+//!
+//! # Why it holds
+//!
+//! `state` is the partition's change lock. A change of the role, the leader epoch or the ISR holds it for writing, from
+//! the check of the epoch until the partition has moved to its new fetcher. An append or a truncation holds it for
+//! reading, from the check of the role until the log has changed. If the check and the write were apart, a fetch
+//! response from the former leader could arrive just after this replica's election, and append to its log or truncate
+//! it.
+//!
+//! A Produce request waits for the high watermark without the lock. Meanwhile the replica can become a follower,
+//! truncate the request's records, and fetch others at the same offsets. The high watermark would then pass those
+//! offsets although the records are gone. Each append therefore carries a `term`, which rises whenever the replica
+//! takes a role other than the leader's, and it is acknowledged only by a high watermark of the same term
+//! ([`Partition::check_replicated`]). Any other append gets NOT_LEADER_OR_FOLLOWER, which does not say whether it will
+//! be committed.
+//!
+//! [`crate::leader`] explains the high watermark, `following` the truncation, and `candidate` the election of a replica
+//! that may have lost records.
 
 mod candidate;
 mod catch_up;
@@ -51,16 +70,17 @@ pub(crate) trait FetcherMoves: Send + Sync {
     fn unfollow(&self, id: TopicIdPartition);
 }
 
-/// How a partition's new metadata stands to what the replica has.
+/// Whether the partition epoch of new metadata can be compared with the one that the replica has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EpochOrder {
-    /// The same authority as before: a lower partition epoch is old news (an AlterPartition answer was faster).
+    /// The metadata source is the same as before. A lower partition epoch is out of date, because an AlterPartition
+    /// response has overtaken it.
     Same,
-    /// Another authority rules: its partition epochs count, whatever their order.
+    /// The metadata source has switched. Its partition epochs count, even if they are lower.
     Absolute,
 }
 
-/// What metadata made of a replica.
+/// How a metadata change has affected a replica's role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RoleChange {
     /// Role and leader epoch are as they were.
@@ -174,7 +194,7 @@ pub struct Partition {
     /// Listed to be throttled.
     pub(super) is_throttled: IsThrottled,
     state: RwLock<State>,
-    /// Metadata of another authority has come while the disk was stalled.
+    /// The metadata source has switched while the disk was stalled.
     has_missed_switch: AtomicBool,
     idleness: Idleness,
     /// The log start offset after the last retention pass.
@@ -323,7 +343,7 @@ impl Partition {
         origin: AppendOrigin,
         zstd_allowed: bool,
     ) -> Result<LeaderAppend, AppendFailure> {
-        // Before the lock, for which followers wait.
+        // The batch is checked before the lock is taken, because the fetches of followers wait for that lock.
         let log = self.log();
         let check = || {
             crate::oldest_peer_version::check_batch(self.context.oldest_peer_version(), &log, records)?;
@@ -443,7 +463,8 @@ impl Partition {
             leader.was_caught_up(*broker_id, mark.get());
         }
         let proposes = leader.propose_shrink(self.log().log_end_offset(), now_ms, self.context.lag_max_ms);
-        // Who neither caught up nor belongs to the ISR stops holding the high watermark back with time alone.
+        // A follower outside the ISR holds the high watermark back only while it counts as caught up, and that ends
+        // without any event.
         let moved = self.advance_high_watermark(leader, min_insync_replicas);
         let isr = proposes.then(|| leader.isr().to_vec());
         drop(state);
@@ -536,8 +557,8 @@ impl Partition {
         }
     }
 
-    /// The code for a log error, after saying what a client's answer cannot. A disk that fails is reported: its directory goes
-    /// offline soon.
+    /// Handles an error of the log, and returns the code for the client. It logs the error, has a damaged segment
+    /// scrubbed, and queues the replica or its log directory to go offline if [`Partition::failure_of`] says so.
     pub(crate) fn failed(&self, error: &LogError) -> ErrorCode {
         let code = error.error_code();
         if let LogError::KnownDamage { .. } = error {
@@ -548,7 +569,7 @@ impl Partition {
             warn!(partition = self.name(), %error, "log operation failed");
         }
         self.suspect_damage(error);
-        // Not here: callers hold the partition's lock.
+        // Another task takes it offline, because that needs the change lock, which the caller may hold.
         match self.failure_of(error) {
             Some(Failure::Directory) => self.context.failed_logs.push(self.id),
             Some(Failure::Replica) => self.context.logs_without_files.push(self.id),

@@ -1,4 +1,32 @@
-//! From metadata to roles: which partitions this broker has, leads and follows, and which logs go.
+//! Applies metadata to the replicas: which partitions this broker has, leads and follows, and which logs it deletes.
+//!
+//! # Guarantee
+//!
+//! A log is deleted only on the controller's word, and an empty log does not pass for a replica that had records.
+//!
+//! # Why it holds
+//!
+//! In KRaft mode, the metadata log is the controller's word, so a replica that it no longer assigns to this broker is
+//! deleted. In ZooKeeper mode, anyone can edit or remove a topic's znode, and an old tool can drop its ID. There a
+//! change of the metadata only stops the replica, and nothing but StopReplica deletes its log (`give_up`). The log of a
+//! reassigned replica is kept even then, until the leader has scrubbed its own (`scrub/removed.rs`). A log that merely
+//! looks obsolete is renamed, and never deleted (`strays`).
+//!
+//! A log that is created for an existing partition counts as lost, so it does not lead without a comparison
+//! (`partition/candidate.rs`). While a log directory is offline, the real log may be in it, so no log is created unless
+//! the replica is new, or the metadata shows that it is not there (`open_log`). In ZooKeeper mode, a member of the ISR
+//! does not replace a log with another topic ID until it has proof that the topic was created again
+//! (`may_start_empty`).
+//!
+//! # What the order protects
+//!
+//! Everything here runs under the `roles` lock, in the order of the metadata. A log directory that failed between the
+//! creation of a log and its entry in `hosted` would otherwise leave that replica online. Within one change, deleted
+//! topics go first, so that a new topic of the same name finds its directory free. Configs come before roles, so that a
+//! new leader never acknowledges a record under an outdated `min.insync.replicas`. A replica is stopped before its log
+//! is deleted, so that no append is in progress.
+
+mod strays;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,8 +52,8 @@ use super::{
     tiered,
 };
 
-/// What clients are told of a replica whose log could not be opened for want of file descriptors or of disk space: they ask again, and
-/// [`ReplicaManager::host_again`] has opened it by then.
+/// The error code for a replica whose log could not be opened for lack of file descriptors or of disk space. Clients
+/// retry it, and meanwhile [`ReplicaManager::host_again`] tries to open the log.
 const NO_DESCRIPTORS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
 /// The state of a replica of a tiered topic. The controller is told of replicas with this code, and elects another leader.
@@ -59,7 +87,8 @@ impl ReplicaManager {
         self.roles.lock()
     }
 
-    /// Opens the logs for which there was no file descriptor, or none left in the middle of a truncation. Called by the clock.
+    /// Opens the logs for which there was no file descriptor, at their creation or in the middle of a truncation. It
+    /// runs periodically.
     pub(super) fn host_again(&self) {
         let _roles = self.lock_roles();
         let mut waiting = std::mem::take(&mut *self.context.without_descriptors());
@@ -71,7 +100,7 @@ impl ReplicaManager {
         for id in waiting.by_ref() {
             self.apply_partition(&image, id, EpochOrder::Same, &mut settings);
             if self.find(id).is_err() {
-                // Still none: one complaint is enough.
+                // Descriptors are still short. The others are not tried, so that the error is logged only once.
                 break;
             }
         }
@@ -120,7 +149,8 @@ impl ReplicaManager {
         if is_first {
             self.set_strays_aside(new);
         }
-        // Another authority's partition epochs count whatever their order, for every partition it has something to say about.
+        // The partition epochs of ZooKeeper and of the quorum cannot be compared, so after a switch the new source's
+        // count for every partition, even if they are lower.
         let is_switch = !is_first && old.dialect.authority != new.dialect.authority;
         let order = if is_switch { EpochOrder::Absolute } else { EpochOrder::Same };
         for (topic_id, topic) in &touched.topics_deleted {
@@ -167,7 +197,8 @@ impl ReplicaManager {
         if is_switch || !touched.brokers.is_empty() {
             let not_idle = self.not_idle();
             if not_idle.iter().any(|partition| partition.lacks_a_follower()) {
-                // Who may join an ISR is decided anew with the next fetch.
+                // A change of the brokers can make a follower eligible for the ISR, which is checked with its next
+                // fetch.
                 self.fetch_sessions().look_at_all();
             }
             if !touched.brokers.is_empty() {
@@ -207,7 +238,8 @@ impl ReplicaManager {
         state.replicas.contains(&self.config.broker_id).then_some((topic, state))
     }
 
-    /// Lets the logs that [`Self::host`] is about to make, and those that lack their topic's id, wait for the disk together.
+    /// Prepares the logs that [`Self::host`] is about to create, and those that lack their topic's ID, so that they
+    /// share their syncs.
     fn prepare_logs(&self, image: &Image, ids: &BTreeSet<TopicIdPartition>) {
         if self.logs.has_offline_dir() {
             return;
@@ -366,15 +398,6 @@ impl ReplicaManager {
         });
     }
 
-    fn set_other_topic_aside(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
-        let path = self.logs.mark_stray(topic_partition)?;
-        warn!(
-            partition = %topic_partition, path = %path.display(),
-            "marked a log as stray, because it has a different topic ID"
-        );
-        Ok(())
-    }
-
     /// Opens a replica's log with its topic's configs, or creates it, in `directory_id` if that is online.
     fn open_log(
         &self,
@@ -403,8 +426,11 @@ impl ReplicaManager {
         self.is_just_created(image, state) || state.directory(self.config.broker_id) == Some(DIRECTORY_UNASSIGNED)
     }
 
-    /// The epochs of a partition are 0 until its first election or change of the ISR, so under a quorum every restart has raised them.
-    /// A lone broker that is its own ZooKeeper controller raises nothing: what it learns first was there before.
+    /// Whether a partition is new, so that an empty log is complete.
+    ///
+    /// Its epochs are 0 until its first election or change of the ISR, and under a quorum every restart of this broker
+    /// has raised them. A single broker that is its own ZooKeeper controller raises nothing, so the partitions of its
+    /// first metadata do not count as new.
     fn is_just_created(&self, image: &Image, state: &PartitionImage) -> bool {
         let is_untouched = state.leader_epoch == 0 && state.partition_epoch == 0;
         let is_told_of_news = image.dialect.authority == Authority::KRaft || self.has_hosted.load(Ordering::Acquire);
@@ -451,8 +477,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Stops replicas as a ZooKeeper-mode controller orders (StopReplica): they are fetched and led no more; with `delete` their
-    /// logs go too. Others come back with the next metadata that names them.
+    /// Handles StopReplica from a ZooKeeper-mode controller: the replicas neither lead nor fetch any more. With
+    /// `delete`, their logs are deleted. Otherwise they return with the next metadata that names them.
     pub fn stop_replicas(&self, ids: &[TopicIdPartition], delete: bool) {
         may_block(|| {
             let _roles = self.lock_roles();
@@ -466,7 +492,7 @@ impl ReplicaManager {
         });
     }
 
-    /// Deletes a log that no replica uses, as a ZooKeeper-mode controller orders.
+    /// Deletes a log that no replica uses, for a StopReplica request.
     ///
     /// # Errors
     /// The code for StopReplica's response.
@@ -529,71 +555,6 @@ impl ReplicaManager {
         let mut hosted = self.hosted.write();
         hosted.insert(partition.id(), Hosted::Offline(code));
         self.context.cannot_serve.notify_one();
-    }
-
-    /// Renames the logs that the first image does not give to this broker to `…-stray`.
-    ///
-    /// Under ZooKeeper the first image may be a part of the whole (UpdateMetadata comes in pieces), so nothing is a stray there. An
-    /// image without any topic is not believed either: setting everything aside is the one mistake that cannot be taken back.
-    fn set_strays_aside(&self, image: &Image) {
-        let logs = self.logs.partitions();
-        if image.dialect.authority != Authority::KRaft || logs.is_empty() {
-            return;
-        }
-        if image.topics.by_id.is_empty() {
-            warn!(logs = logs.len(), "the cluster has no topics, but this broker has logs; leaving them unchanged");
-            return;
-        }
-        let is_ours = |topic_partition: &TopicPartition, log: &PartitionLog| {
-            image.topics.get(&topic_partition.topic).is_some_and(|topic| {
-                let is_same_topic = log.topic_id().is_none_or(|topic_id| topic_id == topic.topic_id);
-                let state = topic.partitions.get(&topic_partition.partition);
-                is_same_topic && state.is_some_and(|state| state.replicas.contains(&self.config.broker_id))
-            })
-        };
-        for (topic_partition, future) in self.logs.future_logs() {
-            if !is_ours(&topic_partition, &future)
-                && let Err(problem) = self.logs.delete_future(&topic_partition)
-            {
-                error!(partition = %topic_partition, %problem, "cannot delete the future log of a stray replica");
-            }
-        }
-        for (topic_partition, log) in logs {
-            if !is_ours(&topic_partition, &log) {
-                match self.logs.mark_stray(&topic_partition) {
-                    Ok(path) => {
-                        warn!(
-                            partition = %topic_partition, path = %path.display(),
-                            "marked a log as stray, because the metadata does not assign it to this broker"
-                        )
-                    }
-                    Err(problem) => error!(partition = %topic_partition, %problem, "cannot mark a log as stray"),
-                }
-            }
-        }
-    }
-
-    /// A damaged log blocks its name, which a new topic may need once the old one is deleted.
-    fn set_unassigned_damaged_logs_aside(&self, image: &Image, touched: &Touched) {
-        for topic_partition in self.logs.damaged_partitions() {
-            let is_deleted = touched.topics_deleted.values().any(|topic| topic.name == topic_partition.topic);
-            let topic = image.topics.get(&topic_partition.topic);
-            let state = topic.and_then(|topic| topic.partitions.get(&topic_partition.partition));
-            let is_assigned = state.is_some_and(|state| state.replicas.contains(&self.config.broker_id));
-            // As for other strays, metadata without any topic proves nothing.
-            if is_deleted || (!is_assigned && !image.topics.by_id.is_empty()) {
-                // A failure has been logged, and has taken the directory offline.
-                let _ = self.set_damaged_log_aside(&topic_partition);
-            }
-        }
-    }
-
-    /// The caller holds `roles`.
-    fn set_damaged_log_aside(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
-        self.logs.set_damaged_aside(topic_partition).inspect_err(|problem| {
-            error!(partition = %topic_partition, %problem, "cannot mark a damaged log as stray");
-            self.fail_directory_of(problem);
-        })
     }
 
     fn apply_configs(&self, old: &Image, image: &Image, touched: &Touched, settings: &mut SettingsByTopic) {

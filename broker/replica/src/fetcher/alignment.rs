@@ -1,5 +1,15 @@
-//! Cuts a follower's log to what its leader has, where the answer to a fetch does not say how: leaders of before Kafka 2.7 and logs in
-//! old formats (KIP-101, KIP-279), and positions outside the leader's log.
+//! Truncates a follower's log to match its leader where a Fetch response does not say how: with leaders before Kafka
+//! 2.7, with logs in old message formats (KIP-101, KIP-279), and at positions outside the leader's log.
+//!
+//! `partition/following.rs` has the argument for truncation. The rule here is one of order: in each leader epoch, such
+//! a partition is left out of every fetch until OffsetForLeaderEpoch has aligned it ([`Fetcher::aligned`]). An old
+//! leader serves any offset that it has, and takes the fetch as proof that the follower has the same records below it.
+//! A follower that fetched first would append behind records that the leader never had. It would count as in sync, and
+//! consumers would read different records at those offsets after the next election.
+//!
+//! One answer is not always enough. If the leader names an epoch that this log does not have, the follower truncates
+//! and asks again about its new last epoch, until both logs know the epoch (KIP-279). The loop ends because that epoch
+//! falls in every round. An error leaves the partition unaligned, and is never taken for an offset.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +27,7 @@ use kedge_protocol::{
 use super::{Asked, Changes, FETCH_VERSION_DIVERGING_EPOCH, Fetcher, LeaderConnection};
 
 impl Fetcher {
-    /// A round in which nothing is fetched that could be appended to records which the leader does not have.
+    /// Aligns the partitions of a round that need it, and returns the round without those that are still not aligned.
     pub(super) async fn aligned(
         &self,
         to_leader: &mut LeaderConnection,
@@ -152,7 +162,8 @@ impl Fetcher {
         if leader_start > asked.position.fetch_offset {
             self.note(asked, asked.partition.restart_at(asked.leader_epoch, leader_start));
         } else if asked.position.last_fetched_epoch >= 0 {
-            // It is the epoch that it does not know: it writes an old format, which has none.
+            // The offset is within the leader's log, so the leader has rejected the epoch. It writes an old message
+            // format, which has no epochs.
             self.align(to_leader, vec![asked]).await?;
         }
         Ok(())

@@ -1,9 +1,45 @@
-//! A replica that was elected although its log may be incomplete. It serves nobody until the controller has compared the logs
-//! (`docs/decisions/0029-comparing-logs.md`).
+//! A replica that was elected although its log may be incomplete. It serves nobody until the controller has compared
+//! the logs (`docs/decisions/0029-comparing-logs.md`).
 //!
-//! A follower's fetch says where its log ends. The candidate notes that and rejects the fetch, so the follower truncates nothing.
+//! # Guarantee
 //!
-//! A follower outside the ISR of a partition without a leader stands for election, with the same request.
+//! A replica that may have lost records does not make the others truncate theirs, and does not issue their offsets
+//! again, before the controller has seen the other logs. `metadata/controller/src/log_comparison.rs` explains why the
+//! controller then chooses well.
+//!
+//! # Why it holds
+//!
+//! The decision is local. The log knows its [`Completeness`] before the replica gets its first role, and
+//! `take_election` checks it under the change lock. So it does not matter whether the controller has noticed the
+//! restart, or in which order an election and a registration have happened. A candidate is not a `Role::Leader`, so it
+//! rejects Produce, Fetch and OffsetForLeaderEpoch like any replica that does not lead.
+//!
+//! A follower's fetch says where its log ends. The candidate notes that and rejects the fetch, so the follower
+//! truncates nothing. This works with Apache Kafka followers too. A fetch from an earlier leader epoch is not noted,
+//! because that follower may yet get more records from the former leader.
+//!
+//! # What the order protects
+//!
+//! A candidate must not enter its leader epoch into the log before the verdict. Only `become_leader` does that. An
+//! empty log with the newest epoch would otherwise outrank every other log in the next comparison. For the same reason,
+//! the log counts as complete only from the verdict on: if the broker shuts down while it waits, the next process has
+//! to wait too.
+//!
+//! A verdict counts only for the leader epoch and the log end that the request reported ([`Partition::take_verdict`]).
+//! A suspended recovery can truncate the log while the request is in flight, and the approval of the longer log says
+//! nothing about the shorter one.
+//!
+//! # Standing for election
+//!
+//! A follower outside the ISR of a partition without a leader sends the same request to stand for election. It does not
+//! if it knows that it has lost records. If it is elected with a log that is not confirmed, it becomes a candidate that
+//! waits for a second replica ([`Partition::completeness_if_elected`]).
+//!
+//! # What is not guaranteed
+//!
+//! The replica leads without a comparison if it is the partition's only one, if `kedge.log.comparison.timeout.ms` is 0,
+//! or if the controller is Apache Kafka. [`crate::last_replica`] limits the loss in the last two cases.
+//! `tests/candidate.rs` tests this module, and the simulator finds the planted bug `LogsAreNotCompared`.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +123,11 @@ impl Partition {
         }
     }
 
-    /// With `min.insync.replicas=1`, a mere crash is no reason to wait for stopped brokers, but a known loss is.
+    /// What this replica tells the controller about its log, which decides whether stopped replicas are awaited.
+    ///
+    /// With `min.insync.replicas=1`, the topic accepts a single copy in order to stay available, so a mere crash is no
+    /// reason to wait for stopped brokers. A known loss is, because those brokers would truncate the records that they
+    /// still have.
     pub(super) fn sender_log(&self, state: &State) -> SenderLog {
         let log = self.log();
         match log.completeness() {

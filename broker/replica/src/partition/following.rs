@@ -1,4 +1,32 @@
-//! The follower's side of a replica: what a fetcher does to its log, always under the change lock and only in the epoch it fetched in.
+//! What a fetcher does to a follower's log: it appends, and truncates to match the leader. Each change holds the change
+//! lock, and counts only in the leader epoch of its request.
+//!
+//! # Guarantee
+//!
+//! A follower's log is a prefix of its leader's before anything is appended to it, apart from what retention and
+//! compaction have removed. A truncation removes only records that the leader lacks. If the leader was elected cleanly,
+//! those were never committed.
+//!
+//! # Why it holds
+//!
+//! A leader epoch and an offset identify a record, because an epoch has one leader. Each fetch names the follower's
+//! last epoch, and the leader answers with records only if its own log has that epoch up to the fetch offset. Otherwise
+//! it says where that epoch ends, and the follower truncates to the point where the two histories can still agree
+//! ([`divergence_point`]) and asks again. `fetcher/alignment.rs` does the same with leaders that are too old for this
+//! exchange.
+//!
+//! The follower does not truncate to its own high watermark, unless there are no epochs to compare. It learns the high
+//! watermark one fetch late, so it would remove committed records, and could be elected before it has fetched them
+//! again (KIP-101). The simulator finds the opposite mistake, a follower that keeps a diverged end, as the planted bug
+//! `FollowerKeepsItsTail`.
+//!
+//! # If the leader does lack committed records
+//!
+//! That happens after an unclean election, or after a loss that nothing has caught. The follower has to match its
+//! leader all the same, but it may have the only copy. Before it truncates below its own high watermark, it therefore
+//! saves the records in its log directory, unless the operator has turned that off. If that fails, it does not
+//! truncate, and tries again. Committed records above its own high watermark are not saved, because it does not know
+//! that they are committed.
 
 use std::path::PathBuf;
 
@@ -98,21 +126,7 @@ impl Partition {
         if !state.role.follows_in(leader_epoch) {
             return Ok(false);
         }
-        let end_offset = match leader_end {
-            EpochEndOffset { end_offset, .. } if end_offset < 0 => self.log().high_watermark(),
-            EpochEndOffset { leader_epoch, end_offset } => {
-                let own = self.log().end_offset_for(leader_epoch);
-                if own == EpochEndOffset::UNDEFINED {
-                    end_offset
-                } else if own.leader_epoch == leader_epoch {
-                    own.end_offset.min(end_offset)
-                } else {
-                    // We have no record of that epoch; the next fetch asks about the one before it.
-                    own.end_offset
-                }
-            }
-        };
-        self.truncate(end_offset).map(|()| true)
+        self.truncate(divergence_point(&self.log(), leader_end)).map(|()| true)
     }
 
     /// The epoch of the last record. A later one, in which this replica led and wrote nothing, would mean nothing to another.
@@ -144,7 +158,9 @@ impl Partition {
 
     fn truncate(&self, end_offset: i64) -> Result<(), LogError> {
         match self.truncate_exactly(end_offset) {
-            // The truncation waits for the repair, and the repair for the truncation. The leader has the records in between.
+            // The truncation needs the damaged batches to rebuild the producer state, and their repair waits for a
+            // commit that needs this truncation. So the log is truncated at the damage instead. The leader has the
+            // records in between, and the log counts as lost until it has fetched them again.
             Err(LogError::KnownDamage { offsets, .. }) if self.context.scrubber.waits_for_commit(self.id) => {
                 self.log().lower_completeness(Completeness::Lost)?;
                 self.truncate_exactly(offsets.start)
@@ -154,7 +170,7 @@ impl Partition {
     }
 
     fn truncate_exactly(&self, end_offset: i64) -> Result<(), LogError> {
-        // A peer says where; nonsense must not become a panic below.
+        // The offset comes from another broker, and the log asserts that it is not negative.
         let end_offset = end_offset.max(0);
         let (log_end_offset, high_watermark) = (self.log().log_end_offset(), self.log().high_watermark());
         let is_truncated = if end_offset < high_watermark {
@@ -200,11 +216,31 @@ impl Partition {
         Ok(true)
     }
 
-    /// A log that was cut short for want of file descriptors has to be opened anew.
+    /// Has the log opened again if its truncation has stopped half-way for lack of file descriptors.
     pub(super) fn after_cut<T>(&self, result: Result<T, LogError>) -> Result<T, LogError> {
         if self.log().is_cut_short() {
             self.context.without_descriptors().insert(self.id);
         }
         result
+    }
+}
+
+/// The offset to which a follower truncates, when the leader has answered that one of its epochs ends at `leader_end`.
+///
+/// If both logs have that epoch, they agree up to the earlier of its two ends. If this log does not have it, its
+/// records of later epochs are not the leader's, so it goes back to the end of its own previous epoch, and the next
+/// request asks about that one. If this log cannot place the epoch at all, the leader's end is all that is known. If
+/// the leader knows no epoch, only the records below the high watermark are certain to be the same.
+fn divergence_point(log: &PartitionLog, leader_end: EpochEndOffset) -> i64 {
+    if leader_end.end_offset < 0 {
+        return log.high_watermark();
+    }
+    let own = log.end_offset_for(leader_end.leader_epoch);
+    if own == EpochEndOffset::UNDEFINED {
+        leader_end.end_offset
+    } else if own.leader_epoch == leader_end.leader_epoch {
+        own.end_offset.min(leader_end.end_offset)
+    } else {
+        own.end_offset
     }
 }

@@ -1,7 +1,33 @@
-//! Keeps an idempotent producer's later batches behind one that it has to retry (`docs/decisions/0034-out-of-order-batches.md`).
+//! Keeps an idempotent producer's later batches behind one that it has to retry
+//! (`docs/decisions/0034-out-of-order-batches.md`).
 //!
-//! - `sequence_gaps` is for producers that the log knows. The log rejects their later batches, and only the error code changes.
-//! - `rejected_batches` is for the others, whose later batches the log would accept.
+//! `broker/log/src/producer_state.rs` keeps a known producer's batches in order. It leaves two ways in which a correct
+//! client loses or duplicates records, both of which begin with a later batch that arrives before the retry of an
+//! earlier one.
+//!
+//! If the log does not know the producer, it accepts the later batch. The earlier one is then out of order for good,
+//! and librdkafka even reports it as delivered. `rejected_batches` therefore remembers each batch that this broker has
+//! rejected with a retriable error, and the producer's later batches are rejected too until the log knows it. The first
+//! batch may also have gone to a former leader. So after a leader change, an unknown producer's batch is rejected once
+//! unless its sequence is 0. Clients retry in order, so any earlier batch then arrives first.
+//!
+//! If the log knows the producer, it rejects the later batch with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then raises
+//! its epoch and sends its unacknowledged batches again under new sequences, which no broker can recognize as
+//! duplicates. For a short time, `sequence_gaps` therefore replaces that error with one that only causes a retry.
+//!
+//! # Why it is safe
+//!
+//! This module only rejects batches, or changes the code of a rejection. NOT_ENOUGH_REPLICAS truthfully says that
+//! nothing was written. It accepts nothing that the log would reject, so a wrong or forgotten entry cannot break the
+//! log's guarantee. Every entry expires, so a real gap still reaches the producer, about a second late.
+//!
+//! A rejection has to be noted before the next request of that connection is appended, and the check has to precede the
+//! append (`produce.rs`). Otherwise the next batch, which is already in flight, is the one that overtakes.
+//!
+//! # What is not guaranteed
+//!
+//! The tables are bounded, and are only in memory. If they are full, or if a retry takes more than a minute, the broker
+//! behaves like Apache Kafka 3.9. `tests/retries.rs` tests the cases above.
 
 mod rejected_batches;
 mod sequence_gaps;

@@ -1,8 +1,46 @@
 //! Finds damage in this broker's logs, and repairs it from other replicas (`docs/decisions/0031-scrub-and-repair.md`).
+//! `broker/log/src/damage.rs` describes the whole path, and how to add a new kind of damage.
 //!
 //! - `passes`: scrubs logs in the background, on request, and where a read has met damage.
 //! - `repair`: replaces damaged parts with the batches that `peers` fetches.
 //! - `removed`: keeps the log of a reassigned replica until the leader's is known to be intact.
+//!
+//! # Guarantee
+//!
+//! A repair restores the records that the log had, or it changes nothing. As long as each committed batch is intact on
+//! some replica, no such batch is given up, even if every replica is damaged somewhere. Without an operator's command
+//! or setting, records are given up only by a suspended recovery that knows them to be on the leader, or never to have
+//! been committed.
+//!
+//! # Why it holds
+//!
+//! A repair replaces the damaged part alone. It does not truncate and fetch again, which would give up a copy of all
+//! later records, and the replica stays in the ISR. The log accepts a fetched batch only in the leader epoch that it
+//! has for that offset (`broker/log/src/partition_log/rewrite.rs`), so any replica may be asked, in sync or not.
+//!
+//! The fetched batches also have to fill the part. They do if they have its size in bytes, or if they have all its
+//! offsets and the log is not compacted (`Repairer::plan_without_loss`). Replicas of a compacted log are cleaned at
+//! different times. One may still have an old value while another has dropped the tombstone that deletes it, and mixing
+//! the two would bring the key back. If the size differs there, the whole log is copied from one replica.
+//!
+//! Silence is never taken for absence. A replica that does not answer, or an Apache Kafka broker that hides its
+//! uncommitted records, may have the batch (`Miss::Unavailable`), and the repair is tried again. Even an accepted loss
+//! removes only what every replica has answered that it lacks. The simulator finds the planted bug `RepairGivesUp`,
+//! which drops both conditions.
+//!
+//! # What the order protects
+//!
+//! A repair first measures what the replicas have, then writes, and compares the two. A replica that is compacted or
+//! truncated in between would otherwise leave a segment that lacks records and has no damage to show for it. A copy of
+//! a whole log first waits until both replicas know its end to be committed, so that neither can truncate what is
+//! copied. `repair` has the rules for a recovery that gives up.
+//!
+//! `tests/scrub.rs` and `tests/recovery.rs` run repairs between two brokers.
+//!
+//! # What is not guaranteed
+//!
+//! If two replicas of a compacted log are damaged, and only one of them has dropped a tombstone that matters to both
+//! parts, a deleted key can come back.
 
 mod passes;
 mod peers;

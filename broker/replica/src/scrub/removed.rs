@@ -1,6 +1,14 @@
-//! Keeps the log of a replica that a reassignment has removed, until the partition's leader has scrubbed its own and has no damage.
+//! Keeps the log of a replica that a reassignment has removed, until the partition's leader has scrubbed its own and
+//! has no damage.
 //!
-//! The removed log may be the only intact copy. The leader can read it for a repair.
+//! The controller completes a reassignment by the ISR alone, and a damaged replica stays in the ISR. The removed log
+//! may therefore be the only intact copy, and the leader can read it for a repair. The wait is in this broker because
+//! it then works under every controller.
+//!
+//! Only a scrub that was requested after the removal counts, and only from the process that took the request. A
+//! restarted leader has forgotten it, so the request is made again. A leader that does not answer keeps the log. It is
+//! deleted without a scrub if its topic is deleted, if the leader is Apache Kafka, which cannot scrub, or if background
+//! scrubs are turned off on this broker.
 
 use std::{
     collections::BTreeMap,
@@ -59,6 +67,26 @@ fn partition_of<'a>(image: &'a Image, log: &PartitionLog) -> Option<&'a Partitio
     topic.partitions.get(partition).map(Arc::as_ref)
 }
 
+/// Decides about a removed log, by what the process that was asked for a scrub reports of its own replica.
+///
+/// The log is deleted only if that scrub has ended and has left no damage. Without a report, the replica is offline or
+/// the broker has restarted, and nothing is known.
+fn next_step(status: Option<&ReplicaStatus>, scrubbing: Scrubbing) -> Next {
+    match status {
+        Some(status) if status.pending_bytes.is_some() || !status.damage.is_empty() => Next::Wait(scrubbing),
+        Some(status) if status.was_scrubbed => Next::Delete,
+        _ => Next::StartAgain,
+    }
+}
+
+/// Of several removed logs of one partition, the one that repairs read.
+///
+/// A partition can be assigned to a broker and removed more than once, and the longest log is the most likely to have
+/// the wanted offsets. A poor choice does no harm, because the repair checks the epoch of each batch.
+fn longest(logs: impl Iterator<Item = Arc<PartitionLog>>) -> Option<Arc<PartitionLog>> {
+    logs.max_by_key(|log| log.log_end_offset())
+}
+
 impl ReplicaManager {
     /// The number of logs, including the kept ones. On ZooKeeper, a replica leaves the metadata some time before its log is removed, so
     /// the metadata is not consulted. None while a metadata change is applied, because a log is then briefly in neither list.
@@ -89,7 +117,7 @@ impl ReplicaManager {
         let name = TopicPartition::new(image.topics.by_id.get(&id.topic_id)?.name.as_str(), id.partition_id);
         let logs = self.logs.removed_logs().into_iter();
         let own = logs.filter(|log| *log.topic_partition() == name && partition_of(&image, log).is_some());
-        let log = own.max_by_key(|log| log.log_end_offset())?;
+        let log = longest(own)?;
         Some(Arc::new(Partition::new(id, log, 1, self.context.clone())))
     }
 
@@ -168,17 +196,9 @@ impl ReplicaManager {
             online.map(|it| ((it.topic.as_str(), it.partition), it)).collect();
         let next = |log: &PartitionLog| {
             let TopicPartition { topic, partition } = log.topic_partition();
-            match statuses
-                .get(&(topic.as_str(), *partition))
-                .filter(|_| scrubbing.is_none_or(|known| known == process_id))
-            {
-                None => Next::StartAgain,
-                Some(status) if status.pending_bytes.is_some() || !status.damage.is_empty() => {
-                    Next::Wait(Scrubbing { broker_id, process_id })
-                }
-                Some(status) if status.was_scrubbed => Next::Delete,
-                Some(_) => Next::StartAgain,
-            }
+            let is_same_process = scrubbing.is_none_or(|known| known == process_id);
+            let status = statuses.get(&(topic.as_str(), *partition)).copied().filter(|_| is_same_process);
+            next_step(status, Scrubbing { broker_id, process_id })
         };
         logs.iter().map(|log| (*log, next(log))).collect()
     }

@@ -1,6 +1,11 @@
-//! Repairs damaged logs, one at a time, and tries again until no damage is left.
+//! Repairs damaged logs, one at a time, and tries again until no damage is left. The [parent module](super) has the
+//! safety argument.
 //!
-//! A repair first measures what the other replicas have for each damaged part, and writes nothing unless that is enough.
+//! A suspended recovery keeps its replica from leading and following, so it cannot always wait for ever. It may
+//! truncate the log at the damage, after saving the rest, in the cases of [`is_wait_over`] and [`is_uncommitted`]. Both
+//! rest on a fact that has to hold from before the failed attempt until after it: that an intact leader serves the
+//! partition, or that the controller has approved this log's end. If it held only afterwards, the attempt may have
+//! failed just because the replica with the records had not started yet.
 
 use std::{
     ops::Range,
@@ -181,6 +186,17 @@ fn is_uncommitted(part: &Damage, approved_end_offset: i64, high_watermark: i64) 
     part.offsets.start >= approved_end_offset.max(high_watermark)
 }
 
+/// Whether the batches that other replicas have for `wanted` are the very bytes that a damaged part has lost.
+///
+/// They have passed the check of their epochs, and compaction only removes, so the same size is taken for the same
+/// batches. If the log start offset lies inside the part, the sizes are comparable only if the first batch, which is
+/// sent whole, begins where the part does. A part without bytes is a gap, whose size says nothing.
+fn restores_same_bytes(part: &Damage, wanted: &Range<i64>, supply: &Supply) -> bool {
+    let size_bytes = part.positions.end - part.positions.start;
+    let has_same_start = *wanted == part.offsets || supply.base_offset == Some(part.offsets.start);
+    has_same_start && size_bytes > 0 && supply.size_bytes == size_bytes
+}
+
 /// Pauses before the next look at a high watermark, or fails after the deadline.
 async fn wait_for_commit(deadline: Instant, error: RepairError) -> Result<(), RepairError> {
     if Instant::now() >= deadline {
@@ -279,16 +295,19 @@ impl<'a> Repairer<'a> {
         }
     }
 
+    /// Chooses the replicas from which a part is restored, or fails if they do not have all of it.
+    ///
+    /// Each replica is tried as the first source. Batches of the part's own size are taken in any log. Batches of
+    /// another size are taken only if they leave out no offset, and the part's end is confirmed, because a wrong offset
+    /// after the part would make them look complete. In a compacted log, another size means that the replicas were
+    /// cleaned differently, so the whole log is copied.
     async fn plan_without_loss(&self, part: &Damage) -> Result<Plan, RepairError> {
         let is_compacted = self.log.config()?.cleanup_compact;
         let wanted = self.wanted(part);
         let mut source = None;
-        let size_bytes = part.positions.end - part.positions.start;
         for order in self.peers.orders() {
             let supply = self.peers.measure(wanted.clone(), &order).await?;
-            // The batch that contains the log start offset is sent whole.
-            let has_same_start = wanted == part.offsets || supply.base_offset == Some(part.offsets.start);
-            let has_same_size = has_same_start && size_bytes > 0 && supply.size_bytes == size_bytes;
+            let has_same_size = restores_same_bytes(part, &wanted, &supply);
             let has_all_offsets = wanted.is_empty() || (supply.is_contiguous && !is_compacted);
             if !has_same_size && has_all_offsets && self.has_unconfirmed_end(part)? {
                 return Err(RepairError::UnconfirmedEnd(part.offsets.start));

@@ -9,6 +9,13 @@
 //! - [`producer_ids`]: assigns producer IDs from blocks that the controller allocates.
 //! - [`internal_topics`]: identifies the internal topics and defines how they are created.
 //!
+//! # Safety arguments
+//!
+//! `shard` explains why a coordinator's memory and its log agree, also across a failover. Read it first. [`groups`],
+//! [`transactions`] and [`producer_ids`] each begin with their own argument, which builds on it.
+//!
+//! # The path of a transaction
+//!
 //! In a transaction, the first batch for a partition takes a guard from the partition's log. The leader then asks the coordinator whether
 //! the transaction includes that partition (`transactions::verification`). It appends the batch only if no marker has arrived since it took
 //! the guard. The coordinator answers EndTxn when its record in `__transaction_state` is replicated, and then sends a marker to each leader

@@ -1,5 +1,17 @@
-//! What a coordinator is made of: a machine without IO over the records of one partition of an internal topic. Requests, passing time and
-//! finished writes go in; answers, and records to write, come out. Pure; time is an argument.
+//! The interface of a coordinator's state machine, which holds the state of one partition of an internal topic.
+//! Requests, the passing of time and the results of writes go in. Responses and records to write come out. Pure: the
+//! time is an argument.
+//!
+//! `shard.rs` drives a machine, and says what it guarantees to it. In return, a machine has to keep three rules:
+//!
+//! - It acknowledges a change only from [`Machine::written`], after a success. An earlier response could be lost with
+//!   the leader.
+//! - It treats a failed write as one whose outcome is unknown. The record may be in the log, so it must be harmless if
+//!   a later load finds it. Each record replaces the whole value of its key, so the next successful write of that key
+//!   settles the matter.
+//! - It can be rebuilt from the latest record of each key, in the order of the log, because the topic is compacted and
+//!   the next coordinator may be Apache Kafka. Whatever is only in memory, such as a session's deadline, must be safe
+//!   to begin anew.
 
 use bytes::Bytes;
 use kedge_metadata_state::oldest_peer_version::Release;
@@ -67,14 +79,14 @@ pub type Producer = (i64, i16);
 pub struct Marker {
     /// Whose transaction.
     pub producer: Producer,
-    /// Else it is aborted.
+    /// False for an abort marker.
     pub is_commit: bool,
     /// The leader epoch of the partition of `__transaction_state`: a partition refuses markers of an earlier coordinator.
     pub coordinator_epoch: i32,
 }
 
 impl Marker {
-    /// As it stands in a log.
+    /// The marker as a control batch.
     pub fn batch(&self, wall_ms: i64) -> Bytes {
         let mut batch = in_transaction(self.producer).control();
         let control_type = if self.is_commit { ControlType::Commit } else { ControlType::Abort };
@@ -117,22 +129,23 @@ pub enum Effect<Reply, Then, Errand> {
     Reply(WaiterId, Reply),
     /// Append records.
     Write(Write<Then>),
-    /// Have something done elsewhere.
+    /// Start work outside this partition, such as sending markers.
     Errand(Errand),
-    /// Tell operators, in the words of Apache's coordinator: they look for them.
+    /// Log a line. The wording is that of Apache Kafka's coordinator, because operators search for it.
     Log(String),
 }
 
 /// The machine of one partition.
 pub trait Machine: Sized + Send + 'static {
-    /// Its coordinator, as Apache's log names it.
+    /// The coordinator's name in Apache Kafka's log lines.
     const NAME: &'static str;
     /// The internal topic.
     const TOPIC: &'static str;
-    /// Other brokers act on what it says, in the name of its leader epoch. So it begins anew with each one, and not before every in-sync
-    /// replica has what it loaded: its successor will then not know less.
-    const GIVES_ORDERS: bool;
-    /// What `server.properties` says to it.
+    /// Whether other brokers act on what it has loaded, with its leader epoch as the coordinator epoch. Such a machine
+    /// is loaded again in each leader epoch. It starts only when every in-sync replica has what it loaded, so that its
+    /// successor cannot know less.
+    const SENDS_MARKERS: bool;
+    /// Its settings from `server.properties`.
     type Settings: Clone + Send + Sync;
     /// What is read from the log.
     type Loaded: Loaded;
@@ -143,14 +156,14 @@ pub trait Machine: Sized + Send + 'static {
     /// What it wants done outside its partition.
     type Errand: Send;
 
-    /// Goes on from what the log holds.
+    /// Creates the machine from the loaded records.
     fn start(settings: &Self::Settings, loaded: Loader<Self::Loaded>, now_ms: i64, wall_ms: i64) -> Self;
 
-    /// How many groups, say, it has.
+    /// The number of its groups or transactional IDs.
     fn count(&self) -> usize;
 
-    /// Says which time of day it is at `now_ms`: deadlines are measured in a time that a corrected clock does not move, what is stored
-    /// carries the time of day.
+    /// Sets the wall-clock time at `now_ms`. Deadlines use `now_ms`, which does not jump when the clock is set. Stored
+    /// timestamps use the wall clock.
     fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64);
 
     /// Says which Apache Kafka may have to read what is written from now on.
@@ -162,7 +175,7 @@ pub trait Machine: Sized + Send + 'static {
     /// Time has passed.
     fn tick(&mut self, now_ms: i64);
 
-    /// Drops what nobody will ask for any more; done now and then.
+    /// Deletes the state whose retention is over. It is called periodically.
     fn expire(&mut self, now_ms: i64);
 
     /// A write ended: the offset of its first record, or why it failed.
@@ -191,7 +204,7 @@ impl<L: Loaded> Loader<L> {
         self.next_offset
     }
 
-    /// Takes in whole batches; what does not parse is skipped and told.
+    /// Loads whole batches. Returns a message for each record or batch that it could not decode, and has skipped.
     pub fn load(&mut self, batches: &Bytes) -> Vec<String> {
         let mut skipped = Vec::new();
         for batch in BatchIter::of_any_format(batches) {

@@ -1,4 +1,13 @@
-//! Producer ids for idempotent producers, from blocks that the controller hands out (KIP-730).
+//! Assigns producer IDs from blocks that the controller allocates (KIP-730).
+//!
+//! No ID is given out twice in a cluster. Two producers with one ID would share their sequences, and a partition would
+//! acknowledge one's batch as a duplicate of the other's, without storing it.
+//!
+//! The controller commits the end of a block before it responds with that block
+//! (`metadata/controller/src/producer_ids.rs`), so neither it nor its successor allocates the block again. If it
+//! responded first, a failover could lose the record. This broker takes each ID out of its blocks under one lock, and
+//! stores nothing. A restart, or a response that is lost, therefore wastes the rest of a block, and never repeats it.
+//! IDs from different blocks need not be given out in ascending order.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -39,13 +48,14 @@ impl ProducerIds {
                     let fetched = link.allocate_producer_ids().await;
                     let mut blocks = ids.blocks.lock().await;
                     blocks.is_fetching = false;
-                    // Failing is no harm yet: whoever finds no id left asks again.
+                    // A failed prefetch does no harm, because the request that finds no ID left asks again.
                     let _ = blocks.add(fetched);
                 });
             }
             return Ok(producer_id);
         }
-        // Under the lock: whoever else needs an id needs this very block.
+        // The lock is held during the request, so that concurrent callers wait for this block and do not each ask for
+        // one.
         let fetched = link.unless_replaced(&linked, linked.link.allocate_producer_ids()).await;
         blocks.add(fetched)?;
         blocks.take().ok_or(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)

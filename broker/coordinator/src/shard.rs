@@ -1,8 +1,46 @@
 //! Serves one partition of an internal topic that this broker leads. A shard loads the state machine from the
 //! partition, holds requests until they can be answered, runs timers and appends records.
 //!
-//! Each shard is one task. Only that task appends, and it has one append in flight at a time, so records reach the log
-//! in the order in which the state machine produced them. Records produced in the meantime go into the next append.
+//! # Guarantee
+//!
+//! A state machine starts with every write that an earlier coordinator has acknowledged. Its own writes reach the log
+//! in the order in which it made them. It hears that a write has succeeded only when every in-sync replica has it, so
+//! each later coordinator will load that write too.
+//!
+//! # Why it holds
+//!
+//! A coordinator has no election of its own. It is the leader of its partition, and inherits the guarantees of that
+//! role. A new leader has every committed record, and a replaced one cannot commit any. A replica that may have lost
+//! records cannot be read until the logs are compared, so its shard stays in the loading state.
+//!
+//! The load reads to the log end, and not to the high watermark, which can lie below acknowledged records on a new
+//! leader. Requests get COORDINATOR_LOAD_IN_PROGRESS until it has ended. The simulator finds the planted bug
+//! `GroupsAreReadInPart`, which serves earlier. A batch that fails its CRC stops the load, because skipping it could
+//! serve an old offset or abort a committed transaction. A record that is intact but cannot be decoded is logged and
+//! skipped.
+//!
+//! Each shard is one task. Only that task appends, and it has one append in flight at a time. Records that are produced
+//! in the meantime go into the next append. Every event runs under the shard's lock, which also queues the event's
+//! writes, so the order of the log is the order of the decisions.
+//!
+//! # What the order protects
+//!
+//! A partition's next shard begins to load only when the task of the previous one has ended (`shards.rs`). An append
+//! that the old task still had in flight could otherwise land behind the point that the new one has read. The log would
+//! have a record that the coordinator does not know, until some later load made it take effect.
+//!
+//! Writes that share a batch are appended again one by one if the batch is too large. They therefore come last in their
+//! append ([`Shard::gather`]). A transaction marker behind them would otherwise be in the log before their second
+//! attempt.
+//!
+//! A machine that [sends markers](Machine::SENDS_MARKERS) also waits until what it has loaded is committed.
+//! [`crate::transactions`] says why.
+//!
+//! # What is not guaranteed
+//!
+//! A write that has failed may be in the log all the same, as after a timeout, and a later load will find it. Each
+//! machine has to be correct for both outcomes. A coordinator that has been replaced and does not know it yet still
+//! answers from memory, so whatever needs no write can be out of date.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -52,9 +90,11 @@ pub(crate) struct ShardContext<M: Machine> {
     pub(crate) expiry_interval: Duration,
     /// How much of the log is read at once.
     pub(crate) load_bytes: usize,
-    /// Does an errand of the machine; what comes of it is told to that. It is given up with the shard.
+    /// Runs one of the machine's errands, and returns the event that reports its result. The future is dropped when the
+    /// shard closes.
     pub(crate) run_errand: Box<RunErrand<M>>,
-    /// Milliseconds that sessions are measured in: the time of day at startup, then monotonic.
+    /// The origin of the time in which sessions are measured: the wall-clock time at startup, and the monotonic instant
+    /// from which it counts on.
     pub(crate) anchor: (i64, Instant),
     /// How long each partition took to load, in milliseconds.
     pub(crate) load_times: Sensor,
@@ -100,10 +140,10 @@ pub(crate) struct Shard<M: Machine> {
 pub(crate) type Event<M> = Box<dyn FnOnce(&mut M, i64) + Send>;
 
 enum State<M: Machine> {
-    /// What happened meanwhile is remembered.
+    /// With the events that have arrived during the load.
     Loading(Vec<Event<M>>),
     Active(Active<M>),
-    /// The leadership went elsewhere.
+    /// This broker no longer leads the partition in this epoch.
     Closed,
 }
 
@@ -139,7 +179,7 @@ impl<M: Machine> Shard<M> {
         matches!(*self.lock(), State::Loading(_))
     }
 
-    /// Gives the machine up: parked requests hear that this is not their coordinator, and nothing is appended any more.
+    /// Drops the machine. Parked requests get NOT_COORDINATOR, and no further append begins.
     pub(crate) fn close(&self) {
         *self.lock() = State::Closed;
         self.changed.notify_one();
@@ -147,7 +187,8 @@ impl<M: Machine> Shard<M> {
         self.has_errands.notify_one();
     }
 
-    /// Lets the machine handle an event; 14 while it loads, 16 after it was given up.
+    /// Lets the machine handle an event. It fails with COORDINATOR_LOAD_IN_PROGRESS during the load, and with
+    /// NOT_COORDINATOR once the shard is closed.
     pub(crate) fn with_machine<R>(&self, event: impl FnOnce(&mut M, i64) -> R) -> Result<R, ErrorCode> {
         let mut state = self.lock();
         let active = state.active()?;
@@ -218,7 +259,7 @@ impl<M: Machine> Shard<M> {
         let began = Instant::now();
         let Some(loader) = self.load().await else { return };
         self.context.load_times.record_time(began.elapsed());
-        if M::GIVES_ORDERS {
+        if M::SENDS_MARKERS {
             self.wait_for_replicas(loader.next_offset()).await;
         }
         if self.activate(loader) {
@@ -226,7 +267,7 @@ impl<M: Machine> Shard<M> {
         }
     }
 
-    /// Until they have the log up to there, or the shard is closed.
+    /// Waits until every in-sync replica has the log up to `end_offset`, or the shard is closed.
     async fn wait_for_replicas(&self, end_offset: i64) {
         while self.is_loading() {
             tokio::select! {
@@ -327,17 +368,17 @@ impl<M: Machine> Shard<M> {
                 |result: &_| matches!(result, Err(ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE));
             for (write, mut result) in gathered.into_iter().zip(results) {
                 if shares_a_batch && write.framing == Framing::Plain && is_too_large(&result) {
-                    // One of them may be at fault, or only their company.
+                    // Only the shared batch may have been too large, so each write is tried by itself.
                     result = self.append(std::slice::from_ref(&write)).await.remove(0);
                 }
-                // Closed meanwhile: whoever waits has been told.
+                // If the shard was closed meanwhile, the waiting requests have been answered with NOT_COORDINATOR.
                 let _ = self.with_machine(|machine, now_ms| machine.written(now_ms, write.then, result));
             }
         }
     }
 
-    /// The next writes that go into one append; an error once the shard is closed. Plain ones come last: should they have to be appended
-    /// again, nothing has overtaken them.
+    /// Takes the writes for the next append, or fails if the shard is closed. Plain writes come last, so that nothing
+    /// has overtaken them if they have to be appended again.
     fn gather(&self) -> Result<Vec<Write<M::Then>>, ErrorCode> {
         let mut state = self.lock();
         let active = state.active()?;

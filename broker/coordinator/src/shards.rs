@@ -27,7 +27,8 @@ struct Directory<M: Machine> {
     /// Partitions this broker leads, and in which leader epoch.
     elected: BTreeMap<i32, i32>,
     shards: BTreeMap<i32, Arc<Shard<M>>>,
-    /// The last task of a partition: a new one begins when it has ended, so that no late append follows its load.
+    /// The latest task of each partition. A new one waits for it to end, so that no append of the old shard follows the
+    /// load of the new one.
     tasks: BTreeMap<i32, JoinHandle<()>>,
 }
 
@@ -65,7 +66,7 @@ impl<M: Machine> Shards<M> {
     pub(crate) fn elected(&self, partition: i32, leader_epoch: i32) {
         let mut directory = self.directory();
         let before = directory.elected.insert(partition, leader_epoch);
-        if before.is_none_or(|before| M::GIVES_ORDERS && before != leader_epoch) {
+        if before.is_none_or(|before| M::SENDS_MARKERS && before != leader_epoch) {
             self.start(&mut directory, partition, leader_epoch);
         }
     }
@@ -80,7 +81,7 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// Metadata has the topic, with so many partitions, or has none.
+    /// Sets the topic's ID and its number of partitions, or None if the metadata has no such topic.
     pub(crate) fn topic_is(&self, topic: Option<(TopicId, i32)>) {
         let mut directory = self.directory();
         let is_replaced = directory.topic.map(|(topic_id, _)| topic_id) != topic.map(|(topic_id, _)| topic_id);
@@ -104,7 +105,7 @@ impl<M: Machine> Shards<M> {
         let earlier = directory.tasks.remove(&partition_id);
         let task = tokio::spawn(async move {
             if let Some(earlier) = earlier {
-                // It was closed; whether it ended well does not matter here.
+                // The earlier shard is closed. Only the end of its task matters here, and not its result.
                 let _ = earlier.await;
             }
             shard.run().await;
@@ -146,8 +147,9 @@ impl<M: Machine> Shards<M> {
             let directory = self.directory();
             (directory.shards.get(&partition).cloned(), directory.has_known_topic)
         };
-        // Other brokers, who name the coordinator, may see metadata before this one, and this one before its replicas are there.
-        // librdkafka tries again for the one code and hands the other to the application.
+        // The broker that named this one as the coordinator may have newer metadata, and this broker's replica may not
+        // lead yet. Those cases get COORDINATOR_LOAD_IN_PROGRESS, because librdkafka retries that, but passes
+        // NOT_COORDINATOR to the application.
         shard.ok_or_else(|| match !has_known_topic || self.context.log.is_to_lead(M::TOPIC, partition) {
             true => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
             false => ErrorCode::NOT_COORDINATOR,

@@ -436,7 +436,7 @@ impl Core {
 impl Machine for Core {
     const NAME: &'static str = "GroupCoordinator";
     const TOPIC: &'static str = GROUP_METADATA_TOPIC;
-    const GIVES_ORDERS: bool = false;
+    const SENDS_MARKERS: bool = false;
     type Settings = Settings;
     type Loaded = LoadedGroups;
     type Reply = Reply;

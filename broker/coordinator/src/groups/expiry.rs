@@ -1,4 +1,4 @@
-//! What time does to a group: sessions, rounds, offsets; and its deletion. Pure.
+//! A group's timeouts, the expiry of its offsets, and its deletion. Pure.
 
 use kedge_protocol::ErrorCode;
 
@@ -87,7 +87,7 @@ impl Group {
             turn.reply(waiter, Reply::Delete(error));
             return false;
         }
-        // A commit that is still on its way lies before the tombstones in the log.
+        // A pending commit is ahead of these tombstones in the log, so its key needs one too.
         let partitions = self.offsets.keys().chain(self.pending_commits.keys());
         let mut tombstones: Vec<_> =
             partitions.map(|partition| records::offset_tombstone(&self.group_id, partition)).collect();
@@ -102,32 +102,34 @@ impl Group {
         false
     }
 
-    /// Drops offsets that nobody will ask for any more; whether the group holds nothing afterwards and can be forgotten.
+    /// Deletes the expired offsets. Returns whether the group holds nothing afterwards, and can be forgotten.
     pub(super) fn expire_offsets(&mut self, turn: &mut Turn<'_>) -> bool {
-        let wall_ms = turn.wall_ms;
-        let retention_ms = turn.settings.offsets_retention_ms;
-        let subscribed = self.subscribed().cloned();
-        let state_timestamp_ms = self.state_timestamp_ms;
-        let (state, is_consumer) = (self.state, self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE));
-        let is_simple = self.protocol_type.as_deref().is_none_or(str::is_empty);
-        self.drop_offsets(turn, |topic, offset: &CommittedOffset| {
-            // Counted from when the group lost its last member; for offsets of simple consumers and of topics that a live
-            // group no longer subscribes, from the commit.
-            let from_ms = match state {
-                GroupState::Empty if !is_simple && state_timestamp_ms >= 0 => state_timestamp_ms,
-                GroupState::Empty => offset.commit_timestamp_ms,
-                GroupState::Stable if is_consumer => match &subscribed {
-                    Some(topics) if !topics.contains(topic) => offset.commit_timestamp_ms,
-                    _ => return false,
-                },
-                _ => return false,
-            };
-            match offset.expire_timestamp_ms {
-                Some(expires_ms) => wall_ms >= expires_ms,
-                None => wall_ms.saturating_sub(from_ms) >= retention_ms,
-            }
-        });
+        let (wall_ms, retention_ms) = (turn.wall_ms, turn.settings.offsets_retention_ms);
+        self.drop_offsets(turn, |group, topic, offset| group.is_expired(topic, offset, wall_ms, retention_ms));
         self.end_if_it_holds_nothing(turn)
+    }
+
+    /// Whether a committed offset has expired (KIP-211, KIP-496).
+    ///
+    /// An offset that a member may still need never expires, however old it is. That includes every offset of a group
+    /// that is rebalancing, or whose subscriptions are unknown. In an empty group, the retention counts from when the
+    /// last member left. It counts from the commit for consumers that assign their own partitions, and for a topic that
+    /// a stable group no longer subscribes to. An expiry time that an old client has sent replaces the retention.
+    fn is_expired(&self, topic: &str, offset: &CommittedOffset, wall_ms: i64, retention_ms: i64) -> bool {
+        let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE);
+        let is_simple = self.protocol_type.as_deref().is_none_or(str::is_empty);
+        let from_ms = match self.state {
+            GroupState::Empty if !is_simple && self.state_timestamp_ms >= 0 => self.state_timestamp_ms,
+            GroupState::Empty => offset.commit_timestamp_ms,
+            GroupState::Stable if is_consumer && self.subscribed().is_some_and(|topics| !topics.contains(topic)) => {
+                offset.commit_timestamp_ms
+            }
+            _ => return false,
+        };
+        match offset.expire_timestamp_ms {
+            Some(expires_ms) => wall_ms >= expires_ms,
+            None => wall_ms.saturating_sub(from_ms) >= retention_ms,
+        }
     }
 
     /// Writes the tombstone of a group without members and offsets; whether it can be forgotten.

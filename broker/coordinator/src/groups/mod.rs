@@ -1,9 +1,47 @@
-//! Consumer groups: the classic protocol, the [`consumer`] protocol and committed offsets, kept in `__consumer_offsets` in Kafka's records.
+//! Consumer groups: the classic protocol, the [`consumer`] protocol and committed offsets, kept in `__consumer_offsets`
+//! in Kafka's records.
 //!
-//! [`core`] and the files under it are a machine without IO; a shard runs one for each partition of `__consumer_offsets` that this broker
-//! leads; [`GroupCoordinator`] finds the shard of a group.
+//! [`core`] and the modules that it uses are a state machine without I/O. A shard runs one for each partition of
+//! `__consumer_offsets` that this broker leads, and [`GroupCoordinator`] finds the shard of a group. The argument here
+//! builds on that of `shard.rs`.
 //!
-//! A commit is visible, and an assignment handed out, only once its record is on every in-sync replica.
+//! # Guarantee
+//!
+//! An acknowledged offset commit survives a failover, and stays in force until a later commit, a deletion or its
+//! expiry. A member that has missed a rebalance cannot overwrite the offsets of its successor. Offsets that are
+//! committed in a transaction take effect only with its commit marker. No member gets an assignment that a later
+//! coordinator would not know.
+//!
+//! # Why it holds
+//!
+//! A commit becomes visible only when its record is on every in-sync replica (`Group::committed`). Its member ID and
+//! its generation, or member epoch, are checked in the same event that queues the write. No rebalance can come between
+//! the check and the record's place in the log.
+//!
+//! Of two commits for a partition, the one that is later in the log wins (`Group::apply_offset`), and a load applies
+//! the same rule. A transaction's offsets are kept apart until its marker. That marker goes through the shard like any
+//! other write. If it were appended to the partition directly, it could overtake a commit that is still queued, whose
+//! offsets would then be pending for ever. A load has to keep the offsets of open transactions too, which the simulator
+//! checks with the planted bug `PendingOffsetsAreNotLoaded`.
+//!
+//! In the classic protocol, SyncGroup is answered only after the generation's record is written (`Group::assigned`). In
+//! the consumer protocol, memory runs ahead of the log, but each response waits for the records on which it rests. If a
+//! member could act earlier, a new coordinator would load the previous assignment, and could give a partition to a
+//! second member while the first still reads it.
+//!
+//! A deletion has to allow for commits that are queued and not yet visible. They are ahead of its tombstones in the
+//! log, so it writes tombstones for their keys too, or a load would bring them back. Expiry leaves such an offset
+//! alone. [`topic_ids`] keeps an offset from being applied to a later topic of the same name.
+//!
+//! # What is not guaranteed
+//!
+//! A commit that has failed with a timeout may still take effect at the next load. A new coordinator serves what it has
+//! loaded at once, even if that includes such a commit which is not replicated yet, and a replaced one can serve old
+//! offsets until it learns of its successor. A member that has lost its session can go on reading its partitions, and
+//! only its commits are rejected. A commit without a generation is accepted for an empty group, and in a transaction.
+//!
+//! `tests/properties.rs` checks after every step of random histories that memory equals a fresh load.
+//! `tests/consumer_protocol.rs` checks that no partition has two readers.
 
 mod calls;
 pub mod consumer;
@@ -120,8 +158,9 @@ impl GroupCoordinator {
         })
     }
 
-    /// This broker leads a partition of `__consumer_offsets` in this leader epoch. Must be called within the runtime; the groups load in
-    /// the background, unless it led before: nobody else can have written since.
+    /// Notes that this broker leads a partition of `__consumer_offsets` in this leader epoch. It must be called within
+    /// the runtime. The groups load in the background, unless this broker has led the partition until now, in which
+    /// case nobody else has written to its log.
     pub fn elected(&self, offsets_partition: i32, leader_epoch: i32) {
         self.shards.elected(offsets_partition, leader_epoch);
     }
@@ -247,7 +286,7 @@ impl GroupCoordinator {
         });
         match beat {
             Ok(code) => code,
-            // A member that is told of the load would only ask again; it keeps its place.
+            // The member keeps its place during the load, so an error would only make it ask again.
             Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => ErrorCode::NONE,
             Err(error) => error,
         }

@@ -1,4 +1,5 @@
-//! OffsetCommit, in transactions too, OffsetDelete, and how errors of the log are told to clients. Pure.
+//! OffsetCommit, TxnOffsetCommit and OffsetDelete, and the error codes for failed appends. Pure. The [parent
+//! module](super) has the safety argument.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +48,7 @@ impl Group {
         if let Some(member) = self.members.get_mut(&request.member_id).filter(|_| request.transaction.is_none()) {
             member.heard_of(turn.now_ms);
         }
-        // Called bytes, but Kafka counts as Java does.
+        // The config's name says bytes, but Kafka compares it with the length of a Java string.
         let limit = turn.settings.offset_metadata_max_bytes;
         let code = |offset: &CommittedOffset| match offset.metadata.encode_utf16().count() > limit {
             true => ErrorCode::OFFSET_METADATA_TOO_LARGE,
@@ -157,7 +158,11 @@ impl Group {
         offsets.into_iter().flatten().for_each(|(partition, offset)| self.apply_offset(partition, offset));
     }
 
-    /// The commit that is later in the log counts.
+    /// Makes a commit the group's offset, unless the present one is later in the log.
+    ///
+    /// The position of the record decides, and not the time at which it takes effect. A transaction's commit takes
+    /// effect only with its marker, and a plain commit can lie between the two. Compaction keeps the later record of a
+    /// key, so any other rule would give another result after the log has been compacted and loaded.
     pub(super) fn apply_offset(&mut self, partition: TopicPartition, offset: CommittedOffset) {
         let is_newer = self.offsets.get(&partition).is_none_or(|present| present.record_offset < offset.record_offset);
         if is_newer {
@@ -203,13 +208,14 @@ impl Group {
         turn.write(tombstones, Then::DeleteOffsets { group_id, waiter, deleted: Vec::from_iter(deleted), codes });
     }
 
-    /// The tombstones are in the log, later commits behind them; whether the group can be forgotten now.
+    /// Applies an OffsetDelete whose tombstones are in the log. Returns whether the group can be forgotten.
     pub(super) fn offsets_deleted(&mut self, deleted: &[TopicPartition], turn: &mut Turn<'_>) -> bool {
         deleted.iter().for_each(|partition| self.forget_offset(partition));
         self.end_if_it_holds_nothing(turn)
     }
 
-    /// A deletion takes what an open transaction would commit with it, as in Kafka; a later load finds that again.
+    /// Forgets an offset, and also the pending ones of open transactions for that partition, as Kafka does. A later
+    /// load finds the pending ones again.
     fn forget_offset(&mut self, partition: &TopicPartition) {
         self.offsets.remove(partition);
         self.transactional_offsets.retain(|_, offsets| {
@@ -219,9 +225,13 @@ impl Group {
     }
 
     /// Forgets the offsets that `is_dropped` names and writes their tombstones. One with a commit under way stays.
-    pub(super) fn drop_offsets(&mut self, turn: &mut Turn<'_>, is_dropped: impl Fn(&str, &CommittedOffset) -> bool) {
+    pub(super) fn drop_offsets(
+        &mut self,
+        turn: &mut Turn<'_>,
+        is_dropped: impl Fn(&Group, &str, &CommittedOffset) -> bool,
+    ) {
         let drops = |partition: &TopicPartition, offset: &CommittedOffset| {
-            is_dropped(&partition.0, offset) && !self.has_pending_commit(partition)
+            is_dropped(self, &partition.0, offset) && !self.has_pending_commit(partition)
         };
         let dropped: BTreeSet<TopicPartition> = self
             .offsets

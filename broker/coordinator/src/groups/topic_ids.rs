@@ -70,6 +70,17 @@ enum Decision {
     Relabel(Option<TopicId>),
 }
 
+/// Whether a topic's znode proves that an offset with `stored_id` was committed for an earlier topic of that name.
+///
+/// Another ID alone is no proof, and deleting a valid offset would make its consumer skip or repeat records. It is
+/// proof if the znode has not been written since its creation, because no tool can then have dropped an ID. It is also
+/// proof if the znode was created after the commit, unless `/brokers/topics` was too: a copy to another ensemble
+/// creates every znode again.
+fn proves_later_topic(znode: &StoredTopicId, stored_id: TopicId, commit_timestamp_ms: i64) -> bool {
+    let is_created_later = (znode.tree_created_ms..znode.created_ms).contains(&commit_timestamp_ms);
+    znode.topic_id != stored_id && (znode.is_original || is_created_later)
+}
+
 impl Findings<'_> {
     /// None if the offset stays as it is for now.
     fn decide(&self, topic_name: &str, offset: &CommittedOffset) -> Option<Decision> {
@@ -77,9 +88,7 @@ impl Findings<'_> {
         let Some(znodes) = self.znodes else { return Some(Decision::Relabel(None)) };
         // Without a znode, the topic is about to leave the image.
         let znode = znodes.get(topic_name)?;
-        // A copy of the whole tree creates every znode again.
-        let is_created_later = (znode.tree_created_ms..znode.created_ms).contains(&offset.commit_timestamp_ms);
-        if znode.topic_id != stored_id && (znode.is_original || is_created_later) {
+        if proves_later_topic(znode, stored_id, offset.commit_timestamp_ms) {
             return Some(Decision::Delete);
         }
         // A broker that lags, or that has rejected the znode's ID, would doubt that ID again.

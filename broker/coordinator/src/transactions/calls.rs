@@ -24,7 +24,7 @@ pub enum Call {
     Add(Producer, Partitions),
     /// EndTxn; true commits.
     End(Producer, bool),
-    /// Changes nothing, by a write: only who is the coordinator still can do that.
+    /// Writes the record again as it is. That succeeds only if this broker is still the coordinator.
     Confirm,
 }
 
@@ -49,14 +49,14 @@ pub(super) enum Decision {
     AskForProducerId,
     /// It is done once this is in the log.
     Write(Transaction),
-    /// The transaction of the former producer is aborted by this first.
+    /// This aborts the former producer's transaction, and the call waits until that is complete.
     Fence(Transaction),
     /// The last transaction is being ended.
     Wait,
 }
 
 impl Transaction {
-    /// Of an id that nobody has used, as yet in memory alone.
+    /// The state of a new transactional ID, before its first record is written.
     pub(super) fn unused(producer_id: i64, wall_ms: i64) -> Transaction {
         Transaction {
             producer: (producer_id, -1),
@@ -85,7 +85,7 @@ impl Transaction {
         decided.unwrap_or_else(Decision::Refuse)
     }
 
-    /// Whether it is the id's producer who calls.
+    /// Checks that the caller has the current producer ID and epoch.
     pub(super) fn check(&self, (producer_id, producer_epoch): Producer) -> Result<(), ErrorCode> {
         if producer_id != self.producer.0 {
             return Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING);
@@ -109,7 +109,8 @@ impl Transaction {
         }
         let producer = match self.state {
             state if state.is_prepared() => return Ok(Decision::Wait),
-            // Who fences itself goes on under that epoch.
+            // The open transaction is aborted first. A producer that has named its current epoch continues with the
+            // epoch of that abort.
             TransactionState::Ongoing => {
                 return Ok(Decision::Fence(Transaction { asked_by: expected, ..self.fenced(wall_ms) }));
             }
@@ -128,7 +129,8 @@ impl Transaction {
         }))
     }
 
-    /// Aborted under the next epoch, which the markers carry: partitions refuse the producer from then on.
+    /// The abort of this transaction under the next producer epoch. The markers carry that epoch, so the partitions
+    /// reject the former producer from then on.
     pub(super) fn fenced(&self, wall_ms: i64) -> Transaction {
         let producer = (self.producer.0, self.producer.1.saturating_add(1));
         Transaction { producer, asked_by: None, ..self.in_state(TransactionState::PrepareAbort, wall_ms) }

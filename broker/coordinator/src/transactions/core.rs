@@ -1,8 +1,16 @@
-//! The transactional ids of one partition of `__transaction_state`, as a machine without IO. Pure.
+//! The transactional IDs of one partition of `__transaction_state`, as a state machine without I/O. Pure. The [parent
+//! module](super) has the safety argument.
 //!
-//! An id has one write under way at most, and changes in memory only when that is on every in-sync replica. A call that comes meanwhile,
-//! or while markers are being written, waits for a moment: Kafka answers CONCURRENT_TRANSACTIONS, and the client sleeps for longer than
-//! it would have taken.
+//! An ID has at most one write in flight, and changes in memory only when that write is on every in-sync replica. A
+//! commit and the abort for a timeout can therefore not both be decided from the same open transaction.
+//!
+//! A write that has failed may still be in the log. That is harmless, because nobody has acted on it. Either a later
+//! write of this coordinator follows it and replaces it, or the next coordinator loads it and acts on it first. The ID
+//! has to accept writes again after a failure, which the simulator checks with the planted bug
+//! `FailedWriteStaysPending`.
+//!
+//! A call that arrives during a write, or while markers are being written, waits for a moment. Kafka answers
+//! CONCURRENT_TRANSACTIONS at once, after which the client sleeps for longer than the wait would have taken.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +59,7 @@ pub struct Marking {
     pub transactional_id: String,
     /// What the markers carry.
     pub producer: Producer,
-    /// Else they abort.
+    /// False for abort markers.
     pub is_commit: bool,
     /// Where they go.
     pub partitions: Partitions,
@@ -79,6 +87,16 @@ struct Waiting {
 impl Entry {
     fn new(transaction: Transaction) -> Entry {
         Entry { transaction, is_writing: false, due_ms: None, waiting: None }
+    }
+
+    /// Whether the ID may be forgotten, if that requires its last use to be at or before `used_before_ms`.
+    ///
+    /// An open or prepared transaction is kept however old it is, because only its record says which partitions still
+    /// need a marker. An ID with a write in flight is in use.
+    fn is_expired(&self, used_before_ms: i64) -> bool {
+        let Transaction { state, update_ms, .. } = self.transaction;
+        let is_over = state != TransactionState::Ongoing && !state.is_prepared();
+        is_over && !self.is_writing && update_ms <= used_before_ms
     }
 
     fn deadline_ms(&self) -> Option<i64> {
@@ -126,7 +144,7 @@ impl Turn<'_> {
         self.entry.waiting = Some(Box::new(waiting));
     }
 
-    /// Who waits is to come again.
+    /// Answers the waiting call, if there is one, with CONCURRENT_TRANSACTIONS.
     fn turn_away(&mut self) {
         if let Some(waiting) = self.entry.waiting.take() {
             self.effects.push(Effect::Reply(waiting.waiter, Reply::Refused(ErrorCode::CONCURRENT_TRANSACTIONS)));
@@ -140,11 +158,11 @@ impl Turn<'_> {
         self.effects.push(Effect::Write(Write { records, framing: Framing::Plain, then }));
     }
 
-    /// Begins what the state that was just written, or loaded, asks for.
+    /// Starts the timeout or the markers that the state requires, after it was written or loaded.
     fn enter(&mut self) {
         let transaction = &self.entry.transaction;
         let timeout_ms = i64::from(transaction.timeout_ms);
-        // Another coordinator's clock may have been ahead.
+        // A start in the future, from another coordinator's clock, does not extend the timeout.
         let left_ms = transaction.start_ms.saturating_sub(self.wall_ms).min(0).saturating_add(timeout_ms);
         let is_open = transaction.state == TransactionState::Ongoing;
         self.entry.due_ms = is_open.then(|| self.now_ms.saturating_add(left_ms).max(self.grace_ends_ms));
@@ -190,7 +208,7 @@ impl Turn<'_> {
         }
     }
 
-    /// The record may be in the log all the same: the next one that is acknowledged stands behind it, and nobody has acted on it.
+    /// Handles a failed write. The state in memory stays as it was, although the record may be in the log.
     fn not_written(&mut self, error: ErrorCode, waiter: Option<WaiterId>) {
         let code = match error {
             ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::NOT_COORDINATOR => {
@@ -244,8 +262,9 @@ impl Core {
         }
     }
 
-    /// The transaction that a producer's records may go into. A write under way does not count: whoever asks again for records that were
-    /// held up would be refused for ever (KAFKA-14904).
+    /// The transaction against which a leader's verification is checked. A write in flight is no reason to refuse. A
+    /// producer that retries both its batch and its AddPartitionsToTxn would otherwise be refused for ever
+    /// (KAFKA-14904).
     pub fn to_verify(&self, transactional_id: &str, producer: Producer) -> Result<&Transaction, ErrorCode> {
         let transaction = self.get(transactional_id).ok_or(ErrorCode::INVALID_PRODUCER_ID_MAPPING)?;
         transaction.check(producer)?;
@@ -275,7 +294,7 @@ impl Core {
 impl Machine for Core {
     const NAME: &'static str = "TransactionCoordinator";
     const TOPIC: &'static str = TRANSACTION_STATE_TOPIC;
-    const GIVES_ORDERS: bool = true;
+    const SENDS_MARKERS: bool = true;
     type Settings = Settings;
     type Loaded = LoadedTransactions;
     type Reply = Reply;
@@ -320,12 +339,8 @@ impl Machine for Core {
     /// Forgets ids without a transaction that were not used for `transactional.id.expiration.ms`.
     fn expire(&mut self, now_ms: i64) {
         let used_before_ms = now_ms + self.wall_ahead_ms - self.settings.id_expiration_ms;
-        let is_idle = |Entry { transaction, is_writing, .. }: &Entry| {
-            let is_over = transaction.state != TransactionState::Ongoing && !transaction.state.is_prepared();
-            is_over && !is_writing && transaction.update_ms <= used_before_ms
-        };
-        let idle: Vec<String> =
-            self.entries.iter().filter(|(_, entry)| is_idle(entry)).map(|(id, _)| id.clone()).collect();
+        let expired = self.entries.iter().filter(|(_, entry)| entry.is_expired(used_before_ms));
+        let idle: Vec<String> = expired.map(|(id, _)| id.clone()).collect();
         for transactional_id in &idle {
             self.turn(transactional_id, now_ms, |turn| turn.write(None, None));
         }

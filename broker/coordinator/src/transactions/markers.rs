@@ -1,4 +1,6 @@
 //! Markers: a coordinator sends them to the leaders of a transaction's partitions, and a leader writes them.
+//!
+//! The [parent module](super) has the safety argument.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -22,13 +24,13 @@ use crate::{groups::GroupCoordinator, internal_topics::GROUP_METADATA_TOPIC, mac
 
 /// The first pause before a marker is sent again, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
-/// How much later than of its own election a coordinator may hear of a topic. Until then a partition that it does not know is not taken
-/// for deleted: its transaction would stay open for ever.
+/// How long after its own election a coordinator may still learn of an existing topic. Until then, an unknown partition
+/// does not count as deleted, because a skipped marker would leave its transaction open for ever.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(10);
-/// When the log hears of a marker that is not taken.
+/// After this time, a warning is logged about markers that have not been accepted.
 const LATE_AFTER: Duration = Duration::from_secs(30);
 
-/// Both ends of the way that markers go.
+/// Sends this coordinator's markers, and writes those that arrive for this broker's partitions.
 #[derive(Debug)]
 pub struct Markers {
     pub(super) broker_id: BrokerId,
@@ -44,7 +46,8 @@ pub struct Markers {
 impl Markers {
     /// Writes a marker into a partition that is led here, and waits until every in-sync replica has it.
     ///
-    /// Fails with nothing but codes that an Apache coordinator knows: any other makes it give the transaction up, and those behind it.
+    /// It fails only with error codes that an Apache Kafka coordinator expects. Any other would make that abandon this
+    /// transaction and the ones after it in the request.
     pub async fn write(&self, marker: Marker, topic: &str, partition: i32) -> Result<(), ErrorCode> {
         let id = self.replicas.identify(topic, partition)?;
         let written = if topic == GROUP_METADATA_TOPIC {
@@ -65,7 +68,8 @@ impl Markers {
         })
     }
 
-    /// Returns when every partition has its marker or is gone. No refusal ends it: if this coordinator is the former one, its shard is closed.
+    /// Returns when every partition has its marker, or is deleted. No error ends the attempts. If this coordinator has
+    /// been replaced, its shard is closed, which drops this future.
     ///
     /// A partition has at most one request in flight. A leader that hangs does not delay the retries for other leaders.
     pub(super) async fn send(&self, marking: &Marking, term: ShardTerm) {
@@ -168,7 +172,8 @@ impl Markers {
         }];
         let times_out_at = Instant::now() + self.timeout;
         let answer = connection.call(&WriteTxnMarkersRequest { markers }, self.timeout).await;
-        // The kernel gives a silent peer up sooner than that.
+        // The kernel gives up on a silent peer before `request.timeout.ms`, but that peer may still execute the
+        // request.
         if answer.as_ref().is_err_and(ClientError::is_half_open) {
             sleep_until(times_out_at).await;
         }

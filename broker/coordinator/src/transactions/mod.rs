@@ -1,8 +1,59 @@
-//! Transactions: which producer may use a transactional id, which partitions its transaction has, and how it ends. Kept in
-//! `__transaction_state` in Kafka's records, so that an Apache broker can take an id over at any point, and give it back.
+//! Transactions: which producer may use a transactional ID, which partitions its transaction has, and how it ends. The
+//! state is kept in `__transaction_state` in Kafka's records, so an Apache Kafka broker can take an ID over at any
+//! point, and give it back. `docs/decisions/0016-transactions.md` lists the differences from Kafka.
 //!
-//! [`core`] is a machine without IO over `calls` and `transaction`; a shard runs one for each partition that this broker leads. [`markers`]
-//! ends transactions in their partitions, and `verification` keeps records out of partitions that a transaction does not have.
+//! [`core`] is a state machine without I/O, over `calls` and `transaction`. A shard runs one for each partition that
+//! this broker leads, and the argument here builds on that of `shard.rs`. [`markers`] ends transactions in their
+//! partitions, and `verification` keeps records out of partitions that a transaction does not have.
+//!
+//! # Guarantee
+//!
+//! Every partition of a transaction gets the same outcome, and it is the one that the producer was told. That holds if
+//! the coordinator, the producer or any leader fails at any point. Once InitProducerId has succeeded, no earlier
+//! instance of the producer can commit.
+//!
+//! # Why it holds
+//!
+//! This is a two-phase commit, whose decision is one record: PrepareCommit or PrepareAbort. Its steps are:
+//!
+//! 1. A partition is added to the transaction's record before its leader accepts a batch, so the decision lists every
+//!    partition that needs a marker. The leader verifies that, and does not rely on the producer.
+//! 2. The decision is written to every in-sync replica. Only then is EndTxn answered, and the first marker sent. No
+//!    request changes a prepared transaction.
+//! 3. Each marker is sent until its leader has it on every in-sync replica, or its partition is deleted.
+//! 4. Only then is CompleteCommit or CompleteAbort written, after which the producer may begin its next transaction.
+//!
+//! A coordinator that loads a prepared transaction repeats step 3. A second marker does no harm, because the producer
+//! has no open transaction before step 4.
+//!
+//! A new instance of a producer aborts the open transaction under the next epoch. The markers carry that epoch to the
+//! partitions, which reject the old instance from then on. A marker also carries the coordinator's leader epoch, and a
+//! partition rejects one that is below the last that it has seen for that producer.
+//!
+//! # What the order protects
+//!
+//! If a marker were sent before the decision is committed, a failover could lose the decision. The next coordinator
+//! would find an open transaction, and abort the remaining partitions when it times out. The same can happen to a
+//! decision that a new coordinator has merely *loaded*, because it reads to the log end. So, unlike Kafka's, it waits
+//! until its log is committed before it starts.
+//!
+//! If step 4 did not wait for the markers to be replicated, a leader could fail with the only copy of one. Nobody would
+//! send it again, so the transaction would block `read_committed` consumers, and then share the outcome of the
+//! producer's next one. A batch that is accepted without step 1 has the same effect, and so does a partition that is
+//! wrongly taken for deleted. The simulator finds these three as the planted bugs `MarkerIsNotWaitedFor`,
+//! `NobodyVerifies` and `UnseenIsDeleted`.
+//!
+//! A coordinator that has been replaced may not know it, but it cannot commit a write. Every successful call is
+//! therefore written, even if it changes nothing, and so is a verification that would fence the producer
+//! ([`Call::Confirm`]). From memory alone, it could take the EndTxn of a later transaction for a retry, and report a
+//! commit that never happens.
+//!
+//! # What is not guaranteed
+//!
+//! A marker and an EndTxn name a producer and its epoch, but no transaction. One that the network delays beyond the end
+//! of its transaction acts on the next one. Only `transaction.version` 2 prevents that, and Kedge does not offer it.
+//! Verification is skipped if it is turned off, or if the coordinator is Apache Kafka before 3.6. A coordinator whose
+//! metadata lacks an existing topic for more than ten seconds skips its markers.
 
 mod calls;
 pub mod core;
@@ -45,7 +96,7 @@ use crate::{
 pub struct TransactionCoordinator {
     shards: Shards<Core>,
     markers: Arc<Markers>,
-    /// Apart from the connections of markers, which wait for followers.
+    /// For verification requests. They do not share the connections of markers, whose responses wait for replication.
     coordinators: ConnectionPool,
 }
 
@@ -169,7 +220,8 @@ impl TransactionCoordinator {
             Err(ErrorCode::PRODUCER_FENCED) => {}
             harmless => return harmless,
         }
-        // A refusal ends a producer, and may be that of a coordinator that has not heard of its successor yet.
+        // A refusal is fatal to the producer or its transaction, and this coordinator may have been replaced without
+        // knowing it. A successful write proves that it has not.
         match self.call(transactional_id, Call::Confirm).await {
             Reply::Refused(error) => Err(error),
             _ => look(),
@@ -182,7 +234,8 @@ impl TransactionCoordinator {
         found.ok_or(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND)
     }
 
-    /// What `select` takes from the ids of this broker; 14 while some are being loaded.
+    /// What `select` takes from this broker's transactional IDs. It fails with COORDINATOR_LOAD_IN_PROGRESS while some
+    /// are being loaded.
     pub fn list<T>(&self, select: impl Fn(&String, &Transaction) -> Option<T>) -> Result<Vec<T>, ErrorCode> {
         let (found, is_loading) =
             self.shards.collect(|core| core.all().filter_map(|(id, it)| select(id, it)).collect());

@@ -16,7 +16,7 @@ use kedge_replica::Guard;
 use super::{TransactionCoordinator, markers::leader_of};
 use crate::{groups::partition_of, internal_topics::TRANSACTION_STATE_TOPIC, machine::Producer};
 
-/// A coordinator answers from memory. One that takes longer hangs, and the producer had better ask again.
+/// A coordinator normally answers from memory. If it takes longer than this, the producer is told to retry.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 
 /// A batch of a transaction that is to be appended here.
@@ -98,7 +98,8 @@ impl TransactionCoordinator {
         {
             Ok(answer) if answer.error_code == ErrorCode::NONE.0 => answer,
             Ok(answer) => return Err(ErrorCode(answer.error_code)),
-            // Before Kafka 3.6 nobody can be asked; its own leaders take the producer's word too.
+            // A coordinator before Kafka 3.6 cannot verify, and leaders of that version append without verification
+            // too.
             Err(ClientError::NotServed { .. }) => return Ok(vec![ErrorCode::NONE; asked.len()]),
             Err(_) => return Err(LATER),
         };

@@ -1,12 +1,19 @@
-//! A group of the consumer protocol (KIP-848): the coordinator assigns, and each member is led to its target by its own heartbeats. Pure.
+//! A group of the consumer protocol (KIP-848). The coordinator computes the assignment, and each member's heartbeats
+//! move it to its target. Pure.
 //!
 //! ```text
 //! subscriptions or topics change ─▶ group epoch + 1 ─▶ next heartbeat: new targets ─▶ each member gives up what it loses,
 //!                                                                                     takes the epoch, gets what is free
 //! ```
 //!
-//! Memory is ahead of the log: an event changes the group, and its answer waits for the records. After a write that failed, the next
-//! event writes the whole group anew.
+//! No partition is assigned to two members at once. A member is given a partition only when no other holds it, and one
+//! that was told to revoke a partition holds it until its heartbeat shows that it has, or until it is removed from the
+//! group (`ConsumerGroup::reconcile`).
+//!
+//! Memory is ahead of the log: an event changes the group at once, and its response waits for the records. Writes keep
+//! their order, so the record in which one member releases a partition precedes the one that gives it to another. After
+//! a failed write, later records would build on one that the log may lack. The responses that depend on it fail, and
+//! the group is then written again as a whole (`events.rs`). The [parent module](super) has the rest of the argument.
 
 mod assignors;
 mod classic;

@@ -7,8 +7,9 @@ pub use kedge_protocol::internal_topics::{
 };
 use kedge_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
-/// How a topic is created that this broker asks for (Kafka's `AutoTopicCreationManager.creatableTopic`): by this broker's own file, an
-/// internal one by the `offsets.topic.*` or `transaction.state.log.*` keys.
+/// The request for a topic that this broker creates automatically (Kafka's `AutoTopicCreationManager.creatableTopic`).
+/// It follows this broker's properties file, and for an internal topic the keys `offsets.topic.*` or
+/// `transaction.state.log.*`.
 pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
     let set = |name: &str, value: &str| CreatableTopicConfig { name: name.to_owned(), value: Some(value.to_owned()) };
     let (num_partitions, replication_factor, configs) = match topic_name {

@@ -1,4 +1,4 @@
-//! What coordinators need of a partition of an internal topic: the seam to [`ReplicaManager`], and to a fake in tests.
+//! What a coordinator needs of its partition's log. [`ReplicaManager`] implements it, and so does a fake in the tests.
 
 use std::time::Duration;
 

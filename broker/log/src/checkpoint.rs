@@ -184,7 +184,8 @@ pub enum LastRegistration {
 }
 
 const BROKER_EPOCH_KEY: &str = "brokerEpoch";
-/// Kedge's own keys. It writes them only beside a `brokerEpoch` of -1, which is what a reader assumes that cannot parse them.
+/// Kedge's own keys. They are written only beside a `brokerEpoch` of -1, which is also what a reader assumes if it
+/// cannot parse the file.
 const KRAFT_EPOCH_KEY: &str = "kedgeKRaftEpoch";
 const ZOOKEEPER_EPOCH_KEY: &str = "kedgeZooKeeperEpoch";
 

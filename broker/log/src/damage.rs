@@ -48,7 +48,7 @@
 //! | Another file that was removed while in use | `is_missing_file` | The replica is offline. |
 //! | A failed write or sync, or any other I/O error | `is_storage` | The log directory is offline. |
 //!
-//! A full disk (`reserve.rs`) and a disk that hangs (`disk_watch.rs`) are not damage.
+//! A full disk (`reserve.rs`), a disk that hangs (`disk_watch.rs`) and a lack of file descriptors are not damage.
 //!
 //! **3. Marking and reporting.** `PartitionLog::set_damage` puts the parts into the segment, where every read sees
 //! them, logs them, and creates the marker that is described below. The replica passes the log to

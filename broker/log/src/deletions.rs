@@ -1,4 +1,4 @@
-//! What was renamed out of the way and goes once `file.delete.delay.ms` is over: files of segments, directories of partitions.
+//! The renamed segment files and partition directories that are deleted after `file.delete.delay.ms`.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -30,7 +30,8 @@ impl Deletions {
         self.0.lock().is_empty()
     }
 
-    /// Removes what is due; what cannot go does not keep the others, and is found again at the next start. Returns how many wait still.
+    /// Deletes those that are due, and returns how many still wait. One that cannot be deleted does not stop the
+    /// others, and the next start finds it again.
     pub(crate) fn remove_due(&self, file_system: &dyn FileSystem, now_ms: MonotonicTime) -> Result<usize> {
         let due = {
             let mut waiting = self.0.lock();

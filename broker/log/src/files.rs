@@ -37,7 +37,8 @@ pub struct FileCache {
     leases: AtomicUsize,
     changes_in_place: AtomicU64,
     pub(crate) deletions: Deletions,
-    /// A log has a sealed segment to flush, or a `flush.ms` to keep. Most brokers have neither most of the time, and look at no log.
+    /// Some log has a sealed segment to flush, or a `flush.ms`. Most of the time none has, and the flush pass then
+    /// visits no log.
     pub(crate) awaits_flush: AtomicBool,
     /// The syncs of log segments.
     pub(crate) flush_times: kedge_metrics::Timer,
@@ -79,7 +80,8 @@ impl FileCache {
         })
     }
 
-    /// The file system below; what needs a descriptor when the process has none left gets one of this cache's.
+    /// The file system. If the process runs out of descriptors, its operations close some of this cache's and try
+    /// again.
     pub fn file_system(&self) -> &dyn FileSystem {
         self
     }
@@ -147,7 +149,8 @@ impl FileCache {
     }
 }
 
-/// The right to keep a file open for as long as a client takes to read it. A quarter of the cache's capacity is available for that.
+/// The permission to keep a file open for as long as a client takes to read it. A quarter of the cache's capacity is
+/// available for that.
 pub(crate) struct Lease(Arc<FileCache>);
 
 impl Drop for Lease {
@@ -330,7 +333,7 @@ impl LogFile {
         done.map_err(LogError::storage(operation, &path))
     }
 
-    /// Gives the name up. Who has the file open keeps it; everybody else is told that there is no such file.
+    /// Gives the name up. A descriptor that is open stays valid, and any later open fails as if the file did not exist.
     pub(crate) fn retire(&self) {
         self.name.write().is_retired = true;
         self.close();
@@ -385,7 +388,8 @@ impl LogFile {
         if let Some(file) = &*slot() {
             return Ok(file.clone());
         }
-        // Outside the slot's lock: making room locks slots. Who opens the same file at the same time takes the first one's.
+        // The slot's lock is not held, because making room locks slots. If two threads open the file at once, both use
+        // the first descriptor.
         let file = self.at_path(if create { "create" } else { "open" }, |path| {
             let file = self.cache.file_system().open(path, create)?;
             Ok(slot().get_or_insert(file).clone())

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn errors_name_the_problem() {
         for (text, expected) in [
             ("version=1\nnode.id=1\n", "needs cluster.id"),
             ("version=2\n", "version is 2"),

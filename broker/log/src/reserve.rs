@@ -35,7 +35,7 @@ pub(crate) enum Writer {
 
 impl Writer {
     /// What it has to leave free.
-    fn floor_bytes(self, reserve_bytes: u64) -> u64 {
+    fn min_free_bytes(self, reserve_bytes: u64) -> u64 {
         match self {
             Writer::Producer => reserve_bytes,
             Writer::Copy => reserve_bytes / 2,
@@ -152,13 +152,13 @@ impl Reserve {
         size_bytes: usize,
     ) -> Result<()> {
         let size_bytes = size_bytes as u64;
-        let floor_bytes = writer.floor_bytes(self.reserve_bytes);
+        let min_free_bytes = writer.min_free_bytes(self.reserve_bytes);
         let admitted_bytes = self.admitted_bytes.fetch_add(size_bytes, Ordering::Relaxed) + size_bytes;
         let is_recent = admitted_bytes <= self.reserve_bytes / MEASUREMENTS_PER_RESERVE
             && now < self.measured_at.load(Ordering::Relaxed) + MEASURE_INTERVAL_MS;
         let has_room = match is_recent {
-            true => self.usable_bytes.load(Ordering::Relaxed) >= floor_bytes + admitted_bytes,
-            false => self.measure(file_system, now, size_bytes) >= floor_bytes + size_bytes,
+            true => self.usable_bytes.load(Ordering::Relaxed) >= min_free_bytes + admitted_bytes,
+            false => self.measure(file_system, now, size_bytes) >= min_free_bytes + size_bytes,
         };
         if writer == Writer::Producer && self.rejects_producers.load(Ordering::Relaxed) == has_room {
             self.log_change(has_room);

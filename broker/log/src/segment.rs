@@ -184,7 +184,8 @@ impl Segment {
         state.ends.iter().rev().find(|(known, _)| *known == next_offset).map(|(_, end_position)| *end_position)
     }
 
-    /// Its files are about to be replaced by others of the same names: who reads one goes on, and nobody opens one any more.
+    /// Called before its files are replaced by others of the same names. Open descriptors stay valid, and no new one is
+    /// opened.
     pub(crate) fn retire(&self) {
         for file in [&self.log, self.offset_index.file(), self.time_index.file(), self.transaction_index.file()] {
             file.retire();
@@ -348,7 +349,7 @@ impl Segment {
         Ok(found.expect("checked"))
     }
 
-    /// Whether the log has what a time index entry tells of: a disk may have lost a bit since it was written.
+    /// Whether the batches confirm an entry of the time index, which has no checksum.
     fn agrees(&self, entry: &TimeEntry) -> Result<bool> {
         let record_offset = self.base_offset + i64::from(entry.relative_offset);
         if self.first_damage(|damage| damage.offsets.contains(&record_offset)).is_some() {
@@ -387,7 +388,8 @@ impl Segment {
         Ok(None)
     }
 
-    /// The batch that begins with `record_offset`, if an append before it is remembered: who keeps up with the log asks for no other.
+    /// The batch that begins with `record_offset`, if the end of the append before it is remembered. A reader that
+    /// keeps up with the log asks for no other.
     fn find_recent(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
         let Some(position) = self.known_end(record_offset) else { return Ok(None) };
         let (path, file) = (self.log.path(), self.log.get()?);
@@ -459,7 +461,8 @@ impl Segment {
             Some(entry) => self.base_offset + i64::from(entry.relative_offset),
             None => self.base_offset,
         };
-        // If there is nothing at or after what the index says, only the log itself is right.
+        // The index points at or beyond the end of the batches, so it is wrong, and only the batches themselves can
+        // tell.
         let position = self.find(from)?.map_or(0, |first| first.position);
         let Some(last) = self.last_batch(position)? else { return Ok(self.base_offset) };
         self.offset_entry(last.header.last_offset(), last.position)?;

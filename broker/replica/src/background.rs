@@ -1,4 +1,4 @@
-//! What a broker's replicas do by the clock: ISR shrinking, checkpoints, retention, flushing, cleaning; and the stop.
+//! The replica manager's periodic work (ISR shrinks, checkpoints, retention, flushes and compaction), and its shutdown.
 
 use std::{
     path::PathBuf,
@@ -24,7 +24,8 @@ use super::{
 
 /// Pause between two tries to open logs for which there was no file descriptor.
 const HOST_AGAIN_INTERVAL: Duration = Duration::from_secs(1);
-/// How often it is asked whether `file.delete.delay.ms` is over for something: whose disk is full waits for that.
+/// How often deleted files are checked against `file.delete.delay.ms`. It is short, because a full disk waits for their
+/// space.
 const DELETION_INTERVAL: Duration = Duration::from_secs(1);
 
 fn registration(authority: Authority, broker_epoch: Option<i64>) -> Option<LastRegistration> {
@@ -252,7 +253,7 @@ impl ReplicaManager {
             task.abort();
         }
         for task in tasks {
-            // Aborted or over: either way nothing of it runs beside the stop.
+            // Whether the task was aborted or had ended, it does not run during the shutdown.
             drop(task.await);
         }
         for partition in self.online() {

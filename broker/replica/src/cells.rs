@@ -1,4 +1,5 @@
-//! The cells that hold what changes while a broker serves: its view of the cluster, and its way to the controller.
+//! The cells for the two things that are replaced while a broker runs: its metadata image, and its link to the
+//! controller.
 
 use std::sync::Arc;
 
@@ -7,14 +8,14 @@ use tokio::sync::watch;
 
 use crate::link::{ControllerLink, LinkError};
 
-/// Where metadata came from, so that what is late can be told from what is new.
+/// The origin of an image, by which a late update is told from a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceStamp {
-    /// Which authority decided it.
+    /// ZooKeeper or KRaft.
     pub authority: Authority,
     /// The ZooKeeper controller epoch, or the leader epoch of the metadata log.
     pub controller_epoch: i32,
-    /// Offset of the last record applied; −1 where there is no log.
+    /// The offset of the last applied record of the metadata log. It is −1 in ZooKeeper mode.
     pub metadata_offset: i64,
 }
 
@@ -61,7 +62,7 @@ pub struct LinkCell {
     cell: watch::Sender<Linked>,
 }
 
-/// A link and the epoch this broker has under its authority.
+/// A link, and the broker epoch that its metadata source has given to this broker.
 #[derive(Clone, Debug)]
 pub struct Linked {
     /// The way to the controller.
@@ -86,7 +87,7 @@ impl LinkCell {
         self.cell.send_replace(next);
     }
 
-    /// A registration of `authority` was answered: its broker epoch counts, unless the authority has changed meanwhile.
+    /// Stores the broker epoch of a registration with `authority`, unless the metadata source has switched meanwhile.
     pub fn registered(&self, authority: Authority, broker_epoch: i64) {
         self.cell.send_if_modified(|linked| {
             let is_present = linked.broker_epoch.authority == authority;
@@ -114,7 +115,7 @@ impl LinkCell {
         }
     }
 
-    /// To hear of an exchange.
+    /// To wait for a new link or broker epoch.
     pub fn subscribe(&self) -> watch::Receiver<Linked> {
         self.cell.subscribe()
     }

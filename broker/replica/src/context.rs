@@ -146,8 +146,9 @@ impl ReplicaContext {
     }
 }
 
-/// Whether a replica that fetches with `broker_epoch` may be in an ISR (KIP-903): it is active, and the epoch is that of its
-/// registration, or one of the two is unknown (UpdateMetadata carries none) or from the other authority.
+/// Whether a replica that fetches with `broker_epoch` may be in an ISR (KIP-903). Its broker has to be active, and the
+/// epoch has to be that of its registration. The epochs are not compared if one is unknown, as after UpdateMetadata, or
+/// comes from the other metadata source.
 pub(crate) fn is_isr_eligible(image: &Image, broker_id: BrokerId, broker_epoch: i64) -> bool {
     let Some(registration) = image.cluster.brokers.get(&broker_id) else { return false };
     let comparable = |broker_epoch| comparable_epoch(broker_epoch, image.dialect.authority);
@@ -168,9 +169,10 @@ pub(crate) fn is_stale_epoch(image: &Image, broker_id: BrokerId, broker_epoch: i
     !is_ambiguous && fetched != BrokerEpoch::UNKNOWN_VALUE && fetched < registered
 }
 
-/// A broker epoch from a Fetch request as epochs of `authority` are compared: −1 if it is unknown or from the other number space.
+/// The broker epoch of a Fetch request, if `authority` has issued it. Otherwise −1.
 ///
-/// A Fetch does not say whose number it carries, and during a move half the fleet has switched; but the two spaces do not overlap.
+/// A Fetch does not say who has issued its epoch, and during a migration some brokers have switched while others have
+/// not. But the ranges of czxids and of metadata log offsets do not overlap.
 pub(crate) fn comparable_epoch(broker_epoch: i64, authority: Authority) -> i64 {
     let owner = if broker_epoch >= SMALLEST_CZXID { Authority::ZooKeeper } else { Authority::KRaft };
     BrokerEpoch { authority: owner, value: broker_epoch }.seen_by(authority)

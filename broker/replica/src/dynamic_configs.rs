@@ -1,5 +1,5 @@
-//! Broker configs set at run time (Kafka's `DynamicLogConfig`): what a log obeys where its topic does not say, and what is said
-//! of a config that is stored and changes nothing here.
+//! Dynamic broker configs (Kafka's `DynamicLogConfig`): the defaults that they set for logs, and the warnings about
+//! those that have no effect.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use super::CleanerConfig;
 pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable";
 pub(super) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
-/// Broker configs that others than logs look up in the image.
+/// The dynamic broker configs that other parts than the logs read from the image.
 const LOOKED_UP: [&str; 3] = ["min.insync.replicas", UNCLEAN_LEADER_ELECTION, VERIFICATION];
 
 /// Topic configs that decide which records are removed.
@@ -115,7 +115,7 @@ pub fn unapplied_configs(image: &Image, broker_id: BrokerId) -> BTreeSet<String>
 
 /// Why a config changes nothing on a running broker; none if it does.
 fn reason(name: &str) -> Option<&'static str> {
-    // The active controller obeys the orders to spread partitions.
+    // The active controller applies the keys of automatic rebalancing.
     if RATES.contains(&name)
         || name == CORDONED_LOG_DIRS
         || name == APACHE_RELEASE

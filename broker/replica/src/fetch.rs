@@ -34,17 +34,18 @@ pub(crate) struct FetchTarget {
     pub(crate) fetch: PartitionFetch,
 }
 
-/// Where a request that waits hears of what has moved.
+/// Tells a waiting request which of its partitions have changed.
 pub(crate) trait FetchWait: Send {
     /// Told of moves, and by its numbers of which.
     fn waiter(&self) -> &Arc<Waiter>;
     /// It outlives the request, as a fetch session's, and so do its registrations.
     fn is_session(&self) -> bool;
-    /// What has moved since the last call; None once a later request of the session was faster.
+    /// The targets that have changed since the last call. None if a later request of the session has overtaken this
+    /// one.
     fn take_moved(&mut self) -> Option<Vec<FetchTarget>>;
 }
 
-/// The wait of a request that names everything; a target's number is its place.
+/// The wait of a full fetch. A target's number is its position in the request.
 pub(crate) struct FullWait<'a> {
     pub(crate) waiter: Arc<Waiter>,
     pub(crate) targets: &'a [FetchTarget],
@@ -66,25 +67,25 @@ impl FetchWait for FullWait<'_> {
     }
 }
 
-type Found = Result<Arc<Partition>, ErrorCode>;
+type PartitionLookup = Result<Arc<Partition>, ErrorCode>;
 
-/// A target and what was found there.
-pub(crate) struct Looked {
+/// A target and the result of reading it.
+pub(crate) struct TargetRead {
     pub(crate) target: FetchTarget,
     pub(crate) read: Result<PartitionRead, ErrorCode>,
-    pub(crate) partition: Found,
+    pub(crate) partition: PartitionLookup,
 }
 
 impl ReplicaManager {
-    /// Reads every target, in order. Answers at once if there is enough, an error or a divergence; otherwise when enough has come
-    /// or `max_wait` is over. What moves meanwhile is read (again) and comes last if it was no target before. None if a later
-    /// request of the same session came in between.
+    /// Reads every target, in order. It returns at once if there are enough bytes, an error or a diverging epoch.
+    /// Otherwise it waits for enough bytes, or for `max_wait`. A partition that changes meanwhile is read again, or is
+    /// added at the end if it was not a target. None if a later request of the same session has overtaken this one.
     pub(crate) async fn fetch(
         &self,
         params: &FetchParams,
         targets: &[FetchTarget],
         wait: &mut dyn FetchWait,
-    ) -> Option<Vec<Looked>> {
+    ) -> Option<Vec<TargetRead>> {
         let deadline = Instant::now() + params.max_wait;
         let (waiter, is_session) = (wait.waiter().clone(), wait.is_session());
         let looked = Vec::with_capacity(targets.len());
@@ -143,7 +144,7 @@ impl ReplicaManager {
 }
 
 /// Registers for the next move, before the look. What moves a reader's partition: the log end for a follower, which also wants to hear of the high watermark sooner or later.
-fn register_session(reader: Reader, partition: &Found, waiter: &Arc<Waiter>, number: usize) {
+fn register_session(reader: Reader, partition: &PartitionLookup, waiter: &Arc<Waiter>, number: usize) {
     let Ok(partition) = partition else { return };
     let is_consumer = matches!(reader, Reader::Consumer { .. });
     partition.high_watermark_moved.register_session(waiter, number, is_consumer);
@@ -155,7 +156,7 @@ fn register_session(reader: Reader, partition: &Found, waiter: &Arc<Waiter>, num
 /// What a request has found so far, with the sums that say whether it is enough.
 struct Gathered<'a> {
     params: &'a FetchParams,
-    looked: Vec<Looked>,
+    looked: Vec<TargetRead>,
     /// The place in `looked` of each target's number. It is filled only once the request has had to wait.
     places: HashMap<usize, usize>,
     size_bytes: usize,
@@ -170,10 +171,10 @@ impl Gathered<'_> {
         self.urgent > 0 || self.available_bytes >= self.params.min_bytes
     }
 
-    fn look(&mut self, target: FetchTarget, partition: Found, budget: &mut Budget, records_progress: bool) {
+    fn look(&mut self, target: FetchTarget, partition: PartitionLookup, budget: &mut Budget, records_progress: bool) {
         let read = budget.read(self.params, &target, &partition, records_progress);
         self.add(&read);
-        self.looked.push(Looked { target, read, partition });
+        self.looked.push(TargetRead { target, read, partition });
     }
 
     fn add(&mut self, read: &Result<PartitionRead, ErrorCode>) {
@@ -186,7 +187,7 @@ impl Gathered<'_> {
     ///
     /// Not every client checks the CRCs, so the broker does for all that may come from the disk, and with `checks_recent` for the rest.
     fn check(&mut self, checks_recent: bool) {
-        for Looked { read, partition, .. } in &mut self.looked {
+        for TargetRead { read, partition, .. } in &mut self.looked {
             if let (Ok(PartitionRead { slice: Some(slice), .. }), Ok(partition)) = (&mut *read, partition)
                 && let check = check_of(slice.is_recent && !checks_recent)
                 && let Err(code) =
@@ -197,7 +198,7 @@ impl Gathered<'_> {
         }
     }
 
-    /// Registers with every partition. Returns what has come between the first look and this.
+    /// Registers with every partition. Returns the targets that have changed since they were first read.
     fn register(&self, waiter: &Arc<Waiter>) -> Vec<FetchTarget> {
         for looked in &self.looked {
             let Ok(partition) = &looked.partition else { continue };
@@ -212,7 +213,7 @@ impl Gathered<'_> {
         moved.map(|looked| looked.target).collect()
     }
 
-    /// Reads what has moved, within what the rest of the response leaves.
+    /// Reads the targets that have changed, within the bytes that the rest of the response leaves.
     fn look_again(&mut self, replicas: &ReplicaManager, moved: Vec<FetchTarget>, session: Option<&Arc<Waiter>>) {
         if moved.is_empty() {
             return;
@@ -281,7 +282,7 @@ impl Budget {
         &mut self,
         params: &FetchParams,
         target: &FetchTarget,
-        partition: &Found,
+        partition: &PartitionLookup,
         records_progress: bool,
     ) -> Result<PartitionRead, ErrorCode> {
         let partition = partition.as_ref().map_err(|code| *code)?;
@@ -303,7 +304,7 @@ impl Budget {
 }
 
 /// Whether a partition has something beyond the position asked for.
-fn has_more(params: &FetchParams, target: &FetchTarget, partition: &Found) -> bool {
+fn has_more(params: &FetchParams, target: &FetchTarget, partition: &PartitionLookup) -> bool {
     let Ok(partition) = partition else { return false };
     let end = match params.reader {
         Reader::Consumer { .. } => partition.log().high_watermark(),

@@ -64,14 +64,14 @@ impl SessionKey {
 
 /// A partition to fetch.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Wanted {
+pub(crate) struct RequestedPartition {
     /// What the request's [`Waiter`] knows it by: its place in the request, or a number of the session.
     pub(crate) number: usize,
     pub(crate) key: SessionKey,
     pub(crate) fetch: FetchPartition,
 }
 
-/// What is to be told about a partition, as far as a session cares.
+/// The parts of a partition's response that decide whether an incremental one includes it.
 #[derive(Clone, Debug)]
 pub(crate) struct Outcome {
     pub(crate) has_records: bool,
@@ -98,32 +98,32 @@ pub(crate) enum Mode {
 
 /// A request that was let in.
 #[derive(Debug)]
-pub(crate) struct Begun {
+pub(crate) struct SessionFetch {
     pub(crate) mode: Mode,
-    /// What to look at, in the order of fetching.
-    pub(crate) wanted: Vec<Wanted>,
-    /// Who is told of moves.
+    /// The partitions to read, in order.
+    pub(crate) wanted: Vec<RequestedPartition>,
+    /// Is woken when one of the partitions changes.
     pub(crate) waiter: Arc<Waiter>,
 }
 
 #[derive(Debug)]
-struct Remembered {
-    wanted: Wanted,
+struct CachedPartition {
+    wanted: RequestedPartition,
     /// The lower, the earlier it is fetched; one that had records goes to the end.
     place: u64,
-    /// What the client was told last; −1 for never.
+    /// The last values that were sent to the client, or −1.
     high_watermark: i64,
     log_start_offset: i64,
     /// The mark that is attached to this session, if any.
     idle_mark: Option<IdleMark>,
 }
 
-impl Remembered {
-    fn new(wanted: Wanted, place: u64) -> Remembered {
-        Remembered { wanted, place, high_watermark: -1, log_start_offset: -1, idle_mark: None }
+impl CachedPartition {
+    fn new(wanted: RequestedPartition, place: u64) -> CachedPartition {
+        CachedPartition { wanted, place, high_watermark: -1, log_start_offset: -1, idle_mark: None }
     }
 
-    /// Notes what is told; whether it has to be told at all.
+    /// Notes the partition's state in this response. Returns whether the response has to include it.
     fn tell(&mut self, outcome: &Outcome) -> bool {
         let is_news = outcome.has_records
             || outcome.is_exceptional
@@ -157,7 +157,7 @@ struct Session {
     sweep: Sweep<usize>,
     slow_swept_ms: MonotonicTime,
     slow_sweep: Sweep<usize>,
-    partitions: BTreeMap<usize, Remembered>,
+    partitions: BTreeMap<usize, CachedPartition>,
     number_of: HashMap<SessionKey, usize>,
     /// What the next request looks at.
     due: BTreeSet<usize>,
@@ -174,7 +174,7 @@ impl Session {
         self.partitions.len()
     }
 
-    fn upsert(&mut self, mut wanted: Wanted) {
+    fn upsert(&mut self, mut wanted: RequestedPartition) {
         let number = match self.number_of.get(&wanted.key) {
             Some(number) => {
                 wanted.number = *number;
@@ -186,13 +186,13 @@ impl Session {
         self.due.insert(number);
     }
 
-    fn push(&mut self, mut wanted: Wanted) -> usize {
+    fn push(&mut self, mut wanted: RequestedPartition) -> usize {
         let number = self.next_number;
         self.next_number += 1;
         wanted.number = number;
         self.number_of.insert(wanted.key.clone(), number);
         let place = self.take_place();
-        self.partitions.insert(number, Remembered::new(wanted, place));
+        self.partitions.insert(number, CachedPartition::new(wanted, place));
         self.waiter.follow(number);
         number
     }
@@ -213,7 +213,7 @@ impl Session {
         }
     }
 
-    /// What has moved since it was last asked; due from now on.
+    /// Makes the partitions that have changed since the last call due.
     fn take_moved(&mut self) -> Vec<usize> {
         let mut moved = self.waiter.take_moved();
         moved.retain(|number| self.partitions.contains_key(number));
@@ -268,8 +268,8 @@ impl Session {
     }
 
     /// These partitions, in the order of fetching.
-    fn in_order(&self, numbers: impl IntoIterator<Item = usize>) -> Vec<Wanted> {
-        let mut found: Vec<&Remembered> =
+    fn in_order(&self, numbers: impl IntoIterator<Item = usize>) -> Vec<RequestedPartition> {
+        let mut found: Vec<&CachedPartition> =
             numbers.into_iter().filter_map(|number| self.partitions.get(&number)).collect();
         found.sort_unstable_by_key(|remembered| remembered.place);
         found.into_iter().map(|remembered| remembered.wanted.clone()).collect()
@@ -346,19 +346,20 @@ impl FetchSessions {
         idle.into_iter().for_each(|session_id| self.remove(session_id));
     }
 
-    /// Takes a request: how it stands to the table, and what it fetches. An error goes to the top of the response.
+    /// Begins a request: finds or creates its session, and returns the partitions to read. An error is the response's
+    /// top-level error.
     pub(crate) fn begin(
         &mut self,
         request: &FetchRequest,
         api_version: i16,
         now_ms: MonotonicTime,
-    ) -> Result<Begun, ErrorCode> {
+    ) -> Result<SessionFetch, ErrorCode> {
         let (session_id, epoch) =
             if api_version < 7 { (NO_SESSION, FINAL_EPOCH) } else { (request.session_id, request.session_epoch) };
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             self.remove(session_id);
             let mode = if epoch == FINAL_EPOCH { Mode::Sessionless } else { Mode::Full };
-            return Ok(Begun { mode, wanted: wanted(&request.topics).collect(), waiter: Arc::default() });
+            return Ok(SessionFetch { mode, wanted: wanted(&request.topics).collect(), waiter: Arc::default() });
         }
         let Some(session) = self.sessions.get_mut(&session_id) else {
             return Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
@@ -383,7 +384,7 @@ impl FetchSessions {
         self.partitions_count = self.partitions_count + len - before;
         if len == 0 {
             self.remove(session_id);
-            return Ok(Begun { mode: Mode::Sessionless, wanted: Vec::new(), waiter: Arc::default() });
+            return Ok(SessionFetch { mode: Mode::Sessionless, wanted: Vec::new(), waiter: Arc::default() });
         }
         if self.partitions_count > PARTITIONS_MAX {
             self.remove(session_id);
@@ -394,24 +395,26 @@ impl FetchSessions {
         session.sweep(now_ms, self.sweep_period);
         session.note_request(now_ms);
         let wanted = session.in_order(session.due.iter().copied());
-        Ok(Begun { mode, wanted, waiter: session.waiter.clone() })
+        Ok(SessionFetch { mode, wanted, waiter: session.waiter.clone() })
     }
 
-    /// What has moved of an incremental request that waits; None once a later request of its session was faster.
-    pub(crate) fn moved(&mut self, session_id: i32, next_epoch: i32) -> Option<Vec<Wanted>> {
+    /// The partitions that have changed while an incremental request waits. None if a later request of its session has
+    /// overtaken it.
+    pub(crate) fn moved(&mut self, session_id: i32, next_epoch: i32) -> Option<Vec<RequestedPartition>> {
         let session = self.sessions.get_mut(&session_id).filter(|session| session.next_epoch == next_epoch)?;
         let moved = session.take_moved();
         Some(session.in_order(moved))
     }
 
-    /// Takes what a request came to. Returns the session id for the response and, per partition, whether it is told.
+    /// Ends a request. Returns the session ID for the response, and for each partition whether the response includes
+    /// it.
     pub(crate) fn finish(
         &mut self,
         mode: Mode,
         waiter: &Arc<Waiter>,
         is_privileged: bool,
         uses_topic_ids: bool,
-        results: &[(Wanted, Outcome)],
+        results: &[(RequestedPartition, Outcome)],
         now_ms: MonotonicTime,
     ) -> Result<(i32, Vec<bool>), ErrorCode> {
         match mode {
@@ -444,7 +447,7 @@ impl FetchSessions {
         waiter: &Arc<Waiter>,
         is_privileged: bool,
         uses_topic_ids: bool,
-        results: &[(Wanted, Outcome)],
+        results: &[(RequestedPartition, Outcome)],
         now_ms: MonotonicTime,
     ) -> i32 {
         let has_room = self.sessions.len() < self.slots || self.evict_for(is_privileged, results.len(), now_ms);
@@ -475,7 +478,7 @@ impl FetchSessions {
             session.forget(&wanted.key);
             session.number_of.insert(wanted.key.clone(), wanted.number);
             let place = session.take_place();
-            session.partitions.insert(wanted.number, Remembered::new(wanted.clone(), place));
+            session.partitions.insert(wanted.number, CachedPartition::new(wanted.clone(), place));
             session.settle(wanted.number, outcome);
         }
         waiter.keep(session.partitions.keys().copied());
@@ -534,12 +537,12 @@ fn keys_of(topic_id: Uuid, topic_name: &str) -> impl Fn(i32) -> SessionKey + use
     move |partition_id| SessionKey { topic_id, topic_name: topic_name.clone(), partition_id }
 }
 
-fn wanted(topics: &[FetchTopic]) -> impl Iterator<Item = Wanted> + '_ {
+fn wanted(topics: &[FetchTopic]) -> impl Iterator<Item = RequestedPartition> + '_ {
     let named = topics.iter().flat_map(|topic| {
         let key = keys_of(topic.topic_id, &topic.topic);
         topic.partitions.iter().map(move |fetch| (key(fetch.partition), fetch))
     });
-    named.enumerate().map(|(number, (key, fetch))| Wanted { number, key, fetch: fetch.clone() })
+    named.enumerate().map(|(number, (key, fetch))| RequestedPartition { number, key, fetch: fetch.clone() })
 }
 
 fn forgotten(topics: &LazyArray<ForgottenTopic>) -> impl Iterator<Item = SessionKey> + '_ {

@@ -108,26 +108,26 @@ impl Shared {
 
 /// What the leader was sent about a partition.
 #[derive(Clone)]
-struct Asked {
+struct FollowerRequest {
     partition: Arc<Partition>,
     leader_epoch: i32,
     position: FollowPosition,
 }
 
-impl PartialEq for Asked {
-    fn eq(&self, other: &Asked) -> bool {
-        let key = |asked: &Asked| (asked.leader_epoch, asked.position);
+impl PartialEq for FollowerRequest {
+    fn eq(&self, other: &FollowerRequest) -> bool {
+        let key = |asked: &FollowerRequest| (asked.leader_epoch, asked.position);
         Arc::ptr_eq(&self.partition, &other.partition) && key(self) == key(other)
     }
 }
 
 /// What has changed since the last request: where to fetch from, or no more.
-type Changes = Vec<(TopicIdPartition, Option<Asked>)>;
+type Changes = Vec<(TopicIdPartition, Option<FollowerRequest>)>;
 
 pub(super) struct Fetcher {
     shared: Arc<Shared>,
     leader: BrokerId,
-    /// Set if it fills replicas: whoever takes them over.
+    /// Set if this fetcher fills the replicas that a reassignment adds. It passes them there once they have caught up.
     hand_over: Option<Weak<Mutex<FetcherTable>>>,
     client_id: String,
     followed: Mutex<FollowedSet<Arc<Partition>, Instant>>,
@@ -150,7 +150,7 @@ pub(super) struct Fetcher {
 struct LeaderConnection {
     connection: NodeConnection,
     fetch_version: i16,
-    /// When an Apache leader has to know an id at last; none once it does.
+    /// The time by which an Apache Kafka leader has to know a topic ID. None once it has shown that it does.
     ids_deadline: Option<Instant>,
 }
 
@@ -285,7 +285,8 @@ impl Fetcher {
             // A partition that is added, or whose backoff ends, is not replicated until this fetch has returned.
             let wanted_back = if is_interruptible { next_change } else { Some(now) };
             let max_wait = wanted_back.map_or(Duration::MAX, |at| (at - now).max(SHORT_FETCH_WAIT));
-            // A response that was too much, for the network or for us, would be so again.
+            // The limit falls after each failure, because a response that was too large for the network or for this
+            // broker would fail again.
             let max_bytes = (self.response_max_bytes() >> failures.min(30)).max(1);
             self.requests.add(1);
             match self.fetch(&mut connection, &mut session, round, max_bytes, max_wait, interrupted).await {
@@ -294,7 +295,7 @@ impl Fetcher {
                     if self.hand_over.is_some() && size_bytes > 0 {
                         let rest = pace.rest_after(size_bytes, now.elapsed(), self.shared.begun.elapsed());
                         let rest = if self.shared.is_recovering() { REST_MAX } else { rest };
-                        // Even a sleep of nothing lasts until the timer's next millisecond.
+                        // Even a sleep of zero lasts until the timer's next millisecond.
                         if !rest.is_zero() {
                             tokio::time::sleep(rest).await;
                         }
@@ -339,14 +340,15 @@ impl Fetcher {
         let changes = looks.into_iter().map(|(id, fetched)| {
             let asked = fetched.and_then(|(partition, leader_epoch)| {
                 let position = partition.follow_position(leader_epoch)?;
-                Some(Asked { partition, leader_epoch, position })
+                Some(FollowerRequest { partition, leader_epoch, position })
             });
             (id, asked)
         });
         (changes.collect(), next_change)
     }
 
-    /// Done when the fetch that is out has to make way: the fetcher stops, or partitions were added and wait for the next one.
+    /// Completes when the fetch in flight has to be abandoned, because the fetcher stops, or added partitions wait for
+    /// the next one.
     async fn interrupted(&self, changes: &mut watch::Receiver<u64>, by_additions: bool) {
         loop {
             // The sender is our own.
@@ -362,7 +364,7 @@ impl Fetcher {
     async fn fetch(
         &self,
         connection: &mut Option<LeaderConnection>,
-        session: &mut FollowerSession<Asked>,
+        session: &mut FollowerSession<FollowerRequest>,
         round: Changes,
         max_bytes: i32,
         max_wait: Duration,
@@ -432,7 +434,7 @@ impl Fetcher {
     fn fetch_request(
         &self,
         to_leader: &LeaderConnection,
-        session: &FollowerSession<Asked>,
+        session: &FollowerSession<FollowerRequest>,
         broker_epoch: i64,
         asked: SessionRequest,
     ) -> FetchRequest {
@@ -515,7 +517,11 @@ impl Fetcher {
     }
 
     /// Applies a response. Returns how many bytes were appended, and the partitions whose position the leader does not have.
-    fn take(&self, session: &FollowerSession<Asked>, response: FetchResponse) -> (usize, Vec<Asked>) {
+    fn take(
+        &self,
+        session: &FollowerSession<FollowerRequest>,
+        response: FetchResponse,
+    ) -> (usize, Vec<FollowerRequest>) {
         self.shared.context.contacts.heard_from(self.leader);
         let (mut size_bytes, mut lost) = (0, Vec::new());
         let mut last_with_data = None;
@@ -534,12 +540,12 @@ impl Fetcher {
                 // A fetcher that was stuck has been replaced, and its response is outdated.
                 let Some(asked) = found.filter(|_| !self.is_stopped()) else { continue };
                 match may_hang(|| self.take_partition(asked, data)) {
-                    Taken::Data(appended_bytes) => {
+                    FetchOutcome::Data(appended_bytes) => {
                         size_bytes += appended_bytes;
                         last_with_data = Some(asked.partition.id());
                     }
-                    Taken::Nothing => {}
-                    Taken::OutOfRange => lost.push(asked.clone()),
+                    FetchOutcome::Nothing => {}
+                    FetchOutcome::OutOfRange => lost.push(asked.clone()),
                 }
                 self.followed().moved(asked.partition.id());
             }
@@ -551,14 +557,14 @@ impl Fetcher {
         (size_bytes, lost)
     }
 
-    fn take_partition(&self, asked: &Asked, data: PartitionData) -> Taken {
+    fn take_partition(&self, asked: &FollowerRequest, data: PartitionData) -> FetchOutcome {
         let code = ErrorCode(data.error_code);
         match code {
             ErrorCode::NONE => {}
-            ErrorCode::OFFSET_OUT_OF_RANGE => return Taken::OutOfRange,
+            ErrorCode::OFFSET_OUT_OF_RANGE => return FetchOutcome::OutOfRange,
             _ => {
                 self.set_back(asked, &format!("the leader returned {code}"));
-                return Taken::Nothing;
+                return FetchOutcome::Nothing;
             }
         }
         if data.diverging_epoch.epoch >= 0 || data.diverging_epoch.end_offset >= 0 {
@@ -567,7 +573,7 @@ impl Fetcher {
                 end_offset: data.diverging_epoch.end_offset,
             };
             self.note(asked, asked.partition.truncate_to_divergence(asked.leader_epoch, end).map(drop));
-            return Taken::Nothing;
+            return FetchOutcome::Nothing;
         }
         let records = match data.records {
             Some(Records::Bytes(bytes)) => bytes,
@@ -589,11 +595,11 @@ impl Fetcher {
             self.note_lag(asked, data.high_watermark, size_bytes > 0);
         }
         self.note(asked, appended.map(|_| ()));
-        if size_bytes > 0 { Taken::Data(size_bytes) } else { Taken::Nothing }
+        if size_bytes > 0 { FetchOutcome::Data(size_bytes) } else { FetchOutcome::Nothing }
     }
 
     /// A replica is in sync as far as it can tell itself once it has what the leader had committed (Kafka's `isReplicaInSync`).
-    fn note_lag(&self, asked: &Asked, leader_high_watermark: i64, has_data: bool) {
+    fn note_lag(&self, asked: &FollowerRequest, leader_high_watermark: i64, has_data: bool) {
         let lag = leader_high_watermark.saturating_sub(asked.partition.log().log_end_offset()).max(0);
         let is_in_sync = lag == 0;
         self.followed().set_lag(asked.partition.id(), lag);
@@ -607,7 +613,7 @@ impl Fetcher {
     }
 
     /// Clears or begins a partition's backoff by how its log took the answer.
-    fn note(&self, asked: &Asked, result: Result<(), LogError>) {
+    fn note(&self, asked: &FollowerRequest, result: Result<(), LogError>) {
         match result {
             Ok(()) => self.followed().succeeded(asked.partition.id()),
             Err(error) if error.is_disk_full() => self.back_off(asked, &error.to_string(), DISK_FULL_BACKOFF),
@@ -621,11 +627,11 @@ impl Fetcher {
         }
     }
 
-    fn set_back(&self, asked: &Asked, reason: &str) {
+    fn set_back(&self, asked: &FollowerRequest, reason: &str) {
         self.back_off(asked, reason, self.shared.config.replica_fetch_backoff);
     }
 
-    fn back_off(&self, asked: &Asked, reason: &str, longest: Duration) {
+    fn back_off(&self, asked: &FollowerRequest, reason: &str, longest: Duration) {
         let failures = self.followed().failed(asked.partition.id(), asked.leader_epoch, longest, Instant::now());
         if failures == Some(3) {
             // Not before: a new leader may need a moment to learn of its role.
@@ -639,8 +645,8 @@ impl Fetcher {
     }
 }
 
-/// What a partition's part of a response was.
-enum Taken {
+/// The outcome of one partition in a Fetch response.
+enum FetchOutcome {
     /// So many bytes.
     Data(usize),
     Nothing,

@@ -1,4 +1,4 @@
-//! What a fetcher fetches for, and what of it the next request has to look at. Pure.
+//! The partitions of a replica fetcher, and which of them its next request has to examine. Pure.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -32,14 +32,14 @@ struct Followed<P, T> {
     failures: u32,
 }
 
-/// A partition to look at, and whether it is to be fetched: then with its leader epoch.
-pub(super) type Look<P> = (TopicIdPartition, Option<(P, i32)>);
+/// A partition to examine. If it is to be fetched, it has its replica and leader epoch.
+pub(super) type PartitionUpdate<P> = (TopicIdPartition, Option<(P, i32)>);
 
 /// The partitions of a fetcher. `T` is a point in time, by the fetcher's clock.
 #[derive(Debug)]
 pub(super) struct FollowedSet<P, T> {
     entries: BTreeMap<TopicIdPartition, Followed<P, T>>,
-    /// Came, went or moved since the last look.
+    /// Those that were added, removed or changed since the last request.
     changed: BTreeSet<TopicIdPartition>,
     /// When backoffs end; one that was cleared meanwhile stays until then.
     backed_off: BTreeSet<(T, TopicIdPartition)>,
@@ -112,22 +112,24 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
         self.changed.insert(id);
     }
 
-    /// Has those looked at whose turn it is, `elapsed` after it last was anybody's. Returns whether there are any.
+    /// Marks the partitions whose turn has come in the sweep, `elapsed` after the last turn. Returns whether there are
+    /// any.
     pub(super) fn sweep(&mut self, elapsed: Duration, period: Duration) -> bool {
         let due = self.sweep.due(&self.entries, elapsed, period_of_looks(self.entries.len(), period));
         self.changed.extend(&due);
         !due.is_empty()
     }
 
-    /// What came, went or moved since the last look; with `all` everything, from `first` on. What is not in sync may have to `pause`: it
-    /// is not fetched, and looked at again after that.
+    /// The partitions that were added, removed or changed since the last call. With `all`, it is every partition, from
+    /// `first` on. One that is not in sync may have to `pause`: it is not fetched then, and is examined again
+    /// afterwards.
     pub(super) fn looks(
         &mut self,
         all: bool,
         first: Option<TopicIdPartition>,
         now: T,
         pause: impl Fn(&P) -> Option<Duration>,
-    ) -> Vec<Look<P>> {
+    ) -> Vec<PartitionUpdate<P>> {
         while let Some((until, id)) = self.backed_off.first().copied().filter(|(until, _)| *until <= now) {
             self.backed_off.remove(&(until, id));
             self.changed.insert(id);

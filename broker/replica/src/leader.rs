@@ -41,6 +41,9 @@
 //! the fetch's leader epoch, and that the follower's log has not diverged, before it records the fetch
 //! (`partition/reading.rs`). A fetch does not prove that the records are on the follower's disk.
 //!
+//! As in Kafka, it is assumed that an abandoned attempt does not reach the controller after its retry has been refused.
+//! The broker resets the connection of a request that it abandons, so that its kernel does not deliver it later.
+//!
 //! The simulator finds the planted bugs `LeaderAloneCommits`, `LeaderShrinksAlone` and `AcknowledgesBelowMinIsr`.
 
 use std::collections::BTreeMap;

@@ -128,7 +128,7 @@ pub use relay::RELAY_CLIENT_ID;
 pub use self_restart::{forbid_restart, restart_process};
 pub use throttle::QuotaWindows;
 
-pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
+pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, TargetRead};
 pub use partition::{AppendFailure, Partition};
 pub(crate) use partition::{PartitionFetch, PartitionRead, Reader, Source};
 pub(crate) use waiters::Waiter;

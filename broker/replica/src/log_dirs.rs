@@ -66,7 +66,7 @@ impl DirectoryMoves {
         self.wanted().retain(|topic_partition, _| topic_partition.topic != topic_name);
     }
 
-    /// The task that moves replicas was ended at any point.
+    /// Resets the state after the task that moves replicas was aborted, which can happen at any point.
     pub(super) fn start_over(&self) {
         self.promised().clear();
     }
@@ -219,7 +219,7 @@ async fn in_turn<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -
     elsewhere(work).await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
 }
 
-/// Moves what is to move, until the manager is gone.
+/// Moves the replicas that have a future log, until the manager is dropped.
 pub(super) async fn run(manager: Weak<ReplicaManager>, moves: Arc<DirectoryMoves>) {
     let mut failed = None;
     loop {

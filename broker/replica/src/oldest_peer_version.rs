@@ -64,7 +64,8 @@ pub(super) fn is_id_provisional(image: &Image, topic_id: TopicId) -> bool {
     oldest_peer_version::is_provisional(topic_id) && image.dialect.authority == Authority::ZooKeeper
 }
 
-/// Refuses a client's batch at which the fetcher of an old follower would end, for all its partitions.
+/// Rejects a client's batch that would stop the fetcher of an old follower, and with it the replication of all its
+/// partitions.
 pub(super) fn check_batch(oldest_peer_version: Release, log: &PartitionLog, records: &[u8]) -> Result<(), LogError> {
     if oldest_peer_version >= Release::LARGER_BATCHES {
         return Ok(());

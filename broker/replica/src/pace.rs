@@ -1,8 +1,9 @@
-//! How fast replicas that a reassignment adds are filled: so that nobody else notices. Pure.
+//! Paces the copying of the replicas that a reassignment adds, so that it does not slow other traffic. Pure.
 //!
-//! Who fills cannot tell what others need, but its own fetches take longer when they want the same disk, processor or network. So it
-//! rests while its bytes take much longer than they did at best lately, in proportion to the excess. Both costs are medians of several
-//! fetches, because a single fetch can be several times faster or slower on an idle machine too.
+//! The fetcher cannot know what other traffic needs, but its own fetches take longer when that uses the same disk,
+//! processor or network. So it pauses while a byte takes much longer than its recent best, in proportion to the excess.
+//! Both costs are medians of several fetches, because a single fetch can be several times faster or slower on an idle
+//! machine too.
 
 use std::{collections::VecDeque, time::Duration};
 

@@ -8,9 +8,11 @@
 //!
 //! In KRaft mode, the metadata log is the controller's word, so a replica that it no longer assigns to this broker is
 //! deleted. In ZooKeeper mode, anyone can edit or remove a topic's znode, and an old tool can drop its ID. There a
-//! change of the metadata only stops the replica, and nothing but StopReplica deletes its log (`give_up`). The log of a
-//! reassigned replica is kept even then, until the leader has scrubbed its own (`scrub/removed.rs`). A log that merely
-//! looks obsolete is renamed, and never deleted (`strays`).
+//! changed assignment or topic ID only stops the replica, and StopReplica deletes its log (`give_up`). A topic that
+//! leaves the image without a successor is deleted in both modes, so the ZooKeeper metadata source must not remove a
+//! topic with a replica here just because its znode is gone. The log of a reassigned replica is kept until the leader
+//! has scrubbed its own (`scrub/removed.rs`). A log that merely looks obsolete is renamed, and never deleted
+//! (`strays`).
 //!
 //! A log that is created for an existing partition counts as lost, so it does not lead without a comparison
 //! (`partition/candidate.rs`). While a log directory is offline, the real log may be in it, so no log is created unless

@@ -1,4 +1,4 @@
-//! Quiet partitions are looked at now and then, a few at a time: no record waits for a look at thousands. Pure.
+//! Examines idle partitions in rotation, a few at a time, so that no request has to examine thousands. Pure.
 
 use std::{collections::BTreeMap, ops::Bound, time::Duration};
 
@@ -27,7 +27,7 @@ impl<K> Default for Sweep<K> {
 }
 
 impl<K: Copy + Ord> Sweep<K> {
-    /// Whose turn it is, `elapsed` after it last was anybody's.
+    /// The keys whose turn has come, `elapsed` after the last turn.
     pub(crate) fn due<V>(&mut self, all: &BTreeMap<K, V>, elapsed: Duration, period: Duration) -> Vec<K> {
         let share = (all.len() as u128 * elapsed.as_millis()).checked_div(period.as_millis());
         let count = share.map_or(all.len(), |share| share.min(all.len() as u128) as usize);

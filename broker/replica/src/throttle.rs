@@ -177,17 +177,19 @@ impl Throttles {
 
 /// Partitions of a topic that a list names for this broker; None for all.
 #[derive(Debug, PartialEq, Eq)]
-struct Listed(Option<BTreeSet<i32>>);
+struct ThrottledPartitions(Option<BTreeSet<i32>>);
 
-impl Listed {
+impl ThrottledPartitions {
     /// Reads `partition:broker,…` or `*`.
-    fn parse(list: &str, broker_id: BrokerId) -> Listed {
+    fn parse(list: &str, broker_id: BrokerId) -> ThrottledPartitions {
         if list.trim() == "*" {
-            return Listed(None);
+            return ThrottledPartitions(None);
         }
         let pairs = list.split(',').filter_map(|pair| pair.trim().split_once(':'));
         let is_here = |broker: &str| broker.parse() == Ok(broker_id);
-        Listed(Some(pairs.filter(|(_, broker)| is_here(broker)).filter_map(|(it, _)| it.parse().ok()).collect()))
+        ThrottledPartitions(Some(
+            pairs.filter(|(_, broker)| is_here(broker)).filter_map(|(it, _)| it.parse().ok()).collect(),
+        ))
     }
 
     fn has(&self, partition_id: i32) -> bool {
@@ -198,8 +200,8 @@ impl Listed {
 /// What a topic's configs say of throttled replicas.
 #[derive(Debug)]
 pub(crate) struct ThrottledReplicas {
-    leader: Listed,
-    follower: Listed,
+    leader: ThrottledPartitions,
+    follower: ThrottledPartitions,
 }
 
 impl ThrottledReplicas {
@@ -207,8 +209,8 @@ impl ThrottledReplicas {
         let configs = image.configs.topic(topic_name);
         let list = |key| configs.and_then(|configs| configs.get(key)).map_or("", |list| list.as_str());
         ThrottledReplicas {
-            leader: Listed::parse(list("leader.replication.throttled.replicas"), broker_id),
-            follower: Listed::parse(list("follower.replication.throttled.replicas"), broker_id),
+            leader: ThrottledPartitions::parse(list("leader.replication.throttled.replicas"), broker_id),
+            follower: ThrottledPartitions::parse(list("follower.replication.throttled.replicas"), broker_id),
         }
     }
 }
@@ -296,8 +298,8 @@ mod tests {
 
     #[test]
     fn lists_name_partitions_by_broker() {
-        assert_eq!(Listed::parse("0:1, 1:2,2:1,x:1,3", 1), Listed(Some([0, 2].into())));
-        assert!(Listed::parse(" * ", 1).has(9));
-        assert!(!Listed::parse("", 1).has(0));
+        assert_eq!(ThrottledPartitions::parse("0:1, 1:2,2:1,x:1,3", 1), ThrottledPartitions(Some([0, 2].into())));
+        assert!(ThrottledPartitions::parse(" * ", 1).has(9));
+        assert!(!ThrottledPartitions::parse("", 1).has(0));
     }
 }

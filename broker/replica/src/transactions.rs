@@ -24,7 +24,8 @@ impl ReplicaManager {
         led.filter(|partition| partition.log().oldest_transaction_ms().is_some_and(|ms| ms < late_before_ms)).count()
     }
 
-    /// Leave for a batch of a transaction, taken before its coordinator is asked; none if this broker is told not to ask.
+    /// The guard for a transactional batch, to be taken before its coordinator is asked. None if verification is turned
+    /// off.
     pub fn guard(
         &self,
         id: TopicIdPartition,

@@ -21,7 +21,7 @@ pub(crate) struct Waiter {
 #[derive(Debug, Default)]
 struct Marks {
     moved: BTreeSet<usize>,
-    /// What a session is about now; a request is about everything that it registered for.
+    /// The partitions that a session has now. A plain request keeps all for which it has registered.
     session: Option<BTreeSet<usize>>,
 }
 
@@ -50,7 +50,7 @@ impl Waiter {
         std::mem::take(&mut self.marks().moved).into_iter().collect()
     }
 
-    /// From now on it is a session's, about these numbers only.
+    /// Makes it the waiter of a session with these partitions.
     pub(crate) fn keep(&self, numbers: impl IntoIterator<Item = usize>) {
         self.marks().session = Some(numbers.into_iter().collect());
     }
@@ -62,7 +62,7 @@ impl Waiter {
         }
     }
 
-    /// The session is about one less: its registrations go when they are next looked at.
+    /// Removes a partition from the session. Its registrations are dropped when they are next visited.
     pub(crate) fn forget(&self, number: usize) {
         let mut marks = self.marks();
         marks.moved.remove(&number);
@@ -75,8 +75,9 @@ impl Waiter {
         self.marks().session.as_ref().is_none_or(|session| session.contains(&number))
     }
 
-    /// Notes a move; false if the registration is of no more use: the waiter is not about that partition any more, or it is a
-    /// session's, which looks at the partition next and registers anew. One that nobody uses any more costs nothing from then on.
+    /// Notes that a partition has changed. Returns false if its registration can be dropped: the waiter has no interest
+    /// in the partition any more, or belongs to a session, which registers again when it reads the partition. An
+    /// abandoned session therefore costs nothing after its first wake-up.
     fn moved(&self, registration: &Registration) -> bool {
         let mut marks = self.marks();
         if marks.session.as_ref().is_some_and(|session| !session.contains(&registration.number)) {
@@ -112,7 +113,7 @@ struct Registration {
     waiter: Weak<Waiter>,
     /// The number that the waiter gave this partition.
     number: usize,
-    /// Else a move is only noted, for the next look.
+    /// If false, a change is only noted for the next request.
     wakes: bool,
     /// Good for one move.
     is_session: bool,
@@ -200,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_is_told_of_what_it_is_about() {
+    fn a_session_is_woken_only_for_its_own_partitions() {
         let partitions: Vec<Waiters> = (0..2).map(|_| Waiters::default()).collect();
         let session = Arc::new(Waiter::default());
         session.keep([0, 1]);

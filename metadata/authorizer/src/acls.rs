@@ -49,13 +49,12 @@ pub struct Decision<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Acls {
     by_id: OrdMap<Uuid, AccessControlEntryRecord>,
-    /// By resource type.
-    rules: OrdMap<ResourceType, Rules>,
+    by_resource_type: OrdMap<ResourceType, ResourceTypeAcls>,
 }
 
 /// The ACLs about one type of resource.
 #[derive(Clone, Debug, Default)]
-struct Rules {
+struct ResourceTypeAcls {
     /// By the principal's type, then its name.
     by_principal: OrdMap<String, OrdMap<String, Patterns<Vec<Entry>>>>,
     /// How many ACLs a pattern has, whoever they are about.
@@ -81,7 +80,7 @@ impl Entry {
         self.operation == Operation::All.code() || self.operation == operation.code()
     }
 
-    /// A permission brings others with it, a refusal does not.
+    /// An ACL that allows an operation also allows the ones that it implies. One that denies does not.
     fn allows(self, operation: Operation) -> bool {
         use Operation::*;
         let implied_by: &[Operation] = match operation {
@@ -138,14 +137,14 @@ impl Acls {
         let Some(resource_type) = ResourceType::from_code(acl.resource_type) else { return };
         // As Kafka: what is not literal is a prefix.
         let pattern_type = PatternType::from_code(acl.pattern_type).unwrap_or(PatternType::Prefixed);
-        let rules = self.rules.entry(resource_type).or_default();
-        rules.counts.change(pattern_type, &acl.resource_name, |pattern| {
+        let acls = self.by_resource_type.entry(resource_type).or_default();
+        acls.counts.change(pattern_type, &acl.resource_name, |pattern| {
             count(pattern);
             *pattern > 0
         });
         // A principal without a type is nobody's.
         let Some((principal_type, name)) = acl.principal.split_once(':') else { return };
-        let of_type = rules.by_principal.entry(principal_type.to_owned()).or_default();
+        let of_type = acls.by_principal.entry(principal_type.to_owned()).or_default();
         let patterns = of_type.entry(name.to_owned()).or_default();
         patterns.change(pattern_type, &acl.resource_name, |entries| {
             change(entries);
@@ -156,7 +155,7 @@ impl Acls {
         }
     }
 
-    /// Whether somebody may do something with a resource.
+    /// Whether a principal may perform an operation on a resource.
     pub fn decide(
         &self,
         policy: &Policy,
@@ -168,12 +167,12 @@ impl Acls {
         if policy.is_super_user(asker.principal_type, asker.name) {
             return Decision { is_allowed: true, rule: Rule::SuperUser };
         }
-        let Some(rules) = self.rules.get(&resource_type) else {
+        let Some(acls) = self.by_resource_type.get(&resource_type) else {
             return Decision { is_allowed: policy.allow_everyone_if_no_acl_found, rule: Rule::Default };
         };
         let address = asker.address.to_canonical();
         let mut allowing = None;
-        for entry in rules.about(asker).flat_map(|patterns| patterns.matching(name)).flatten() {
+        for entry in acls.about(asker).flat_map(|patterns| patterns.matching(name)).flatten() {
             if !entry.host.matches(address) {
             } else if entry.is_deny() && entry.names(operation) {
                 return Decision { is_allowed: false, rule: self.rule(entry) };
@@ -184,13 +183,14 @@ impl Acls {
         match allowing {
             Some(entry) => Decision { is_allowed: true, rule: self.rule(entry) },
             None => Decision {
-                is_allowed: policy.allow_everyone_if_no_acl_found && rules.counts.matching(name).next().is_none(),
+                is_allowed: policy.allow_everyone_if_no_acl_found && acls.counts.matching(name).next().is_none(),
                 rule: Rule::Default,
             },
         }
     }
 
-    /// Whether somebody may do something with at least one resource of a type, known or not (Kafka's `authorizeByResourceType`).
+    /// Whether a principal may perform an operation on at least one resource of a type, which need not exist (Kafka's
+    /// `authorizeByResourceType`).
     pub fn decide_for_any(
         &self,
         policy: &Policy,
@@ -198,18 +198,19 @@ impl Acls {
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
-        // Kafka asks for a resource of this name first; who may do everything, or anything that no ACL is about, is through.
+        // Kafka first checks a resource of this name. That admits a super user, and anybody if resources without an ACL
+        // are allowed.
         if self.decide(policy, asker, operation, resource_type, "hardcode").is_allowed {
             return true;
         }
-        let Some(rules) = self.rules.get(&resource_type) else { return false };
+        let Some(acls) = self.by_resource_type.get(&resource_type) else { return false };
         let address = asker.address.to_canonical();
         let says = |entries: &[Entry], deny: bool| {
             let mut named = entries.iter().filter(|entry| entry.host.matches(address) && entry.names(operation));
             named.any(|entry| entry.is_deny() == deny)
         };
         let is_denied = |entries: &Vec<Entry>| says(entries, true);
-        let about = || rules.about(asker);
+        let about = || acls.about(asker);
         if about().any(|patterns| patterns.literal(WILDCARD).is_some_and(is_denied)) {
             return false;
         }
@@ -230,8 +231,8 @@ impl Acls {
     }
 }
 
-impl Rules {
-    /// What is said of the asker, and of everybody.
+impl ResourceTypeAcls {
+    /// The ACLs of this principal, and those of the wildcard principal.
     fn about<'a>(&'a self, asker: Asker<'a>) -> impl Iterator<Item = &'a Patterns<Vec<Entry>>> {
         let own = (asker.principal_type, asker.name);
         let everybody = (USER, WILDCARD);

@@ -12,12 +12,13 @@ pub fn host_text(address: IpAddr) -> String {
     }
 }
 
-/// The host of a rule.
+/// The host of an ACL.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Host {
     Any,
     One(IpAddr),
-    /// No address is printed so: a name, a network, an IPv6 address in short.
+    /// A text that Java prints for no address, and that therefore matches none: a host name, a network, or a shortened
+    /// IPv6 address.
     Nowhere,
 }
 
@@ -34,7 +35,7 @@ impl Host {
         }
     }
 
-    /// Whether the rule holds for an address in its canonical form.
+    /// Whether it matches an address in its canonical form.
     pub(crate) fn matches(self, address: IpAddr) -> bool {
         match self {
             Host::Any => true,

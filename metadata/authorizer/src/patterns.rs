@@ -1,11 +1,11 @@
-//! Names of resources, literal and prefixed, and what is said of them.
+//! A map from literal, prefixed and wildcard resource patterns to values.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use imbl::OrdMap;
 use kedge_metadata_state::acl::{PatternType, WILDCARD};
 
-/// What is said of a name, of all names, and of names that begin alike.
+/// The values of the literal patterns, of the wildcard, and of the prefixed patterns.
 #[derive(Clone, Debug)]
 pub(crate) struct Patterns<V> {
     literal: OrdMap<String, V>,
@@ -23,12 +23,12 @@ impl<V> Default for Patterns<V> {
 }
 
 impl<V: Clone + Default> Patterns<V> {
-    /// What is said of a name, from every pattern that it fits.
+    /// The values of all patterns that match a name.
     pub(crate) fn matching<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a V> {
         self.literal.get(name).into_iter().chain(self.wildcard.get(WILDCARD)).chain(self.prefixes_of(name))
     }
 
-    /// What is said of the prefixes of a name, the name itself among them.
+    /// The values of the prefixed patterns that match a name, including the one that equals it.
     pub(crate) fn prefixes_of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a V> {
         let lengths = self.lengths.keys().take_while(|length| **length <= name.len());
         lengths.filter_map(|length| name.get(..*length)).filter_map(|prefix| self.prefixed.get(prefix))
@@ -50,7 +50,7 @@ impl<V: Clone + Default> Patterns<V> {
         self.literal.is_empty() && self.wildcard.is_empty() && self.prefixed.is_empty()
     }
 
-    /// Changes what is said of a pattern. `change` tells whether anything is left to say.
+    /// Changes the value of a pattern. It is removed if `change` returns false.
     pub(crate) fn change(&mut self, pattern_type: PatternType, name: &str, change: impl FnOnce(&mut V) -> bool) {
         let patterns = match pattern_type {
             PatternType::Literal if name == WILDCARD => &mut self.wildcard,

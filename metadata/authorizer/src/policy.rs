@@ -1,11 +1,11 @@
-//! What a node's properties say beside the cluster's ACLs.
+//! The authorizer's settings from the properties file.
 
 /// `super.users` and `allow.everyone.if.no.acl.found`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Policy {
     /// Type and name of those who may do everything.
     super_users: Vec<(String, String)>,
-    /// What holds for a resource that no ACL is about.
+    /// Whether a resource without any ACL is allowed.
     pub(crate) allow_everyone_if_no_acl_found: bool,
 }
 
@@ -25,7 +25,8 @@ impl Policy {
         Ok(Policy { super_users: parsed.collect::<Result<_, _>>()?, allow_everyone_if_no_acl_found })
     }
 
-    /// The same while the cluster's ACLs are not known: that there is none for a resource says nothing then.
+    /// The policy while the cluster's ACLs are not loaded. The absence of an ACL proves nothing then, so it allows
+    /// nothing.
     pub fn without_acls(&self) -> Policy {
         Policy { allow_everyone_if_no_acl_found: false, ..self.clone() }
     }

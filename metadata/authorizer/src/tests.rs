@@ -1,4 +1,5 @@
-//! The index against the rules as they are written down, over few names so that they meet.
+//! Compares the index with a direct implementation of Kafka's documented semantics. It uses few names, so that the ACLs
+//! overlap.
 
 use imbl::OrdMap;
 use kedge_metadata_state::{
@@ -148,7 +149,7 @@ proptest! {
 
     /// Also: an index that has followed changes is the one made at once.
     #[test]
-    fn the_index_decides_as_the_rules_say(
+    fn the_index_agrees_with_a_scan_of_all_acls(
         steps in prop::collection::vec(prop::collection::vec((acl(), any::<bool>()), 0..8), 1..5),
         allow_everyone in any::<bool>(),
     ) {

@@ -1,5 +1,7 @@
-//! What the active controller does about a plan, a little at a time: begin the next few moves, watch those under way, wait where it
-//! must. Keeps no plan: what it remembers is lost with the controller, and costs the next one some patience and nothing else.
+//! Carries out a plan on the active controller, a little at a time: it starts the next few reassignments, watches those
+//! in progress, and waits where it must.
+//!
+//! It stores no plan. Its state is lost with the controller, which only makes the next one wait a little longer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,21 +16,23 @@ use crate::{
     report::{Named, Wait},
 };
 
-/// Part of the brokers that may be gone while lost ones are replaced; one always may.
+/// The share of the brokers that may be away while lost ones are replaced. One broker always may.
 const GONE_MAX_PERCENT: usize = 10;
-/// What the newest measure of traffic weighs against those before: with one a minute, some twenty minutes count.
+/// The weight of the newest traffic sample in the moving average. With one sample a minute, about twenty minutes count.
 const NEWEST: f64 = 0.05;
 /// A report older than this is too old to even out by.
 const LOAD_AGE_MAX_MS: i64 = 300_000;
-/// Topics of the cluster's own begin so. Whoever leads them pauses its clients when it changes, so they move one at a time.
+/// The prefix of internal topics. A change of their leader pauses a coordinator's clients, so they are reassigned one
+/// at a time.
 const INTERNAL: &str = "__";
 
 /// What the balancer is asked to do, and how gently.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Orders {
-    /// Nothing begins, whatever else is asked for.
+    /// No reassignment is started, whatever else is set.
     pub is_stopped: bool,
-    /// Even out, replace lost brokers, make room, mend racks.
+    /// Rebalance automatically: even out the brokers, replace lost ones, free space, and distribute replicas over the
+    /// racks.
     pub spread: bool,
     /// Brokers to be emptied.
     pub leaving: BTreeSet<BrokerId>,
@@ -83,7 +87,7 @@ pub struct Balancer {
     away: BTreeMap<BrokerId, MonotonicTime>,
     /// Moves of ours.
     own: BTreeMap<TopicIdPartition, Progress>,
-    /// Partitions whose move came to nothing, and until when they rest.
+    /// The partitions whose reassignment has failed, each with the time until which it is left alone.
     resting: BTreeMap<TopicIdPartition, MonotonicTime>,
     /// The plan that the last step was taken from.
     plan: Plan,
@@ -125,7 +129,7 @@ impl Balancer {
         self.own.iter().map(|(at, progress)| (*at, progress.to))
     }
 
-    /// Goes on with what a balancer before this one had under way.
+    /// Continues the reassignments that the previous controller's balancer had started.
     pub fn take_over(&mut self, under_way: impl IntoIterator<Item = (TopicIdPartition, BrokerId)>, now: MonotonicTime) {
         self.own.extend(under_way.into_iter().map(|(at, to)| (at, Progress { to, left: u64::MAX, since: now })));
     }
@@ -157,12 +161,12 @@ impl Balancer {
         step
     }
 
-    /// The limits of a plan for these orders.
+    /// The limits of a plan with these settings.
     pub fn limits(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> Limits {
         Limits {
             leaving: orders.leaving.clone(),
             lost: self.lost(image, orders, now),
-            spread: orders.spread,
+            rebalances: orders.spread,
             margin: orders.margin,
             disk_full: orders.disk_full,
             ..Limits::default()
@@ -194,7 +198,7 @@ impl Balancer {
         away.into_iter().for_each(|id| _ = self.away.entry(id).or_insert(now));
     }
 
-    /// Brokers that will not come back, unless so many are away that something else must be wrong.
+    /// The brokers that count as lost. There are none if so many are away that the cause must be something else.
     fn lost(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> BTreeSet<BrokerId> {
         let live = image.cluster.brokers.values().filter(|broker| broker.is_active()).count();
         let gone_max = ((live + self.away.len()) * GONE_MAX_PERCENT / 100).max(1);
@@ -280,13 +284,13 @@ impl Balancer {
             let is_internal = topic.name.starts_with(INTERNAL);
             let is_resting = self.resting.get(&at).is_some_and(|until| *until > now);
             let is_free = |id: BrokerId| busy.get(&id).is_none_or(|count| *count < orders.moves_per_broker);
-            // Its second move stands on the first, whether that may begin now or not.
+            // A partition's second move depends on its first, whether that can start now or not.
             let is_first = seen.insert(at);
             let is_held_up = is_resting || is_internal && is_internal_moving;
             if !is_first || is_held_up || !is_free(leader) || !is_free(planned.to) {
                 continue;
             }
-            // The leader sends the copy, whoever it is that has one less afterwards.
+            // The leader sends the copy, whichever broker loses its replica.
             [leader, planned.to].into_iter().for_each(|id| *busy.entry(id).or_default() += 1);
             is_internal_moving |= is_internal;
             chosen.push(planned.clone());
@@ -305,7 +309,7 @@ pub(crate) fn moving(image: &Image) -> impl Iterator<Item = Placed<'_>> {
     image.topics.moving().filter(|(at, ..)| !image.sidecar.topic_deletions.contains(&at.topic_id))
 }
 
-/// Partitions that somebody else leads than their first replica, which could.
+/// The partitions whose preferred leader could lead, and does not.
 fn out_of_place(image: &Image) -> impl Iterator<Item = TopicIdPartition> {
     let is_out = |partition: &PartitionImage| {
         let preferred = partition.replicas.first().copied().unwrap_or(PartitionImage::NO_LEADER);

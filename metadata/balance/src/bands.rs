@@ -1,6 +1,6 @@
 //! How much of each measure a broker should have: its share, give or take a margin.
 
-/// How much of the margin a plan uses: what it leaves must not be due again at once.
+/// The share of the margin that a plan uses, so that its result does not need rebalancing again at once.
 const AIM: f64 = 0.9;
 /// The same for rates, which go up and down by themselves.
 const AIM_OF_RATES: f64 = 0.6;
@@ -20,7 +20,7 @@ pub(crate) struct Bands<const N: usize> {
 pub(crate) enum Measure {
     /// Things of which each counts.
     Count,
-    /// An amount; differences below this one are not worth a move.
+    /// A quantity. A difference below this value is not worth a reassignment.
     Amount(f64),
     /// An amount a second; likewise.
     Rate(f64),

@@ -6,14 +6,14 @@ use crate::{
 };
 
 /// The largest of what each goal needs by itself: one move may serve several.
-pub(crate) fn least_bytes(cluster: &Cluster<'_>, bands: Option<&Bands<MEASURES>>, is_spread: bool) -> u64 {
+pub(crate) fn least_bytes(cluster: &Cluster<'_>, bands: Option<&Bands<MEASURES>>, rebalances: bool) -> u64 {
     let movable = || cluster.partitions.iter().filter(|partition| partition.state == State::InSync);
     let emptied = movable().map(|partition| {
         let leaving = partition.slots().filter(|slot| cluster.broker(*slot).emptied_for.is_some());
         partition.bytes * leaving.count() as u64
     });
     let emptied = emptied.sum();
-    if !is_spread {
+    if !rebalances {
         return emptied;
     }
     let staying: Vec<usize> = cluster.racks.iter().map(Vec::len).collect();

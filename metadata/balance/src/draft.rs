@@ -11,7 +11,8 @@ use crate::{
     cluster::{Cluster, Directory, MEASURES, Partition, State},
 };
 
-/// What moving a byte has to bring, both as parts of what a broker has on average: no large partition moves for a trifle.
+/// The least gain for each copied byte, both as shares of an average broker. A large partition is not moved for a small
+/// gain.
 pub(crate) const GAIN_MIN: f64 = 0.1;
 
 pub(crate) struct Draft<'a> {
@@ -173,8 +174,8 @@ impl<'a> Draft<'a> {
         self.moved.iter().map(|(slot, _)| self.partition(*slot).bytes).sum()
     }
 
-    /// What a better plan has less of: things that must move and do not; then, if some broker stays out of its bands, how far all are
-    /// out of them, and what getting there costs; then bytes.
+    /// The cost by which plans are compared, in this order: the replicas that must move and do not; if a broker stays
+    /// outside its bands, the total deviation plus the cost of the copies; and the copied bytes.
     pub(crate) fn cost(&self, bands: &Bands<MEASURES>) -> (usize, u64, u64) {
         let bytes = self.moved_bytes();
         let refused = self.refusals.iter().filter(|refusal| refusal.goal != Goal::Even).count();

@@ -15,7 +15,7 @@ const PEERS: usize = 6;
 const SAMPLE: usize = 32;
 /// Replicas that are moved at random at most.
 const SHAKEN_MAX: usize = 3;
-/// What a move costs beside its bytes, as a part of what a broker has.
+/// The fixed cost of a move, as a share of an average broker.
 const COST_OF_A_MOVE: f64 = 1e-5;
 
 /// Moves replicas until every broker is in its bands, or nothing helps any more.
@@ -50,7 +50,7 @@ pub(crate) fn shake(draft: &mut Draft<'_>) {
     }
 }
 
-/// The move from or to this broker that brings most for its bytes.
+/// The move from or to this broker with the largest gain for each copied byte.
 fn best_move(draft: &mut Draft<'_>, bands: &Bands<MEASURES>, worst: usize, sample: usize) -> Option<(u32, usize)> {
     let off = |measure: usize| bands.off(worst, measure, draft.has[worst][measure]);
     let measure = (0..MEASURES).max_by(|a, b| off(*a).abs().total_cmp(&off(*b).abs()))?;

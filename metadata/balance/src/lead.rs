@@ -10,7 +10,7 @@ use crate::{
 
 /// Leaders, and the bytes that they send in a second, to consumers and followers.
 const MEASURES: [Measure; 2] = [Measure::Count, Measure::Rate(256.0 * 1024.0)];
-/// What another leader has to bring, as a part of what a broker has.
+/// The least gain of a leader change, as a share of an average broker.
 const GAIN_MIN: f64 = 1e-4;
 
 fn weight(partition: &Partition) -> [f64; 2] {

@@ -1,4 +1,5 @@
-//! What must be, whatever the shares are: brokers to be emptied, room in full directories, racks.
+//! The goals that come before even shares: draining brokers, freeing space in full log directories, and distributing
+//! replicas over the racks.
 
 use std::cmp::Reverse;
 
@@ -114,7 +115,7 @@ pub(crate) fn mend_racks(draft: &mut Draft<'_>) {
             draft.steps += 1;
             let broker_of = |slot: usize| draft.slots[slot] as usize;
             let candidates = partition.slots().filter(|slot| cluster.brokers[broker_of(*slot)].is_staying());
-            // Of equals the last: the preferred leader stays where it is.
+            // Among equal ones the last is taken, so that the preferred leader stays.
             let crowded = candidates.max_by_key(|slot| draft.others_in_rack(*slot as u32, broker_of(*slot)));
             let Some(slot) = crowded else { break };
             let others = draft.others_staying_in_rack(slot as u32, broker_of(slot));

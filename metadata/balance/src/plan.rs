@@ -1,4 +1,4 @@
-//! The plan: what goes in, what comes out, and the order of the goals.
+//! Computes a plan: its inputs, its result, and the order of the goals.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub struct Limits {
     /// Brokers that are gone for good: their replicas are made anew elsewhere.
     pub lost: BTreeSet<BrokerId>,
     /// Beside those: room, racks, even shares.
-    pub spread: bool,
+    pub rebalances: bool,
     /// How far from its share a broker may be, as a part of it.
     pub margin: f64,
     /// How full a copy may make a disk.
@@ -43,7 +43,7 @@ impl Default for Limits {
             seed: 0,
             leaving: BTreeSet::new(),
             lost: BTreeSet::new(),
-            spread: true,
+            rebalances: true,
             margin: 0.10,
             disk_full: 0.80,
             effort: 50_000,
@@ -137,13 +137,13 @@ pub struct Plan {
 /// What should be elsewhere in this cluster.
 pub fn plan(image: &Image, load: &Load, limits: &Limits) -> Plan {
     let cluster = Cluster::new(image, load, limits);
-    let waits = if limits.spread { reasons_to_wait(&cluster) } else { Vec::new() };
-    let bands = (limits.spread && waits.is_empty()).then(|| replica_bands(&cluster, limits.margin));
-    let least_bytes = least_bytes(&cluster, bands.as_ref(), limits.spread);
+    let waits = if limits.rebalances { reasons_to_wait(&cluster) } else { Vec::new() };
+    let bands = (limits.rebalances && waits.is_empty()).then(|| replica_bands(&cluster, limits.margin));
+    let least_bytes = least_bytes(&cluster, bands.as_ref(), limits.rebalances);
     let mut best = attempt(&cluster, bands.as_ref(), limits, limits.seed, false);
     let mut steps = best.steps;
     if let Some(bands) = &bands {
-        // Other orders may be cheaper; none is cheaper than what must be copied.
+        // Another order of the moves may copy less, but no plan can copy less than the lower bound.
         let mut seed = limits.seed;
         while best.cost(bands) > (0, 0, least_bytes) && steps + best.steps <= limits.effort {
             seed = split_mix::mix(seed);
@@ -203,7 +203,7 @@ fn attempt<'a>(
 ) -> Draft<'a> {
     let mut draft = Draft::new(cluster, seed, is_wild);
     needs::empty(&mut draft);
-    if limits.spread {
+    if limits.rebalances {
         needs::make_room(&mut draft);
         needs::mend_racks(&mut draft);
     }

@@ -1,4 +1,4 @@
-//! What operators ask and are told: documents of the node API, and their texts.
+//! The balancer's requests and responses in the node API, and their text for the terminal.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -16,7 +16,7 @@ const LISTED_MAX: usize = 10_000;
 /// Of each partition that a broker leads, by topic id: its index, and the bytes that clients have written and read since it counts.
 pub type Counted = BTreeMap<String, Vec<(PartitionId, u64, u64)>>;
 
-/// A question or an order for the active controller, or its question to a broker.
+/// An operator's request to the active controller, or that controller's request to a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ask {
@@ -27,16 +27,16 @@ pub enum Ask {
         /// The brokers.
         drain: Vec<BrokerId>,
     },
-    /// Spread by itself; or empty these brokers, if there are any.
+    /// Starts automatic rebalancing, or drains these brokers if there are any.
     Start {
         /// The brokers.
         drain: Vec<BrokerId>,
     },
-    /// Begin nothing any more; or let these brokers stay, if there are any.
+    /// Stops automatic rebalancing, or stops draining these brokers if there are any.
     Stop {
         /// The brokers.
         drain: Vec<BrokerId>,
-        /// Take back what is under way, too.
+        /// Also cancel the reassignments in progress.
         cancel: bool,
     },
     /// Any broker: what clients have written and read.
@@ -57,7 +57,7 @@ pub enum Told {
     Traffic(Counted),
     /// To [`Ask::Logs`]. None while the broker applies a metadata change.
     Logs(Option<usize>),
-    /// The order is a fact.
+    /// The command has been committed.
     Done(String),
     /// Nothing was done.
     Refused(String),
@@ -100,7 +100,7 @@ pub struct Status {
     pub ahead: PlanView,
     /// What each broker has.
     pub brokers: BTreeMap<BrokerId, BrokerView>,
-    /// Why the last few moves came to nothing, the newest last.
+    /// Why the last few reassignments have failed, the newest last.
     pub given_up: Vec<String>,
 }
 
@@ -171,7 +171,7 @@ pub struct MoveView {
     pub bytes: u64,
 }
 
-/// Things that should be elsewhere and stay, for one reason.
+/// The replicas that should move and cannot, for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusalView {
@@ -200,9 +200,9 @@ pub struct Named {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Wait {
-    /// The cluster moves between ZooKeeper and KRaft.
+    /// A migration or a rollback is in progress.
     Migration,
-    /// The first plan after an order, or under a new controller: what brokers hold is asked for.
+    /// The brokers' load is being collected, after a command or under a new controller.
     Load,
     /// Partitions are moved by an operator, or by another program.
     SomebodyElse {
@@ -288,7 +288,8 @@ pub fn brokers(image: &Image, load: &Load) -> BTreeMap<BrokerId, BrokerView> {
     let mut brokers: BTreeMap<BrokerId, BrokerView> =
         registered.map(|broker| (broker.broker_id, view(broker.is_active()))).collect();
     for partition in image.topics.by_id.values().flat_map(|topic| topic.partitions.values()) {
-        // One that leaves is there until the copy is whole: whoever stopped its broker before would take the source away.
+        // A leaving replica counts until its copy is complete. An operator who stopped its broker earlier could take
+        // the source away.
         for id in &partition.replicas {
             brokers.entry(*id).or_default().replicas += 1;
         }

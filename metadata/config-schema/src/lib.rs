@@ -258,8 +258,9 @@ const PASSWORDS: &[&str] = &[
     "ssl.truststore.password",
 ];
 
-/// What a running cluster may change of a listener that is there, as in Kafka. Whom its certificates name, and whether it asks for them, stays
-/// as the file says: else who may alter configs could come in as anybody.
+/// The configs of an existing listener that can be changed at run time, as in Kafka. The mapping of certificates to
+/// principals, and whether certificates are required, stay as in the properties file. Otherwise anybody who may alter
+/// configs could authenticate as any principal.
 pub const STORE_CONFIGS: [&str; 10] = [
     "ssl.keystore.type",
     "ssl.keystore.location",
@@ -283,12 +284,13 @@ pub fn is_password(name: &str) -> bool {
     PASSWORDS.iter().any(|password| name.ends_with(password))
 }
 
-/// What Apache changes on a running broker, and would be believed to hold here.
+/// The configs that Apache Kafka applies on a running broker. An operator would wrongly assume that Kedge applies them
+/// too.
 const READ_AT_START: &[&str] =
     &["advertised.listeners", "listener.security.protocol.map", "listeners", "principal.builder.class"];
 
-/// Threads that a running broker of Apache lets shrink to half and grow to double at a time (`DynamicThreadPool`, `LogCleaner`). Where one
-/// is asked for more, it applies none of the resource's configs, nor any later change of them.
+/// The thread counts that a running Apache Kafka broker may at most halve or double in one change (`DynamicThreadPool`,
+/// `LogCleaner`). After a larger step, it applies none of the resource's configs, nor any later change of them.
 pub const THREAD_COUNTS: [&str; 5] = [
     "background.threads",
     "log.cleaner.threads",
@@ -305,7 +307,7 @@ pub fn topic_config(name: &str) -> Option<&'static ConfigKey> {
     TOPIC_CONFIGS.iter().find(|key| key.name == name)
 }
 
-/// Kedge's own keys that can be set at run time: the oldest peer version, and how the controller spreads partitions by itself.
+/// Kedge's own dynamic keys: the oldest peer version, and the settings of automatic rebalancing.
 const OWN_CONFIGS: &[ConfigKey] = &[
     key(kedge_metadata_state::oldest_peer_version::APACHE_RELEASE, Text, "3.7", KafkaVersion, &[]),
     key("kedge.balance.disk.max.percent", Int, "80", AtLeast(1), &[]),

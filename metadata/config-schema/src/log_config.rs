@@ -12,7 +12,7 @@ pub struct InvalidValue {
     pub key: String,
     /// The value.
     pub value: String,
-    /// What would be right.
+    /// The values that are allowed.
     pub what: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! CreateAcls, DeleteAcls and DescribeAcls: who may do what, as operators change it. What an ACL means the authorizer knows.
+//! CreateAcls, DeleteAcls and DescribeAcls. `metadata/authorizer` evaluates the ACLs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const ANY: i8 = 1;
 /// In the pattern type of a filter: every pattern that the name is under.
 const MATCH: i8 = 2;
 
-/// What ACLs are looked for by; a code of Any and a missing text fit all.
+/// A filter for ACLs. The code Any, and a missing text, match everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AclFilter {
     /// Code of the resource type.
@@ -95,7 +95,7 @@ fn find<'a>(
     Ok(found)
 }
 
-/// CreateAcls (key 30): a result for each, in order. What is there already is created, too.
+/// CreateAcls (key 30): a result for each ACL, in order. Creating an existing one succeeds.
 pub fn create_acls(context: &mut Context<'_>, acls: &[AccessControlEntryRecord]) -> Decision<Vec<ApiResult<()>>> {
     let image = context.image;
     let mut response: Vec<ApiResult<()>> = acls.iter().map(|acl| check_new(image, acl)).collect();

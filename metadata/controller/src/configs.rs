@@ -213,7 +213,8 @@ fn alter_resource(
     Ok(records)
 }
 
-/// The quorum's log takes them as they are, as Kafka's does. The tree does not, whether it rules or is mirrored.
+/// Whether password configs can be stored. The metadata log stores them unencrypted, as Kafka's does. ZooKeeper needs
+/// the secret that encrypts them, whether it is authoritative or the target of the dual-write.
 fn can_keep_passwords(Context { image, settings, .. }: &Context<'_>) -> bool {
     settings.has_password_encoder_secret || (image.dialect.authority == Authority::KRaft && !undo::is_mirrored(image))
 }

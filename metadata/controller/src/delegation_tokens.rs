@@ -48,7 +48,7 @@ pub struct CreateTokenRequest {
     pub requester: String,
     /// Who may renew and end it beside them.
     pub renewers: Vec<String>,
-    /// For how long at most; 0 and below: as long as there may be one.
+    /// Its maximum lifetime. With 0 or less, it is the longest that is allowed.
     pub max_lifetime_ms: TimestampMs,
 }
 
@@ -126,7 +126,7 @@ pub fn expire_token(
     }
 }
 
-/// Takes away the tokens that are over; the active controller asks for it each `delegation.token.expiry.check.interval.ms`.
+/// Removes the expired tokens. The active controller calls it every `delegation.token.expiry.check.interval.ms`.
 pub fn remove_expired_tokens(context: &mut Context<'_>) -> Decision<()> {
     let tokens = context.image.security.delegation_tokens.values();
     let expired = tokens.filter(|token| is_expired(token, context.now_ms));
@@ -156,7 +156,7 @@ pub fn describe_tokens<'a>(
         .collect()
 }
 
-/// A token that is over: nobody may use it, though it may still be listed.
+/// Whether a token has expired. It cannot be used then, although it may still be listed.
 pub fn is_expired(token: &DelegationTokenRecord, now_ms: TimestampMs) -> bool {
     token.max_timestamp < now_ms || token.expiration_timestamp < now_ms
 }

@@ -144,8 +144,8 @@ fn finished_unit(image: &Image, topic_id: TopicId) -> DecisionUnit {
     DecisionUnit { subject: Subject::Topic(topic_id), records }
 }
 
-/// Topics named under `/admin/delete_topics` by an old tool. Where deletion is switched off the request is taken up and
-/// withdrawn in one go, which removes its znode and nothing else.
+/// Handles the topics that an old tool has named under `/admin/delete_topics`. If deletion is disabled, each request is
+/// queued and withdrawn in one decision, which only removes its znode.
 pub fn deletions_requested(context: &mut Context<'_>, topic_names: &[String]) -> Decision<()> {
     let image = context.image;
     let topic_ids = topic_names.iter().filter_map(|name| image.topics.by_name.get(name).copied());

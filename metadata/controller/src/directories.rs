@@ -65,7 +65,7 @@ pub fn assign_replicas_to_dirs(
                 let leaving = BrokerChange { leaving: Some(request.broker_id), arriving: None };
                 change = change.election_of_topic(context.settings, &topic.name).brokers(leaving);
             }
-            // Named twice, the last word counts, as it would in two requests.
+            // If a replica is named twice, the last entry counts, as it would in two requests.
             units.insert(at, change.build().map(|record| partition_unit(at, record)));
             Ok(())
         })();

@@ -208,7 +208,7 @@ pub(crate) fn bootstrap(context: &Context<'_>, more: Vec<MetadataRecord>) -> Dec
     DecisionUnit::new(Subject::Cluster, records)
 }
 
-/// Writes the migration state; nothing if it is so already. The driver of the move decides which and when.
+/// Writes the migration state, unless it has that value already. The migration's driver decides which state, and when.
 pub fn set_zk_migration_state(context: &mut Context<'_>, state: ZkMigrationState) -> Decision<()> {
     if context.image.features.zk_migration_state == state {
         return Decision::unchanged(());

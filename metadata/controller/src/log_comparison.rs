@@ -9,16 +9,15 @@
 //!
 //! # Guarantee
 //!
-//! If at most one replica has lost records, and the candidate reports [`SenderLog::InDoubt`], a comparison that ends
-//! cleanly chooses a leader that has every committed record. This needs a `min.insync.replicas` of 2 or more. With 1, a
-//! committed record may never have had a second copy.
+//! A comparison that ends cleanly chooses a leader that has every committed record, under these conditions: at most one
+//! replica has lost records, the candidate reports [`SenderLog::InDoubt`], the last full ISR is known, and
+//! `min.insync.replicas` is 2 or more. With 1, a committed record may never have had a second copy.
 //!
 //! # Why it holds
 //!
 //! The *last full ISR* is the ISR as it was when it last had several members. The high watermark does not rise while
 //! the ISR is below `min.insync.replicas`, so each of those members was given every committed record. The code calls
 //! them *holders*. Of any two holders, at least one has lost nothing, so two reports are enough (`has_enough_reports`).
-//! If that ISR is not known, every replica has to report.
 //!
 //! Logs are ranked by their last leader epoch, and then by their end offset ([`LogEnd`]). A holder that has lost
 //! committed records is left with a prefix of the intact holder's log, and so ranks lower. A replica that is not a
@@ -54,8 +53,12 @@
 //! marked as unclean. A candidate that reports [`SenderLog::ProbablyComplete`] normally waits only for the running
 //! replicas. If several replicas have lost records, the best of those that report in time wins, and it may lack some.
 //!
-//! `tests/it/log_comparison/model.rs` explores every short history of three replicas. It finds the history above if the
-//! last full ISR is withheld. The simulator finds the planted bug `LogsAreNotCompared`.
+//! The last full ISR is unknown if the ISR already had one member when Kedge took over from Apache Kafka, or when a
+//! migration or a rollback changed the store. Every replica then has to report, and all count as holders, so B can win
+//! in the history above.
+//!
+//! `tests/it/log_comparison/model.rs` explores every short history of three replicas. It finds that loss if the last
+//! full ISR is withheld. The simulator finds the planted bug `LogsAreNotCompared`.
 
 use std::collections::BTreeMap;
 

@@ -1,14 +1,17 @@
-//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455): partitions move to other replicas.
+//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
 //!
-//! The replicas of a moving partition are its target, in that order, then what is to go. It has arrived when the whole target is in
-//! the ISR, and whatever change brings that about ends the move in the same record (`partition_change`).
+//! During a reassignment, a partition's replicas are its target, in that order, and then those to be removed. The
+//! reassignment is complete when the whole target is in the ISR, and the change that brings this about also ends it, in
+//! the same record (`partition_change`).
 //!
-//! Every order counts from the *origin*: the replicas from before the partition began to move. A second order therefore drops what
-//! the first was adding, and a cancel leads back to the origin. Kafka's ZooKeeper controller does so; its quorum controller takes the
-//! half-filled replicas of the first order for old ones, and a cancel leaves them in.
+//! Every request is relative to the *origin*: the replicas from before the reassignment began. A second request
+//! therefore drops what the first was adding, and a cancellation returns to the origin, as under Kafka's ZooKeeper
+//! controller. Its KRaft controller takes the partly filled replicas of the first request for old ones, and a
+//! cancellation keeps them.
 //!
-//! Tools of Kafka 0.11 to 2.3 order by `/admin/reassign_partitions` and wait until what they asked for is taken out of it. The image
-//! has that znode's content, and [`look_after`] serves it. An order by request takes its partition out.
+//! The tools of Kafka 0.11 to 2.3 write their request to `/admin/reassign_partitions`, and wait until it is removed
+//! from there. The image has that znode's content, and [`look_after`] serves it. An AlterPartitionReassignments request
+//! removes its partitions from the znode.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,16 +38,16 @@ use crate::{
 /// AlterPartitionReassignments (key 45, version 0).
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterPartitionReassignmentsRequest {
-    /// The orders.
+    /// The reassignments, by topic.
     pub topics: Vec<ReassignableTopic>,
 }
 
-/// A topic's orders.
+/// A topic's reassignments.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReassignableTopic {
     /// Its name.
     pub name: String,
-    /// Partitions and their replicas to be, the preferred leader first; none = cancel the move that is under way.
+    /// Partitions and their target replicas, the preferred leader first. None cancels the reassignment in progress.
     pub partitions: Vec<(PartitionId, Option<Vec<BrokerId>>)>,
 }
 
@@ -100,7 +103,7 @@ pub fn alter_partition_reassignments(
                 if let Some(change) = change.as_ref().filter(|_| zookeeper_limits::apply_to(context.image)) {
                     sizes.add(found.1, found.2, change)?;
                 }
-                // Named twice, the last word counts, as it would in two requests.
+                // If a partition is named twice, the last entry counts, as it would in two requests.
                 changes.insert(found.0, change);
                 ordered.insert((topic.name.as_str(), *partition_id));
                 Ok(())
@@ -112,14 +115,15 @@ pub fn alter_partition_reassignments(
             });
         }
     }
-    // First, so that the next controller does not find an older order beside the newer one.
+    // This unit comes first, so that the next controller does not find the older request in the znode beside the newer
+    // one.
     let is_open = |it: &ReassignmentRequest| !ordered.contains(&(it.topic.as_str(), it.partition));
     let mut units: Vec<DecisionUnit> = requests_left(context.image, is_open).into_iter().collect();
     units.extend(topic_units(changes));
     Decision { units, response }
 }
 
-/// One unit per topic, so that a tree's document is written once.
+/// One unit for each topic, so that its znode is written once.
 fn topic_units(changes: Changes) -> Vec<DecisionUnit> {
     let records: Vec<PartitionChangeRecord> = changes.into_values().flatten().collect();
     let by_topic = records.chunk_by(|one, next| one.topic_id == next.topic_id);
@@ -139,9 +143,9 @@ fn requests_left(image: &Image, is_open: impl Fn(&ReassignmentRequest) -> bool) 
     })
 }
 
-type Found<'a> = (TopicIdPartition, &'a Arc<TopicImage>, &'a Arc<PartitionImage>);
+type FoundPartition<'a> = (TopicIdPartition, &'a Arc<TopicImage>, &'a Arc<PartitionImage>);
 
-fn find<'a>(image: &'a Image, topic_name: &str, partition_id: PartitionId) -> ApiResult<Found<'a>> {
+fn find<'a>(image: &'a Image, topic_name: &str, partition_id: PartitionId) -> ApiResult<FoundPartition<'a>> {
     let unknown = |why| ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, why);
     let topic = image.topics.get(topic_name).filter(|topic| !is_deletion_queued(image, &topic.topic_id));
     let topic = topic.ok_or_else(|| unknown(format!("Unable to find a topic named {topic_name}.")))?;
@@ -154,7 +158,7 @@ fn find<'a>(image: &'a Image, topic_name: &str, partition_id: PartitionId) -> Ap
 /// The change that gives a partition these replicas, or its origin; none if it has them.
 fn reassign(
     context: &Context<'_>,
-    (at, topic, partition): Found<'_>,
+    (at, topic, partition): FoundPartition<'_>,
     replicas: Option<&[BrokerId]>,
     stopped_brokers: StoppedBrokers,
 ) -> ApiResult<Option<PartitionChangeRecord>> {
@@ -176,7 +180,7 @@ fn reassign(
     if partition.isr.iter().any(stays) {
         return Ok(change.build());
     }
-    // Only what the earlier order was adding has all the records.
+    // Only replicas that the earlier request was adding have all the records.
     let can_lead = |replica: &BrokerId| image.cluster.is_active(*replica);
     if is_unclean_leader_election_enabled(image, context.settings, &topic.name) && target.iter().any(can_lead) {
         return Ok(change.election(Election::Unclean).build());
@@ -243,8 +247,9 @@ pub fn list_partition_reassignments(
     Decision::unchanged(found)
 }
 
-/// Whether a change calls for [`look_after`]: it left a move standing that has arrived (an ISR that its leader wrote into the tree, an
-/// unclean election), or a request in the old znode that is not under way.
+/// Whether a change needs [`look_after`]. It does if it has left a complete reassignment open, as an unclean election
+/// can, or a leader that writes its ISR directly to ZooKeeper. It also does if `/admin/reassign_partitions` has a
+/// request that is not in progress.
 pub fn calls_for_a_look(image: &Image, touched: &Touched) -> bool {
     let partition = |at: &TopicIdPartition| image.topics.partition(&at.topic_id, at.partition_id);
     touched.partitions.iter().filter_map(partition).any(|partition| has_arrived(partition))
@@ -262,16 +267,17 @@ fn is_under_way(image: &Image, request: &ReassignmentRequest) -> bool {
 
 /// What a look at the moves found.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Look {
+pub struct ReassignmentScan {
     /// There is more to do than one pass does.
     pub is_unfinished: bool,
     /// Requests of old tools that are refused, and why.
     pub refused: Vec<(ReassignmentRequest, ApiError)>,
 }
 
-/// Ends the moves that have arrived without anybody noticing, starts what old tools ask for, and tells them of what is done or refused.
-/// Called when a controller becomes active, and whenever [`calls_for_a_look`] says so.
-pub fn look_after(context: &mut Context<'_>) -> Decision<Look> {
+/// Ends the reassignments that are complete but still open, starts those in `/admin/reassign_partitions`, and removes
+/// the finished and the rejected ones from that znode. It is called when a controller becomes active, and whenever
+/// [`calls_for_a_look`] is true.
+pub fn look_after(context: &mut Context<'_>) -> Decision<ReassignmentScan> {
     let image = context.image;
     let arrived = image
         .topics
@@ -279,7 +285,8 @@ pub fn look_after(context: &mut Context<'_>) -> Decision<Look> {
         .filter(|(at, _, partition)| has_arrived(partition) && !is_deletion_queued(image, &at.topic_id))
         .filter_map(|(at, _, partition)| Some((at, Some(PartitionChange::new(image, at, partition).build()?))));
     let mut changes: Changes = arrived.take(limits::ELECTIONS_PER_PASS_MAX).collect();
-    let mut look = Look { is_unfinished: changes.len() == limits::ELECTIONS_PER_PASS_MAX, refused: Vec::new() };
+    let mut look =
+        ReassignmentScan { is_unfinished: changes.len() == limits::ELECTIONS_PER_PASS_MAX, refused: Vec::new() };
     let mut closed = BTreeSet::new();
     for request in image.sidecar.reassignment_requests.iter().filter(|request| !is_under_way(image, request)) {
         let change = find(image, &request.topic, request.partition).and_then(|found| {

@@ -1,7 +1,7 @@
-//! AlterUserScramCredentials and DescribeUserScramCredentials: who may log in by SCRAM.
+//! AlterUserScramCredentials and DescribeUserScramCredentials: the users that can authenticate with SCRAM.
 //!
-//! A user may be changed twice in one request, once for each mechanism, under both authorities. Kafka's quorum controller goes by the
-//! user alone, and refuses what the documentation of `kafka-configs.sh` shows.
+//! A user may be changed twice in one request, once for each mechanism, in both modes. Kafka's KRaft controller
+//! compares only the user names, and so rejects an example from the documentation of `kafka-configs.sh`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ const MECHANISMS: std::ops::RangeInclusive<i8> = 1..=2;
 /// A change of one credential.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ScramChange {
-    /// A user can no longer log in by this mechanism.
+    /// Deletes a user's credential for this mechanism.
     Delete {
         /// The user.
         user: String,

@@ -16,7 +16,7 @@ use crate::{
 pub struct Settings {
     /// The cluster's id; registrations with another one are refused.
     pub cluster_id: String,
-    /// `node.id` / `broker.id` of the node that rules; its own dynamic broker configs are consulted.
+    /// The `node.id` or `broker.id` of this controller, whose dynamic broker configs are used.
     pub node_id: BrokerId,
     /// The IDs in `controller.quorum.voters`.
     pub static_voter_ids: Vec<BrokerId>,

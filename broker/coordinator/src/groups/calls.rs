@@ -1,4 +1,4 @@
-//! What the coordinator of groups is asked, and what it answers. Pure.
+//! The requests and responses of the group coordinator. Pure.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::machine::Producer;
 
-/// JoinGroup, the versions' differences resolved.
+/// A JoinGroup request of any version.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JoinRequest {
     /// The group.
@@ -40,7 +40,7 @@ pub struct JoinRequest {
     pub requires_known_member_id: bool,
     /// KIP-814 (v9+): a static leader that has started again can be told that it leads, and is not to assign.
     pub can_skip_assignment: bool,
-    /// The cluster's: in a group of the consumer protocol the coordinator assigns them.
+    /// The cluster's topics, which the coordinator assigns in a group of the consumer protocol.
     pub topics: TopicsImage,
 }
 
@@ -72,7 +72,7 @@ pub struct JoinReply {
     pub member_id: String,
     /// For the leader alone.
     pub members: Vec<JoinedMember>,
-    /// The leader is to keep the assignment that there is.
+    /// The leader must not compute a new assignment.
     pub skip_assignment: bool,
 }
 

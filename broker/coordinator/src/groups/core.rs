@@ -1,5 +1,5 @@
-//! The groups of one partition of `__consumer_offsets`, as a machine without IO: requests, passing time and finished
-//! writes go in, answers and records to write come out. Pure; time and fresh member ids are arguments.
+//! The groups of one partition of `__consumer_offsets`, as a [state machine](crate::machine) without I/O. Pure: the
+//! time and new member IDs are arguments. The [parent module](super) has the safety argument.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,11 +25,11 @@ use crate::{
     machine::{self, Framing, KeyedRecord, Machine, Marker, WaiterId, Write},
 };
 
-/// What fits a string of a record. Everything that comes off the wire does, but for client ids, which grow when bad UTF-8 in them is
-/// replaced, and member ids made of them.
+/// The longest string in a record. Every string of a request fits, except a client ID, which grows when its invalid
+/// UTF-8 is replaced, and a member ID that is made from one.
 pub(super) const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
-/// What the coordinator is allowed and asked to do, from `server.properties`.
+/// The coordinator's settings from `server.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// `group.min.session.timeout.ms`.
@@ -46,7 +46,7 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
     /// For groups of the consumer protocol.
     pub consumer: ConsumerSettings,
-    /// Who may have to read its records. No key: the shard tells.
+    /// The oldest Apache Kafka version that may read its records. The shard sets it.
     pub oldest_peer_version: Release,
     /// Replaces `consumer` for the groups that have configs.
     pub group_overrides: GroupOverrides,
@@ -86,7 +86,7 @@ pub enum Then {
     Consumer {
         /// The group.
         group_id: String,
-        /// Those of the write: should it fail, the group's state does not tell them.
+        /// The write's tombstones. If it fails, they cannot be derived from the group's state again.
         tombstones: Vec<KeyedRecord>,
         /// Who waits, and what for.
         answer: Option<Box<(WaiterId, Reply)>>,
@@ -131,7 +131,7 @@ pub enum Then {
         /// A code for each partition of the request.
         codes: Vec<ErrorCode>,
     },
-    /// Memory is ahead already.
+    /// Nothing is left to do, because the change was applied when it was decided.
     Nothing,
 }
 
@@ -214,7 +214,7 @@ impl Core {
         self.settings.group_overrides = overrides;
     }
 
-    /// A group and its turn; afterwards its deadline is indexed anew and a vacant group is forgotten.
+    /// Runs an event on a group. Afterwards it updates the group's deadline, and forgets the group if it is vacant.
     pub(super) fn turn<R>(
         &mut self,
         group_id: &str,
@@ -244,7 +244,7 @@ impl Core {
         self.turn(group_id, now_ms, event).expect("the group has just been made sure of")
     }
 
-    /// Forgets a group, but for what open transactions may still commit: the log has that too.
+    /// Forgets a group, except for the offsets of open transactions, which a load would find too.
     pub(super) fn remove(&mut self, group_id: &str) {
         let pending = self.groups.remove(group_id).map(|group| group.transactional_offsets);
         if let Some(transactional_offsets) = pending.filter(|offsets| !offsets.is_empty()) {

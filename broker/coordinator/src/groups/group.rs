@@ -102,7 +102,7 @@ pub struct Member {
     pub(super) has_synced: bool,
     pub(super) awaiting_join: Option<WaiterId>,
     pub(super) awaiting_sync: Option<WaiterId>,
-    /// When it is dropped; none while it waits for us.
+    /// When its session expires. None while one of its requests is parked.
     pub(super) session_deadline_ms: Option<i64>,
 }
 
@@ -137,7 +137,7 @@ impl Member {
         self.session_deadline_ms = Some(now_ms + i64::from(self.session_timeout_ms));
     }
 
-    /// A sign of life. A member that waits for us has no deadline, and a new one has its longer allowance.
+    /// Renews the session. A member with a parked request has no deadline, and a new member keeps its longer one.
     pub(super) fn heard_of(&mut self, now_ms: i64) {
         if self.awaiting_join.is_none() && self.awaiting_sync.is_none() {
             self.renew_session(now_ms);
@@ -161,7 +161,7 @@ pub type TopicPartition = (String, i32);
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct PendingCommits {
     pub(super) count: u32,
-    /// The first so many are for a topic that was deleted meanwhile.
+    /// How many of the first ones are for a topic that has been deleted since.
     pub(super) void_count: u32,
 }
 
@@ -190,7 +190,7 @@ pub struct Group {
     pub offsets: BTreeMap<TopicPartition, CommittedOffset>,
     /// Topics all members together subscribe; none if not known.
     pub subscribed_topics: Option<BTreeSet<String>>,
-    /// Member ids handed out (error 79) but not yet used, and when they lapse.
+    /// The member IDs that were sent with MEMBER_ID_REQUIRED and are not used yet, each with its expiry.
     pub(super) pending_members: BTreeMap<String, i64>,
     pub(super) joins_count: u64,
     pub(super) new_member_added: bool,
@@ -239,7 +239,7 @@ impl Group {
         }
     }
 
-    /// What removes all but its offsets from the log.
+    /// The tombstones for all its records except the offsets.
     pub(super) fn tombstones(&self) -> Vec<KeyedRecord> {
         match &self.consumer {
             Some(group) => group.tombstones(),
@@ -289,7 +289,8 @@ impl Group {
         sessions.chain(self.pending_members.values().copied()).chain(join).chain(self.sync_deadline_ms).min()
     }
 
-    /// Whether a request may speak for a member: 25 unknown, 82 the instance belongs to another member id.
+    /// Checks the member of a request. It fails with UNKNOWN_MEMBER_ID, or with FENCED_INSTANCE_ID if the instance has
+    /// another member ID.
     pub(super) fn check_member(&self, member_id: &str, group_instance_id: Option<&str>) -> Result<(), ErrorCode> {
         let instance_of = |member: &Member| member.group_instance_id.as_deref() == group_instance_id;
         if self.members.get(member_id).is_some_and(|member| group_instance_id.is_none() || instance_of(member)) {

@@ -204,7 +204,7 @@ impl Group {
         self.end_join_round(turn);
     }
 
-    /// Drops who did not rejoin, and begins the next generation with the others.
+    /// Removes the members that have not rejoined, and begins the next generation with the others.
     fn end_join_round(&mut self, turn: &mut Turn<'_>) {
         self.new_member_added = false;
         let mut gone = Vec::new();
@@ -285,7 +285,7 @@ impl Group {
         }
     }
 
-    /// Takes a member out; whoever waits on its behalf hears that it is unknown. A round goes on or begins.
+    /// Removes a member, and answers its parked requests with UNKNOWN_MEMBER_ID. A rebalance continues or begins.
     pub(super) fn remove_member(&mut self, member_id: &str, reason: &str, turn: &mut Turn<'_>) {
         let Some(member) = self.members.remove(member_id) else { return };
         if let Some(waiter) = member.awaiting_join {

@@ -47,10 +47,11 @@ impl Group {
         let skip_assignment = is_leader && request.can_skip_assignment;
         let mut reply = JoinReply { skip_assignment, ..self.current_generation(&new_id, skip_assignment) };
         if is_leader && !skip_assignment {
-            // Who knew that it leads would assign, and nobody would hear of it.
+            // If the member were told that it leads, it would compute an assignment, which a stable group ignores.
             reply.leader = old_id.to_owned();
         }
-        // In the log first: the next coordinator would fence an id that it does not know (KAFKA-10284).
+        // The response waits for the record, because the next coordinator would fence a member ID that it has not
+        // loaded (KAFKA-10284).
         let assignments = self.members.iter().map(|(member_id, member)| (member_id.clone(), member.assignment.clone()));
         let record = records::group_record(self, &assignments.collect(), turn.settings.oldest_peer_version);
         turn.write(vec![record], Then::Replace { group_id: self.group_id.clone(), waiter, reply: Box::new(reply) });

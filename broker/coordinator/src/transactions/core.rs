@@ -32,7 +32,7 @@ const TURN_MS: i64 = 250;
 /// Before a write that nobody waits for is tried again.
 const RETRY_MS: i64 = 200;
 
-/// What the coordinator is allowed and asked to do, from `server.properties`.
+/// The coordinator's settings from `server.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// `transaction.max.timeout.ms`.
@@ -52,7 +52,7 @@ pub struct Then {
     waiter: Option<WaiterId>,
 }
 
-/// Markers that are due; [`Core::marked`] is to hear when all are written.
+/// The markers of a prepared transaction. [`Core::marked`] has to be called when all are written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Marking {
     /// Whose transaction.
@@ -262,9 +262,8 @@ impl Core {
         }
     }
 
-    /// The transaction against which a leader's verification is checked. A write in flight is no reason to refuse. A
-    /// producer that retries both its batch and its AddPartitionsToTxn would otherwise be refused for ever
-    /// (KAFKA-14904).
+    /// The transaction against which a leader's verification is checked. A write in flight is no reason to refuse,
+    /// because a producer whose batch is retried could then be refused for ever (KAFKA-14904).
     pub fn to_verify(&self, transactional_id: &str, producer: Producer) -> Result<&Transaction, ErrorCode> {
         let transaction = self.get(transactional_id).ok_or(ErrorCode::INVALID_PRODUCER_ID_MAPPING)?;
         transaction.check(producer)?;

@@ -4,13 +4,13 @@
 //! - `survivors`: what is left of each batch. `transactions`: how they ended.
 //! - `partition_log/clean.rs` reads and writes with them. Whoever runs it calls [`crate::LogManager::clean_filthiest`].
 //!
-//! # Beside everything else
-//! A cleaning reads sealed segments below the last stable offset without any lock and writes `.cleaned` files that nobody else looks
-//! at. Only to put them in place it takes the flush lock, which truncation, retention, flushes and the deletion of the partition hold
-//! too, and looks whether the segments it read are still those of the log and whether the log was truncated since; if not, its
-//! work is thrown away. The append lock is taken for the moment in which the list of segments changes, so appends and rolls wait for
-//! no file. Readers that have the old files open go on with them, `sendfile` too; nobody opens an old file by a name that the new one
-//! has taken ([`crate::LogFile`]), but looks again.
+//! # Concurrency
+//! A cleaning reads sealed segments below the last stable offset without a lock, and writes `.cleaned` files that
+//! nothing else reads. It takes the flush lock only to swap them in, which excludes truncation, retention, flushes and
+//! the deletion of the partition. If its sources are no longer the log's by then, or the log has been truncated, its
+//! work is discarded. It holds the append lock only while the list of segments changes, so appends and rolls wait for
+//! no file. Readers that have the old files open continue with them, also in `sendfile`. A reader never opens a new
+//! file in the place of an old one with the same name ([`crate::LogFile`]), but looks its offset up again.
 //!
 //! # On disk
 //! ```text

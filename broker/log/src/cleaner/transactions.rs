@@ -1,7 +1,7 @@
 //! How the transactions of a log ended, as far as cleaning must know. Pure.
 //!
-//! The log itself is asked, not its `.txnindex` files: earlier versions of Kedge wrote none. Only what an abort ends is remembered, and
-//! what is open, so memory does not grow with what was committed.
+//! It reads the batches, and not the `.txnindex` files, which a log from an earlier version of Kedge may lack. Only
+//! aborted and open transactions are remembered, so the memory does not grow with the committed ones.
 
 use std::collections::BTreeMap;
 

@@ -18,9 +18,10 @@ use crate::error::{LogError, Result};
 use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
 
-/// Fewer logs of a directory go one by one: a volume's sync also waits for all that producers, or other programs, have written.
+/// With fewer logs in a directory, each is synced by itself, because a sync of the file system also waits for whatever
+/// producers and other programs have written.
 const BULK_LOGS_MIN: usize = 400;
-/// Logs that are closed one by one at the same time: the disk orders many waits better than one.
+/// How many logs are closed concurrently if each is synced by itself. The disk can then combine their syncs.
 const CLOSING_THREADS: usize = 16;
 
 /// The arguments of a [`LogManager::create_partition`] that is to come.
@@ -70,7 +71,8 @@ impl LogManager {
             let write =
                 |(name, topic_id): &(&TopicPartition, Uuid)| self.write_topic_id(&directory(name), *topic_id).map(Some);
             if dir.lower_checkpoints(self.file_system(), &new, 0).is_ok() && !self.in_bulk(dir, &logs, write) {
-                // An id that is in place is believed. One that never was has no directory, or is written again.
+                // A topic ID is trusted once its file has the final name. If a crash comes before that, the directory
+                // is missing, or the ID is written again.
                 logs.iter().for_each(|(name, _)| drop(self.file_system().sync_dir(&directory(name))));
             }
         }

@@ -13,7 +13,8 @@ use crate::error::{LogError, Result};
 use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
 
-/// A look at all logs lines up another one for every so many that there are: what a cleaning costs does not grow with their number.
+/// A scan of all logs queues one more candidate for each so many logs, so that the cost of a cleaning does not grow
+/// with their number.
 const LOOKS_PER_CLEANING: usize = 100;
 /// How long a log is not cleaned after a full disk or a bad sector. It stays the filthiest, and the others need their turn.
 const RETRY_PAUSE_MS: i64 = 300_000;
@@ -84,7 +85,7 @@ impl Cleaning {
         self.changed.notify_all();
     }
 
-    /// A partition is repaired, or gone; one that comes under its name is another.
+    /// Forgets a partition that was repaired or deleted. A later one with the same name starts afresh.
     pub(super) fn forget(&self, topic_partition: &TopicPartition) {
         let mut state = self.state();
         state.uncleanable.remove(topic_partition);
@@ -218,7 +219,8 @@ impl LogManager {
     }
 
     fn candidate(&self, topic_partition: &TopicPartition) -> std::result::Result<Option<Candidate>, FailedLog> {
-        // What moves to another log directory waits: a copy that missed a tombstone would keep what it deleted.
+        // A log that is being moved to another log directory is not cleaned, because a copy that missed a tombstone
+        // would keep the deleted value.
         let may_be_cleaned = |placed: &Placed| {
             placed.log.is_compacted()
                 && self.future_log(topic_partition).is_none()

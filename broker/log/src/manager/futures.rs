@@ -50,14 +50,14 @@ impl LogManager {
         self.future(topic_partition).map(|placed| self.dirs[placed.dir].directory_id)
     }
 
-    /// One that was found at the start. Of two, one will do: both are copies.
+    /// Takes a future log that the start has found. If there are two, either may be kept, because both are only copies.
     pub(super) fn load_future(&self, topic_partition: TopicPartition, placed: Placed) -> Result<()> {
         let before = self.futures.write().insert(topic_partition, placed);
         before.map_or(Ok(()), |before| self.discard(&before))
     }
 
-    /// Metadata says of which topic a partition is, and where. A future log of an earlier topic is deleted; one that was about to take the
-    /// place of a log that is gone takes it.
+    /// Settles a future log once the metadata has named the partition's topic ID and directory. One of an earlier topic
+    /// is deleted. One that was about to replace a log that is gone takes its place.
     pub(super) fn settle_future(
         &self,
         topic_partition: &TopicPartition,

@@ -101,7 +101,8 @@ impl LogDir {
         })
     }
 
-    /// Removes the clean-shutdown marker, before anything is loaded: a crash from here on must scan.
+    /// Removes the clean-shutdown marker. This precedes the opening of any log, so that a crash from here on leads to a
+    /// recovery.
     ///
     /// Its content is the only sign of an older copy, so it is kept under another name until it has been checked.
     pub(super) fn remove_clean_marker(&self, file_system: &dyn FileSystem) -> Result<()> {
@@ -171,7 +172,8 @@ impl LogDir {
         self.volume.lock().is_some()
     }
 
-    /// Makes everything durable. A failure is told once and names no file, so from then on each file answers for itself.
+    /// Syncs the whole file system. The kernel reports a failure only once, and names no file, so from then on each
+    /// file is synced by itself.
     pub(super) fn sync_volume(&self) -> Result<()> {
         let mut volume = self.volume.lock();
         let synced = volume.as_ref().map_or(Err(std::io::ErrorKind::Unsupported.into()), |volume| volume.sync());
@@ -204,7 +206,8 @@ impl LogDir {
             written.insert(topic_partition.clone(), cleaned_offset);
             return Ok(());
         }
-        // If it fails the file still has the others, for whoever comes under their name.
+        // Memory changes only after the write has succeeded. Otherwise it would lack entries that the file still has,
+        // and that a new partition of the same name has to lower.
         let mut offsets = written.clone();
         offsets.retain(|partition, _| is_hosted(partition));
         offsets.insert(topic_partition.clone(), cleaned_offset);
@@ -304,7 +307,8 @@ impl KnownCheckpoint {
         let mut written = self.written();
         lower.retain(|(name, offset)| written.get(name).is_some_and(|claimed| claimed > offset));
         if !lower.is_empty() {
-            // If it fails the file still claims them, for whoever tries again.
+            // Memory changes only after the write has succeeded, so that the next attempt still sees what the file
+            // claims.
             let lowered = written.clone().into_iter().chain(lower).collect();
             write_offset_checkpoint(file_system, &self.path, &lowered)?;
             *written = lowered;

@@ -465,13 +465,14 @@ impl LogManager {
                     self.begun_in(topic_partition)?.map_or_else(|| self.place(directory_id, &self.counts()), Ok)?;
                 let directory = self.dirs[dir].path.join(topic_partition.to_string());
                 self.dirs[dir].admit_new_log(self.file_system(), self.clock.monotonic_now(), topic_partition)?;
-                // The checkpoints may still tell of a partition of that name that was deleted.
+                // The checkpoints may still have offsets of a deleted partition with this name.
                 self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], 0)?;
                 let (log, _) = PartitionLog::open_unconfigured(OpenLog {
                     is_new,
                     ..self.open_log(dir, directory, topic_partition)
                 })?;
-                // Topics come by hundreds of partitions, and most of them are written to later.
+                // A new topic can have hundreds of partitions, most of which stay idle for a while, so their files are
+                // closed.
                 log.release();
                 let log = Arc::new(log);
                 let mut logs = self.logs.write();
@@ -487,7 +488,7 @@ impl LogManager {
         Ok(log)
     }
 
-    /// Puts a log whose truncation was cut short in order as a restart would: from its files.
+    /// Opens a log again from its files, as a restart would, after its truncation has stopped half-way.
     fn open_anew(&self, topic_partition: &TopicPartition, cut_short: &PartitionLog) -> Result<Arc<PartitionLog>> {
         let unknown = || LogError::UnknownPartition { partition: topic_partition.to_string() };
         let dir = self.placed(topic_partition).ok_or_else(unknown)?.dir;
@@ -506,8 +507,8 @@ impl LogManager {
         Ok(log)
     }
 
-    /// Where a partition without a log has a directory all the same: it was prepared, or a try without file descriptors left it. In two
-    /// log directories it would stop the next start.
+    /// The log directory in which a partition without an open log already has a directory, because it was prepared, or
+    /// an attempt ran out of descriptors. Creating a second one elsewhere would stop the next start.
     fn begun_in(&self, topic_partition: &TopicPartition) -> Result<Option<usize>> {
         let name = topic_partition.to_string();
         for (index, dir) in self.dirs.iter().enumerate() {

@@ -16,7 +16,7 @@ impl LogManager {
         self.dirs.iter().any(|dir| dir.clean_shutdown.is_some_and(|marker| marker.broker_epoch.is_none()))
     }
 
-    /// Keeps the directories as such a broker can start on them, or no longer.
+    /// Sets whether the directories have to stay in a form on which such a broker can start.
     pub fn keep_for_old_kafka(&self, is_kept: bool) -> Result<()> {
         let _changes = self.lock_changes();
         if self.is_kept_for_old_kafka.swap(is_kept, Ordering::Relaxed) == is_kept {

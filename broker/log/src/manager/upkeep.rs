@@ -1,4 +1,4 @@
-//! What runs now and then over all logs: deletion, retention, flushes, idle files, checkpoints.
+//! The periodic passes over all logs: deletion, retention, flushes, idle files and checkpoints.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -88,7 +88,7 @@ impl PartitionLog {
         Ok(CheckedBatch { records, produced, origin, config, now_ms })
     }
 
-    /// The second half. With a guard, a batch opens a transaction only if that is still good.
+    /// The second half. With a guard, a batch opens a transaction only if no marker has revoked that guard.
     pub fn append_checked(
         &self,
         batch: &CheckedBatch<'_>,
@@ -277,7 +277,7 @@ impl PartitionLog {
         let base_offset = base_offset.max(self.log_end_offset());
         let mut segments = self.segments().to_vec();
         let active = segments.last().expect("a log has a segment").clone();
-        // That of the last stop too: it belongs to no segment.
+        // The snapshot of the last shutdown is outdated too, because no segment begins at its offset.
         appender.outdated_snapshots.append(&mut appender.snapshots.split_off(&(active.base_offset + 1)));
         self.remove_outdated_snapshots(appender)?;
         let is_empty = active.size_bytes() == 0;
@@ -288,7 +288,8 @@ impl PartitionLog {
         // Recovery would not look at it again, so its indexes and the snapshot after it have to be durable too.
         let is_flushed = !is_empty && self.recovery_point() >= self.log_end_offset();
         if !is_empty {
-            // A failed append may have left bytes; here recovery would cut, and remove every later segment.
+            // A failed append may have left bytes after the last batch. Recovery would take them for a torn write, and
+            // remove every later segment.
             active.log.set_len(active.size_bytes())?;
             active.seal()?;
             if is_flushed {
@@ -354,7 +355,7 @@ fn check_produced(
     now_ms: i64,
 ) -> Result<ProducedBatch> {
     if origin != AppendOrigin::Client {
-        // Our own coordinator built it: whole, one batch, right CRC is all there is to say.
+        // A coordinator of this broker has built it, so it only has to be one whole batch with a correct CRC.
         let header = validate_crc(records).map_err(ProduceError::Batch)?;
         if header.size_bytes() != records.len() {
             return Err(ProduceError::InvalidRecord("record data must hold exactly one batch").into());

@@ -7,7 +7,8 @@
 //!
 //! A restart must not raise it either. After a crash, every log is at best doubtful. A clean shutdown lists the logs
 //! that are not complete (`manager/incomplete.rs`). A known loss also has to outlast a crash, so it is stored as an
-//! empty file in the log's directory. A truncation that gives committed records up creates that file first.
+//! empty file in the log's directory. A truncation that gives committed records up because of damage creates that file
+//! before it cuts.
 
 use kedge_files::names::LOSS_MARKER;
 

@@ -90,7 +90,8 @@ impl PartitionLog {
         Ok(true)
     }
 
-    /// Whether all records of `other` are here, or were.
+    /// Whether this log has all records of `other`, apart from those below its own log start offset. A leader epoch and
+    /// an offset identify a record, so it is enough that the epochs agree up to the end of `other`.
     pub(crate) fn has_all_of(&self, other: &PartitionLog) -> bool {
         let epochs = other.epochs.read().cache.clone();
         let own = self.epochs.read();

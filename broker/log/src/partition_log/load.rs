@@ -9,11 +9,12 @@
 //!
 //! # Why it holds
 //!
-//! The *recovery point* divides the log. Everything below it was synced, with its indexes, leader epochs and producer
-//! snapshots, before the checkpoint could name it (`maintain.rs`). A truncation lowers the checkpoint before it changes
-//! a file (`truncate.rs`). The checkpoint can therefore be too low, which costs time, but not too high. Recovery
-//! verifies every batch from the segment with the recovery point on, and computes everything else from those batches.
-//! After a clean shutdown it checks only that the log ends where the checkpoint says.
+//! The *recovery point* divides the log. The records below it were synced before the checkpoint could name it, and so
+//! were the indexes of the sealed segments, the leader epochs and the producer snapshots (`maintain.rs`). A truncation
+//! lowers the checkpoint before it cuts (`truncate.rs`). The checkpoint can therefore be too low, which costs time, but
+//! not too high. Recovery verifies every batch from the segment with the recovery point on, and computes everything
+//! else from those batches. After a clean shutdown, it verifies a segment only if one of its files is missing or wrong,
+//! or if the log does not end where the checkpoint says.
 //!
 //! Verification can fail for two reasons that look alike. If the bad batch was neither synced nor committed, as far as
 //! the checkpoints know, it is taken for a torn write. The log ends there, and the later segments are removed.
@@ -426,7 +427,7 @@ impl Loader {
                 segment.time_index.file().create()?;
             }
             let is_recovered_anyway = scan_from.is_some_and(|from| base_offset >= from);
-            let has_transactions = is_recovered_anyway || self.has_right_transactions(&segment, &kinds)?;
+            let has_transactions = is_recovered_anyway || self.load_transaction_index(&segment, &kinds)?;
             if !has_transactions || !(has_index || is_recovered_anyway) {
                 match base_offsets.range(base_offset..).nth(1) {
                     Some(end_offset) => self.rebuild_indexes(&segment, *end_offset, has_transactions)?,
@@ -468,7 +469,7 @@ impl Loader {
     }
 
     /// Loads a segment's transaction index, if it is the one that was recorded. Without a record, it only has to be plausible.
-    fn has_right_transactions(&self, segment: &Segment, kinds: &BTreeSet<FileKind>) -> Result<bool> {
+    fn load_transaction_index(&self, segment: &Segment, kinds: &BTreeSet<FileKind>) -> Result<bool> {
         let path = segment.transaction_index.file().path();
         let mut bytes = Vec::new();
         if kinds.contains(&FileKind::TransactionIndex) {
@@ -543,8 +544,8 @@ impl Loader {
         state.truncate_from_start(log_start_offset);
         // A snapshot is obsolete unless a segment begins or the log ends at its offset. Those inside the last segment
         // are removed later; see `Appender::outdated_snapshots`.
-        let is_litter = |offset: &&i64| !self.segments.contains_key(offset) && **offset != log_end_offset;
-        self.outdated_snapshots.extend(self.snapshots.iter().filter(is_litter));
+        let is_obsolete = |offset: &&i64| !self.segments.contains_key(offset) && **offset != log_end_offset;
+        self.outdated_snapshots.extend(self.snapshots.iter().filter(is_obsolete));
         self.snapshots.retain(|offset| !self.outdated_snapshots.contains(offset));
         let last = *self.segments.keys().next_back().expect("a log has a segment");
         let waiting = match self.recovering_from {

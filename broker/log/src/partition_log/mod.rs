@@ -124,9 +124,9 @@ struct Appender {
     epoch_markers: Option<BTreeSet<epoch_markers::EpochMarker>>,
     /// Offsets of the `.snapshot` files.
     snapshots: BTreeSet<i64>,
-    /// Those of files that the start did not need, or did not believe; all are in the last segment. They go with the next roll or the
-    /// stop: thousands of logs that removed them at the start would wait for the file system's journal. Until then only a recovery of
-    /// the same segment meets them.
+    /// The offsets of the snapshots in the last segment that the start did not need or did not trust. They are removed
+    /// at the next roll or at the shutdown, because thousands of logs that removed them at the start would wait for the
+    /// file system's journal. Until then, only a recovery of the same segment meets them, and it ignores them too.
     outdated_snapshots: BTreeSet<i64>,
 }
 
@@ -251,8 +251,8 @@ impl PartitionLog {
         self.offline.get().is_some()
     }
 
-    /// Whether a truncation stopped half-way for want of file descriptors. Everything but reading is refused until
-    /// [`crate::LogManager::create_partition`] has opened the log anew.
+    /// Whether a truncation has stopped half-way for lack of file descriptors. Everything but reading is refused until
+    /// [`crate::LogManager::create_partition`] has opened the log again.
     pub fn is_cut_short(&self) -> bool {
         matches!(self.offline.get(), Some(OfflineCause::OutOfDescriptors))
     }
@@ -331,7 +331,8 @@ impl PartitionLog {
         self.appender().producers.producers().contains_key(&producer_id)
     }
 
-    /// Leave for a batch of a transaction that begins with `sequence`, for [`PartitionLog::append_checked`].
+    /// The [`Guard`] for a transactional batch that begins with `sequence`, to be passed to
+    /// [`PartitionLog::append_checked`].
     pub fn guard(&self, producer_id: i64, producer_epoch: i16, sequence: i32) -> Guard {
         let mut appender = self.appender();
         if appender.producers.is_open(producer_id) {
@@ -400,7 +401,8 @@ impl PartitionLog {
         epochs.dirty |= epochs.cache.assign(leader_epoch, start_offset);
     }
 
-    /// Old messages tell of no epoch, so the last one would seem to go on. Without any, a follower cuts to its high watermark.
+    /// Messages in an old format have no leader epoch, so the last known one would seem to continue. Without any epoch,
+    /// a follower truncates to its high watermark.
     fn forget_leader_epochs(&self) {
         let mut epochs = self.epochs.write();
         epochs.dirty |= epochs.cache.latest().is_some();

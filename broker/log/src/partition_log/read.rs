@@ -87,8 +87,8 @@ pub struct TimestampedOffset {
 }
 
 impl PartitionLog {
-    /// A truncation, a deletion or the cleaner may run beside a look and take its files away. An error counts when the same segments
-    /// gave it twice.
+    /// Runs a read that a truncation, a deletion or the cleaner may disturb by removing its files. An error counts only
+    /// if the same segments give it twice.
     pub(super) fn settled<T>(&self, look: impl Fn() -> Result<T>) -> Result<T> {
         let mut failed_on = None;
         loop {
@@ -208,8 +208,8 @@ impl PartitionLog {
         if let Some(end_position) = segment.known_end(bound_offset) {
             return Ok(end_position);
         }
-        // Looked at first: what is appended from now on lies above the bound. And nothing is remembered here, since a truncation may run
-        // beside a read.
+        // This is read first, so that whatever is appended from now on lies above the bound. The result is not cached,
+        // because a truncation may run during a read.
         let size_bytes = segment.size_bytes();
         Ok(segment.find(bound_offset)?.map_or(size_bytes, |batch| batch.position))
     }

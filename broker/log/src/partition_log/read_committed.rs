@@ -25,7 +25,8 @@ impl PartitionLog {
                 return Ok((slice, Vec::new()));
             }
             let aborted = aborted_in(self, &slice, start_offset, &segments);
-            // A segment that was taken away meanwhile took its index along: the slice is still good, the list may not be.
+            // A segment that was deleted meanwhile has lost its index. The slice is still readable, but the list may be
+            // incomplete.
             if Arc::ptr_eq(&segments, &self.segments()) {
                 return Ok((slice, aborted?));
             }
@@ -83,7 +84,7 @@ fn end_offset_of(slice: &FetchSlice, segments: &[Arc<Segment>]) -> Result<i64> {
             false
         },
     )?;
-    // The log is asked what stands there: an index that lies must not hide an aborted transaction.
+    // The batch at that position is read, so that a damaged index cannot hide an aborted transaction.
     if let Some(position) = position
         && let Ok(Some(batch)) = segment.scan(position, |_| true)
     {

@@ -38,10 +38,10 @@ use super::{
     down_conversion,
     leader_hint::{self, HintedNodes},
 };
-use crate::fetch_session::{Begun, Mode, NO_SESSION, Outcome, Wanted};
+use crate::fetch_session::{Mode, NO_SESSION, Outcome, RequestedPartition, SessionFetch};
 use crate::{
-    FetchParams, FetchTarget, FetchWait, FullWait, ImageCell, Looked, PartitionFetch, PartitionRead, Reader,
-    ReplicaManager, Source, Waiter,
+    FetchParams, FetchTarget, FetchWait, FullWait, ImageCell, PartitionFetch, PartitionRead, Reader, ReplicaManager,
+    Source, TargetRead, Waiter,
     protocol::{DEBUGGING_REPLICA_ID, FETCH_VERSION_TOPIC_IDS},
 };
 
@@ -76,7 +76,7 @@ pub async fn fetch(
         sessions.follow_acls(request.session_id, &image.security);
         sessions.begin(&request, context.api_version, context.received_at)
     };
-    let Begun { mode, wanted, waiter } = match begun {
+    let SessionFetch { mode, wanted, waiter } = match begun {
         Ok(begun) => begun,
         Err(code) => return failed(code, NO_SESSION),
     };
@@ -106,7 +106,8 @@ pub async fn fetch(
         min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
         max_bytes,
     };
-    let mut wanted: HashMap<usize, Wanted> = wanted.into_iter().map(|wanted| (wanted.number, wanted)).collect();
+    let mut wanted: HashMap<usize, RequestedPartition> =
+        wanted.into_iter().map(|wanted| (wanted.number, wanted)).collect();
     let looked = match mode {
         Mode::Incremental { session_id, next_epoch } => {
             let waiter = waiter.clone();
@@ -125,18 +126,18 @@ pub async fn fetch(
     let size_bytes: usize =
         looked.iter().filter_map(|looked| looked.read.as_ref().ok()).map(PartitionRead::size_bytes).sum();
     if let Err(throttle_time_ms) = if is_follower { Ok(()) } else { context.charge_fetch(size_bytes) } {
-        // The session looks at the same partitions again, since it is not told that this look is over.
+        // The session is not told that this request has ended, so its next one reads the same partitions again.
         let session_id = if let Mode::Incremental { session_id, .. } = mode { session_id } else { NO_SESSION };
         return FetchResponse { throttle_time_ms, session_id, ..Default::default() }.into();
     }
     if size_bytes >= LARGE_MESSAGE_BYTES && down_conversion::magic_for(context.api_version).is_some() {
         context.turn.wait().await;
     }
-    let named = |looked: &Looked| {
+    let named = |looked: &TargetRead| {
         let wanted = wanted.remove(&looked.target.number).expect("what was looked at was wanted");
         (wanted, outcome_of(reader, looked))
     };
-    let results: Vec<(Wanted, Outcome)> = looked.iter().map(named).collect();
+    let results: Vec<(RequestedPartition, Outcome)> = looked.iter().map(named).collect();
     let uses_topic_ids = context.api_version >= FETCH_VERSION_TOPIC_IDS;
     let finished =
         replicas.fetch_sessions().finish(mode, &waiter, is_follower, uses_topic_ids, &results, context.received_at);
@@ -182,7 +183,7 @@ fn authorized_reader(asked_as: Reader, request: &FetchRequest, context: &Request
     }
 }
 
-/// What it takes to make a target of what a client wants.
+/// What is needed to resolve a requested partition to a [`FetchTarget`].
 struct Targeting<'a> {
     replicas: &'a ReplicaManager,
     image: Arc<Image>,
@@ -191,7 +192,7 @@ struct Targeting<'a> {
     /// A broker reads for a repair. As for replication, it needs no permission on the topic.
     is_repair: bool,
     may_replicate: bool,
-    /// The topic that was asked for last, and whether it may be read: partitions of a topic stand together.
+    /// The last topic, and whether it may be read. A request lists the partitions of a topic together.
     last_asked: RefCell<(String, bool)>,
 }
 
@@ -207,7 +208,7 @@ impl Targeting<'_> {
         last.1
     }
 
-    fn identify(&self, wanted: &Wanted) -> Result<TopicIdPartition, ErrorCode> {
+    fn identify(&self, wanted: &RequestedPartition) -> Result<TopicIdPartition, ErrorCode> {
         let key = &wanted.key;
         let (topic, unknown) = if self.context.api_version >= FETCH_VERSION_TOPIC_IDS {
             (self.image.topics.by_id.get(&key.topic_id), ErrorCode::UNKNOWN_TOPIC_ID)
@@ -240,7 +241,7 @@ impl Targeting<'_> {
         Ok(id)
     }
 
-    fn target(&self, wanted: &Wanted) -> FetchTarget {
+    fn target(&self, wanted: &RequestedPartition) -> FetchTarget {
         FetchTarget {
             number: wanted.number,
             id: self.identify(wanted),
@@ -255,13 +256,14 @@ impl Targeting<'_> {
     }
 }
 
-/// The wait of a session's request: it looks at what moves, named or not.
+/// The wait of an incremental fetch. It reads every partition of the session that changes, whether the request names it
+/// or not.
 struct SessionWait<'a> {
     targeting: Targeting<'a>,
     waiter: Arc<Waiter>,
     session_id: i32,
     next_epoch: i32,
-    wanted: &'a mut HashMap<usize, Wanted>,
+    wanted: &'a mut HashMap<usize, RequestedPartition>,
 }
 
 impl FetchWait for SessionWait<'_> {
@@ -296,7 +298,7 @@ fn reader_of(request: &FetchRequest) -> Reader {
     }
 }
 
-fn outcome_of(reader: Reader, looked: &Looked) -> Outcome {
+fn outcome_of(reader: Reader, looked: &TargetRead) -> Outcome {
     let Ok(read) = &looked.read else {
         return Outcome {
             has_records: false,
@@ -374,7 +376,7 @@ impl<'a> ResponseBuilder<'a> {
         }
     }
 
-    fn add(&mut self, wanted: Wanted, looked: Looked) {
+    fn add(&mut self, wanted: RequestedPartition, looked: TargetRead) {
         let id = looked.target.id;
         let mut data = match &looked.read {
             Ok(read) => self.partition(read, &looked),
@@ -409,7 +411,7 @@ impl<'a> ResponseBuilder<'a> {
         }
     }
 
-    fn partition(&mut self, read: &PartitionRead, looked: &Looked) -> PartitionData {
+    fn partition(&mut self, read: &PartitionRead, looked: &TargetRead) -> PartitionData {
         let mut data = PartitionData {
             high_watermark: read.high_watermark,
             last_stable_offset: read.last_stable_offset,

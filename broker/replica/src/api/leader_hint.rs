@@ -1,4 +1,4 @@
-//! Who leads instead (KIP-951): Produce v10+ and Fetch v16+ tell a client that asked the wrong broker.
+//! The current leader, which Produce v10+ and Fetch v16+ name to a client that has asked another broker (KIP-951).
 
 use std::collections::BTreeMap;
 

@@ -53,7 +53,7 @@ fn run_as(
     is_privileged: bool,
     now_ms: i64,
 ) -> Result<(i32, Vec<i32>), ErrorCode> {
-    let Begun { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms))?;
+    let SessionFetch { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms))?;
     let results = with_outcomes(wanted, outcome);
     let (session_id, told) = sessions.finish(mode, &waiter, is_privileged, false, &results, at(now_ms))?;
     let told = results.iter().zip(told).filter(|(_, told)| *told).map(|((wanted, _), _)| wanted.key.partition_id);
@@ -67,13 +67,16 @@ fn look(
     outcome: impl Fn(i32) -> Outcome,
     now_ms: i64,
 ) -> (i32, Arc<Waiter>, Vec<i32>) {
-    let Begun { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms)).unwrap();
+    let SessionFetch { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms)).unwrap();
     let results = with_outcomes(wanted, outcome);
     let (session_id, _) = sessions.finish(mode, &waiter, true, false, &results, at(now_ms)).unwrap();
     (session_id, waiter, results.iter().map(|(wanted, _)| wanted.key.partition_id).collect())
 }
 
-fn with_outcomes(wanted: Vec<Wanted>, outcome: impl Fn(i32) -> Outcome) -> Vec<(Wanted, Outcome)> {
+fn with_outcomes(
+    wanted: Vec<RequestedPartition>,
+    outcome: impl Fn(i32) -> Outcome,
+) -> Vec<(RequestedPartition, Outcome)> {
     let outcomes: Vec<Outcome> = wanted.iter().map(|wanted| outcome(wanted.key.partition_id)).collect();
     wanted.into_iter().zip(outcomes).collect()
 }

@@ -24,7 +24,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{Asked, Changes, FETCH_VERSION_DIVERGING_EPOCH, Fetcher, LeaderConnection};
+use super::{Changes, FETCH_VERSION_DIVERGING_EPOCH, Fetcher, FollowerRequest, LeaderConnection};
 
 impl Fetcher {
     /// Aligns the partitions of a round that need it, and returns the round without those that are still not aligned.
@@ -34,15 +34,15 @@ impl Fetcher {
         mut round: Changes,
     ) -> Result<Changes, ClientError> {
         let tells_divergence = to_leader.fetch_version >= FETCH_VERSION_DIVERGING_EPOCH;
-        let is_unsure = |asked: &Asked| {
+        let is_unsure = |asked: &FollowerRequest| {
             let log = || asked.partition.log();
             let is_without_epochs =
                 || log().latest_leader_epoch().is_none() && log().log_end_offset() > log().high_watermark();
             !tells_divergence || (asked.position.last_fetched_epoch < 0 && is_without_epochs())
         };
-        let is_aligned = |asked: &Asked| self.followed().is_aligned(asked.partition.id());
+        let is_aligned = |asked: &FollowerRequest| self.followed().is_aligned(asked.partition.id());
         let wanted = round.iter().filter_map(|(_, wanted)| wanted.as_ref());
-        let due: Vec<&Asked> = wanted.filter(|asked| is_unsure(asked) && !is_aligned(asked)).collect();
+        let due: Vec<&FollowerRequest> = wanted.filter(|asked| is_unsure(asked) && !is_aligned(asked)).collect();
         let has_cut = !due.is_empty();
         self.align(to_leader, due).await?;
         for (_, wanted) in &mut round {
@@ -62,7 +62,7 @@ impl Fetcher {
 
     /// Asks where the epoch of each last record ended, cuts, and asks again while the leader names an epoch that is not known here. A
     /// partition is aligned afterwards, or backed off.
-    async fn align(&self, to_leader: &mut LeaderConnection, mut due: Vec<&Asked>) -> Result<(), ClientError> {
+    async fn align(&self, to_leader: &mut LeaderConnection, mut due: Vec<&FollowerRequest>) -> Result<(), ClientError> {
         while !due.is_empty() {
             let epochs: Vec<Option<i32>> = due.iter().map(|asked| asked.partition.last_written_epoch()).collect();
             let answers = self.ends_of_epochs(to_leader, &due, &epochs).await?;
@@ -102,11 +102,11 @@ impl Fetcher {
         round: &Changes,
     ) -> Result<(), ClientError> {
         let wanted = round.iter().filter_map(|(_, wanted)| wanted.as_ref());
-        let due: Vec<&Asked> = wanted.filter(|asked| asked.partition.needs_leader_end()).collect();
+        let due: Vec<&FollowerRequest> = wanted.filter(|asked| asked.partition.needs_leader_end()).collect();
         // The current epoch ends where the log does. A log in an old format has no epochs, and the answer is -1.
         let epochs: Vec<Option<i32>> = due.iter().map(|asked| Some(asked.leader_epoch)).collect();
         let answers = self.ends_of_epochs(to_leader, &due, &epochs).await?;
-        for Asked { partition, leader_epoch, .. } in due {
+        for FollowerRequest { partition, leader_epoch, .. } in due {
             let of_topic = answers.get(partition.topic_name());
             if let Some(Ok(end)) = of_topic.and_then(|of_topic| of_topic.get(&partition.id().partition_id)) {
                 partition.note_leader_end(*leader_epoch, end.end_offset);
@@ -119,7 +119,7 @@ impl Fetcher {
     async fn ends_of_epochs(
         &self,
         to_leader: &mut LeaderConnection,
-        due: &[&Asked],
+        due: &[&FollowerRequest],
         epochs: &[Option<i32>],
     ) -> Result<BTreeMap<String, BTreeMap<i32, Result<EpochEndOffset, ErrorCode>>>, ClientError> {
         let mut topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>> = BTreeMap::new();
@@ -150,7 +150,11 @@ impl Fetcher {
     }
 
     /// The leader does not have our position: its log was truncated by an unclean election, or starts later.
-    pub(super) async fn find_place(&self, to_leader: &mut LeaderConnection, asked: &Asked) -> Result<(), ClientError> {
+    pub(super) async fn find_place(
+        &self,
+        to_leader: &mut LeaderConnection,
+        asked: &FollowerRequest,
+    ) -> Result<(), ClientError> {
         const LATEST: i64 = -1;
         const EARLIEST: i64 = -2;
         let Some(leader_end) = self.list_offset(to_leader, asked, LATEST).await? else { return Ok(()) };
@@ -172,7 +176,7 @@ impl Fetcher {
     async fn list_offset(
         &self,
         to_leader: &mut LeaderConnection,
-        asked: &Asked,
+        asked: &FollowerRequest,
         timestamp: i64,
     ) -> Result<Option<i64>, ClientError> {
         let partition = ListOffsetsPartition {

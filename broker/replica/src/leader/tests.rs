@@ -116,7 +116,7 @@ fn after_a_missed_epoch_nothing_is_known_of_the_followers() {
 }
 
 #[test]
-fn alone_in_the_isr_the_leader_does_not_wait_for_who_lags() {
+fn alone_in_the_isr_the_leader_does_not_wait_for_a_lagging_follower() {
     let mut leader = leader(&[1]);
     assert_eq!(high_watermark(&leader, 120, START_MS), Some(120));
     // 2 has just caught up and is about to join: from now on it is waited for.
@@ -280,7 +280,7 @@ fn metadata_settles_what_is_pending() {
     assert!(leader.has_pending_isr(), "what we know already settles nothing");
     leader.update(&image(&[1], 11), false, START_MS);
     assert_eq!((leader.isr(), leader.has_pending_isr(), leader.partition_epoch()), (&[1][..], false, 11));
-    // Another authority rules now, and its epochs are lower: they count.
+    // After a switch of the metadata source, its partition epochs count although they are lower.
     leader.update(&image(&[1, 3], 2), true, START_MS);
     assert_eq!((leader.isr(), leader.partition_epoch()), (&[1, 3][..], 2));
     let high_watermark = leader.high_watermark(130, 1, START_MS, LAG_MAX_MS, &nobody);

@@ -1,4 +1,4 @@
-//! What a leader asks for its ISRs, and what it is told (AlterPartition). Pure.
+//! A leader's ISR proposals, and the controller's replies (AlterPartition). Pure.
 
 use kedge_metadata_state::{BrokerId, PartitionId, TopicId, image::LeaderRecoveryState};
 use kedge_protocol::ErrorCode;
@@ -14,7 +14,7 @@ pub struct IsrChange {
     pub leader_epoch: i32,
     /// The partition epoch the proposal is made upon.
     pub partition_epoch: i32,
-    /// The ISR, each replica with its broker epoch (−1: unknown, or from the other authority).
+    /// The ISR, each replica with its broker epoch. That is −1 if it is unknown, or from the other metadata source.
     pub new_isr: Vec<(BrokerId, i64)>,
     /// RECOVERED once an uncleanly elected leader is done.
     pub leader_recovery_state: LeaderRecoveryState,

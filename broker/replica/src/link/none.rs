@@ -1,4 +1,4 @@
-//! The link of a broker that has none: while it starts, before it knows its authority.
+//! The link of a starting broker that does not know its metadata source yet.
 
 use async_trait::async_trait;
 use bytes::Bytes;

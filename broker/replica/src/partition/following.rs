@@ -4,8 +4,9 @@
 //! # Guarantee
 //!
 //! A follower's log is a prefix of its leader's before anything is appended to it, apart from what retention and
-//! compaction have removed. A truncation removes only records that the leader lacks. If the leader was elected cleanly,
-//! those were never committed.
+//! compaction have removed. A truncation removes only records that the leader lacks, and if the leader was elected
+//! cleanly, those were never committed. It has to remove more in a log without leader epochs, or if the cut falls into
+//! damage. The follower then fetches the rest again.
 //!
 //! # Why it holds
 //!

@@ -24,7 +24,7 @@ const LARGE_SLICE_BYTES: usize = 256 << 10;
 pub(crate) enum Reader {
     /// A client, up to the high watermark or (read_committed) the last stable offset.
     Consumer { read_committed: bool },
-    /// A follower, up to the log end; what it asks for is what it has.
+    /// A follower, up to the log end. Its fetch offset shows how much it has.
     Follower { broker_id: BrokerId, broker_epoch: i64 },
     /// Kafka's debugging consumer (replica id −2), up to the log end of any replica. A repair reads as this.
     Debugger,

@@ -10,8 +10,8 @@ use super::{CatchUp, EpochOrder, FetcherMoves, Partition, Role, RoleChange, Stat
 use crate::{leader::LeaderState, metrics::ReplicaMetrics};
 
 impl Partition {
-    /// Takes on what metadata says. A leader epoch that is already in force changes nothing about fetching and producers: only
-    /// assignment, ISR and partition epoch are set. An older one is ignored.
+    /// Applies a partition's metadata. In the current leader epoch, only the assignment, the ISR and the partition
+    /// epoch change, and fetchers and producers are not disturbed. An older leader epoch is ignored.
     pub(crate) fn apply(
         self: &Arc<Self>,
         image: &PartitionImage,
@@ -36,7 +36,8 @@ impl Partition {
         self.log_end_of_wait(&state, image);
         let leads = image.acting_leader() == self.context.broker_id;
         let change = match &mut state.role {
-            // What is as it was wakes nobody: a switch of the metadata source comes by here for every partition.
+            // An unchanged state wakes no waiter. A switch of the metadata source applies the state of every partition
+            // again.
             Role::Leader(leader) if leads && image.leader_epoch == leader.leader_epoch() => {
                 let is_changed = leader.update(image, order == EpochOrder::Absolute, self.context.now_ms());
                 if leader.propose_recovered(image) {
@@ -139,7 +140,7 @@ impl Partition {
             );
         } else if leader == PartitionImage::NO_LEADER {
             fetchers.unfollow(self.id);
-            // Apache's words: operators look for them.
+            // This is Apache Kafka's wording, for which operators search.
             let problem = "cannot become follower since the new leader -1 is unavailable";
             info!(partition = self.name(), leader_epoch = image.leader_epoch, "{problem}: the partition has no leader");
         } else {

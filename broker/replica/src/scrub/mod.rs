@@ -7,10 +7,9 @@
 //!
 //! # Guarantee
 //!
-//! A repair restores the records that the log had, or it changes nothing. As long as each committed batch is intact on
-//! some replica, no such batch is given up, even if every replica is damaged somewhere. Without an operator's command
-//! or setting, records are given up only by a suspended recovery that knows them to be on the leader, or never to have
-//! been committed.
+//! A repair restores the records that the log had, or it changes nothing. It needs each damaged batch to be intact on
+//! some replica, but no replica to be intact as a whole. Without an operator's command or setting, records are given up
+//! only by a suspended recovery that knows them to be on the leader, or never to have been committed.
 //!
 //! # Why it holds
 //!
@@ -24,9 +23,9 @@
 //! the two would bring the key back. If the size differs there, the whole log is copied from one replica.
 //!
 //! Silence is never taken for absence. A replica that does not answer, or an Apache Kafka broker that hides its
-//! uncommitted records, may have the batch (`Miss::Unavailable`), and the repair is tried again. Even an accepted loss
-//! removes only what every replica has answered that it lacks. The simulator finds the planted bug `RepairGivesUp`,
-//! which drops both conditions.
+//! uncommitted records, may have the batch (`Miss::Unavailable`), and the repair is tried again. Outside a suspended
+//! recovery, even a loss that an operator has accepted removes only what every replica has answered that it lacks. The
+//! simulator finds the planted bug `RepairGivesUp`, which waits for neither the answers nor the operator.
 //!
 //! # What the order protects
 //!

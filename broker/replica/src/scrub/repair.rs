@@ -2,10 +2,11 @@
 //! safety argument.
 //!
 //! A suspended recovery keeps its replica from leading and following, so it cannot always wait for ever. It may
-//! truncate the log at the damage, after saving the rest, in the cases of [`is_wait_over`] and [`is_uncommitted`]. Both
-//! rest on a fact that has to hold from before the failed attempt until after it: that an intact leader serves the
-//! partition, or that the controller has approved this log's end. If it held only afterwards, the attempt may have
-//! failed just because the replica with the records had not started yet.
+//! truncate the log at the damage, after saving the rest, in the cases of [`is_wait_over`] and [`is_uncommitted`].
+//! Unless an operator's command or setting ends the wait, that rests on a fact which has to hold from before the failed
+//! attempt until after it: that an intact leader serves the partition, or that the controller has approved this log's
+//! end. If it held only afterwards, the attempt may have failed just because the replica with the records had not
+//! started yet.
 
 use std::{
     ops::Range,

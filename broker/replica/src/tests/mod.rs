@@ -257,7 +257,7 @@ impl TestBroker {
         next
     }
 
-    /// Another authority's image takes the present one's place.
+    /// Switches the metadata source, with this image.
     pub(super) fn switch_to(&self, change: impl FnOnce(&mut Image)) {
         let mut image = self.image.lock();
         let mut target = image.clone();

@@ -131,7 +131,7 @@ async fn nobody_leads_a_partition_whose_epoch_cannot_rise() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn losing_the_leadership_fails_who_waits() {
+async fn losing_the_leadership_fails_the_waiting_requests() {
     let broker = leader(&[1, 2]);
     let waits = append(&broker, &["a"], -1);
     let loses = async {
@@ -243,7 +243,7 @@ async fn an_equal_leader_epoch_changes_nothing_but_the_isr() {
     let before = (count(&metrics(&broker).became_leader), count(&metrics(&broker).became_follower));
     assert_eq!(before, (1, 1));
 
-    // The same through the other authority, with lower partition epochs, and back.
+    // The same after a switch of the metadata source, with lower partition epochs, and after a switch back.
     for (dialect, partition_epoch) in [(Dialect::ZOOKEEPER, 3), (kraft(), 1), (Dialect::ZOOKEEPER, 0)] {
         broker.switch_to(|image| {
             image.dialect = dialect;

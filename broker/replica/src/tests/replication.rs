@@ -34,14 +34,14 @@ fn images() -> Arc<ImageCell> {
 
 /// How a broker answers.
 #[derive(Clone, Copy)]
-struct Manner {
+struct LeaderProfile {
     round_trip: Duration,
     fetch_version: i16,
     epoch_version: i16,
     is_kedge: bool,
 }
 
-const KEDGE: Manner = Manner {
+const KEDGE: LeaderProfile = LeaderProfile {
     round_trip: Duration::ZERO,
     fetch_version: *fetch::VERSIONS.end(),
     epoch_version: *offset_for_leader_epoch::VERSIONS.end(),
@@ -52,7 +52,7 @@ fn serve(
     socket: TcpListener,
     broker: &TestBroker,
     images: &Arc<ImageCell>,
-    manner: Manner,
+    manner: LeaderProfile,
     fetches: watch::Sender<Vec<i16>>,
 ) -> RunningListener {
     let mut apis = ApiTable::new();
@@ -98,7 +98,7 @@ pub(super) async fn pair() -> Pair {
 
 /// Neither lists a private API.
 pub(super) async fn apache_pair(fetch_version: i16) -> Pair {
-    pair_of(Manner { is_kedge: false, fetch_version, ..KEDGE }, TestBroker::start).await
+    pair_of(LeaderProfile { is_kedge: false, fetch_version, ..KEDGE }, TestBroker::start).await
 }
 
 pub(super) async fn until(is_done: impl Fn() -> bool) {
@@ -119,7 +119,7 @@ pub(super) async fn pair_started_by(start: impl Fn(BrokerId) -> TestBroker) -> P
     pair_of(KEDGE, start).await
 }
 
-async fn pair_of(manner: Manner, start: impl Fn(BrokerId) -> TestBroker) -> Pair {
+async fn pair_of(manner: LeaderProfile, start: impl Fn(BrokerId) -> TestBroker) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
     let brokers = [1, 2].map(|broker_id| {
@@ -174,7 +174,7 @@ pub(super) fn led_by(leader: BrokerId, leader_epoch: i32, isr: &[BrokerId], part
 async fn a_leader_change_truncates_what_the_new_leader_never_had() {
     // And as Kafka 2.6, 2.0 and 0.11.
     for (fetch_version, epoch_version) in [(KEDGE.fetch_version, KEDGE.epoch_version), (11, 3), (8, 1), (5, 0)] {
-        truncates(pair_of(Manner { fetch_version, epoch_version, ..KEDGE }, TestBroker::start).await).await;
+        truncates(pair_of(LeaderProfile { fetch_version, epoch_version, ..KEDGE }, TestBroker::start).await).await;
     }
 }
 
@@ -247,7 +247,7 @@ async fn a_broker_that_has_stopped_fetching_does_not_start_again_for_a_new_leade
 /// Each new partition cut the fetch that was out; the next one had to connect and to name everything, and was cut in turn.
 #[tokio::test(start_paused = true)]
 async fn records_are_replicated_while_partitions_are_added() {
-    let pair = pair_of(Manner { round_trip: Duration::from_millis(30), ..KEDGE }, TestBroker::start).await;
+    let pair = pair_of(LeaderProfile { round_trip: Duration::from_millis(30), ..KEDGE }, TestBroker::start).await;
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     let add_partitions = async {
         for partition_id in 1..200 {

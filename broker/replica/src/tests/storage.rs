@@ -194,13 +194,13 @@ async fn what_a_start_does_not_find_is_not_taken_for_new() {
 
 /// The file system runs out of descriptors, or stalls.
 #[derive(Default)]
-struct Trouble {
+struct DiskFaults {
     is_exhausted: AtomicBool,
     /// The next sync of the directory `orders-0` waits until the sender is dropped.
     stall: Mutex<Option<mpsc::Receiver<()>>>,
 }
 
-impl Faults for Trouble {
+impl Faults for DiskFaults {
     fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
         let stall = self.stall.lock().take_if(|_| operation == Operation::SyncDir && path.ends_with("orders-0"));
         if let Some(stall) = stall {
@@ -215,7 +215,7 @@ impl Faults for Trouble {
 
 #[tokio::test]
 async fn a_partition_without_a_descriptor_is_opened_later() {
-    let file_system = Arc::new(FaultyFileSystem::<Trouble>::default());
+    let file_system = Arc::new(FaultyFileSystem::<DiskFaults>::default());
     let dir = tempfile::tempdir().unwrap();
     let broker = TestBroker::start_in(dir, &["a"], ReplicaConfig::for_test(1), kraft(), file_system.clone());
     let broker = broker.with_cluster([0; 3]);
@@ -251,7 +251,7 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
-    let file_system = Arc::new(FaultyFileSystem::<Trouble>::default());
+    let file_system = Arc::new(FaultyFileSystem::<DiskFaults>::default());
     let config = ReplicaConfig { min_insync_replicas: 2, ..ReplicaConfig::for_test(1) };
     let broker = TestBroker::start_in(tempfile::tempdir().unwrap(), &["a"], config, kraft(), file_system.clone());
     let broker = broker.with_cluster([0; 3]);

@@ -144,7 +144,7 @@ impl World {
     }
 
     /// The least and the most that a staying broker has, as parts of what those of its rack have on average.
-    fn spread(&self) -> (f64, f64) {
+    fn share_range(&self) -> (f64, f64) {
         let mut racks: BTreeMap<Option<&str>, Vec<f64>> = BTreeMap::new();
         for (id, used) in self.site.used() {
             let broker = &self.site.image.cluster.brokers[&id];
@@ -199,7 +199,7 @@ fn live(seed: u64, brokers: i32, trace: bool) {
         world.run(minutes);
     }
     world.run(2 * DAY);
-    let (least, most) = world.spread();
+    let (least, most) = world.share_range();
     let (begun, copied) = (world.begun, world.copied_bytes);
     assert!(least > 0.85 && most < 1.15, "seed {seed}: uneven, from {least:.2} to {most:.2} of the mean");
     for id in world.orders.leaving.clone() {
@@ -270,6 +270,6 @@ fn three_hundred_brokers_take_five_more_in() {
     (301..=305).for_each(|id| world.site.join(id, Some("a")));
     world.run(240);
     assert!(world.begun > begun, "{:?}", world.balancer.last_plan().refusals);
-    let (least, most) = world.spread();
+    let (least, most) = world.share_range();
     assert!(least > 0.8 && most < 1.2, "from {least:.2} to {most:.2} of the mean");
 }

@@ -18,7 +18,7 @@
 //! record that fences, unregisters or registers the broker comes last. If the new registration came first and the rest
 //! were lost, the broker's retry would count as an amendment by the same incarnation. It would keep its ISRs, and could
 //! be elected ahead of a replica that has lost nothing. If the fencing came first, the next controller would find a
-//! fenced leader whose session it no longer watches, and would never replace it.
+//! fenced leader, whose session it does not watch, and would not replace it.
 //!
 //! Brokers whose sessions have ended are fenced one at a time, each on the image that the previous one has left
 //! ([`fence_one_stale_broker`]). Computed on one image, two such decisions would each elect the other dead broker. The

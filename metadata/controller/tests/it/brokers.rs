@@ -328,7 +328,7 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
     }
 }
 
-/// A node with both roles: its broker's former process was the controller's own, and is as dead.
+/// On a combined node, the previous broker process was also the previous controller process, so it is certainly dead.
 #[test]
 fn a_broker_that_died_with_its_controller_need_not_wait_for_its_former_session() {
     let mut cluster = Cluster::kraft_with([1, 2]);

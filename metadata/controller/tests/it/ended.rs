@@ -35,7 +35,7 @@ fn only_the_process_that_was_seen_leaves() {
 }
 
 #[test]
-fn one_that_lives_is_back_with_its_next_heartbeat() {
+fn a_live_broker_is_back_with_its_next_heartbeat() {
     let (mut cluster, mut dead) = with_topics(Cluster::kraft_with([1, 2]));
     let beat = cluster.heartbeat_request(1);
     ended(&mut cluster, &mut dead, beat.broker_epoch);
@@ -44,7 +44,7 @@ fn one_that_lives_is_back_with_its_next_heartbeat() {
 }
 
 #[test]
-fn one_whose_znode_stays_is_back_after_the_doubt() {
+fn a_broker_whose_znode_stays_counts_as_alive_again_later() {
     for (is_znode_gone, leader) in [(false, 1), (true, -1)] {
         let (mut cluster, mut dead) = with_topics(Cluster::zookeeper_with([1, 2]));
         ended(&mut cluster, &mut dead, 1_001);

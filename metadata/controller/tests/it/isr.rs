@@ -117,7 +117,7 @@ fn checks_in_order() {
 }
 
 #[test]
-fn who_asks_matters() {
+fn only_the_registered_leader_may_change_the_isr() {
     let mut it = fixture(Cluster::kraft_with([1, 2, 3]));
     let mut request = it.request(&[1, 2, 3]);
     request.broker_epoch += 1;
@@ -131,13 +131,13 @@ fn who_asks_matters() {
 
 #[test]
 fn members_must_be_alive_and_versions_0_and_1_say_it_otherwise() {
-    type Ail = fn(&mut kedge_metadata_state::image::BrokerRegistration);
-    let ailments: &[Ail] = &[|it| it.fenced = true, |it| it.in_controlled_shutdown = true];
-    for ail in ailments {
+    type Deactivate = fn(&mut kedge_metadata_state::image::BrokerRegistration);
+    let deactivations: &[Deactivate] = &[|it| it.fenced = true, |it| it.in_controlled_shutdown = true];
+    for deactivate in deactivations {
         let mut it = fixture(Cluster::kraft_with([1, 2, 3]));
         let mut request = it.request(&[1, 2, 3]);
         let registration = it.cluster.image.cluster.brokers.get_mut(&3).expect("registered");
-        ail(std::sync::Arc::make_mut(registration));
+        deactivate(std::sync::Arc::make_mut(registration));
         let mut code = |request: &AlterPartitionRequest| {
             let decision = it.cluster.quietly(|context, _| alter_partition(context, request));
             decision.response.expect("known")[0].result.clone().expect_err("3 may not join")

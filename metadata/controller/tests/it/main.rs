@@ -1,4 +1,5 @@
-//! The controller's rules, one file per noun: transcripts of requests, the records they make and the answers.
+//! The controller's tests, with one file for each subject. Most are transcripts of requests, with their records and
+//! responses.
 
 mod brokers;
 mod cluster;

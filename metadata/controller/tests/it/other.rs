@@ -138,7 +138,7 @@ fn an_unused_quorum_may_still_become_the_target_of_a_move() {
     cluster.quietly(|context, _| activate(context, LogState::default()));
     assert_eq!(cluster.image.features.zk_migration_state, ZkMigrationState::PreMigration);
     assert!(cluster.quietly(|context, _| activate(context, LogState::default())).is_empty());
-    // A cluster with brokers of its own was born in KRaft and stays so.
+    // A cluster that has brokers was created in KRaft mode, and cannot become the target of a migration.
     let mut cluster = Cluster::kraft_with([1]);
     cluster.settings.zookeeper_metadata_migration_enable = true;
     assert!(cluster.quietly(|context, _| activate(context, LogState::default())).is_empty());

@@ -1,4 +1,5 @@
-//! Moving partitions: Kafka's table of epochs in each dialect, every order and refusal, and what holds on any way there.
+//! Partition reassignment: Kafka's epochs in each dialect, every kind of request and rejection, and what holds after
+//! any sequence of them.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,7 +10,7 @@ use kedge_controller::{
     election::{ElectLeadersRequest, elect_leaders},
     isr::{AlterPartitionChange, AlterPartitionRequest, AlterPartitionTopic, TopicReference, alter_partition},
     reassignment::{
-        AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest, Look, ReassignableTopic,
+        AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest, ReassignableTopic, ReassignmentScan,
         alter_partition_reassignments, list_partition_reassignments, look_after,
     },
 };
@@ -24,7 +25,7 @@ impl Cluster {
         [("kraft", Cluster::kraft_with(brokers.clone())), ("zookeeper", Cluster::zookeeper_with(brokers))]
     }
 
-    /// What an order for one partition is answered.
+    /// The response to a reassignment of one partition.
     fn order(&mut self, name: &str, partition_id: PartitionId, replicas: Option<&[BrokerId]>) -> Result<(), ErrorCode> {
         let request = order(name, partition_id, replicas);
         let title = match replicas {
@@ -81,7 +82,7 @@ fn a_move_goes_through_the_epochs_of_its_dialect() {
 }
 
 #[test]
-fn orders_count_from_the_origin() {
+fn requests_are_relative_to_the_original_replicas() {
     for (dialect, mut cluster) in Cluster::both(1..=8) {
         cluster.create("t", &[&[3, 1, 2]]);
         cluster.order("t", 0, Some(&[4, 5, 1])).expect("started");
@@ -164,15 +165,15 @@ fn a_cancel_loses_nothing_unless_the_topic_allows_it() {
 }
 
 #[test]
-fn a_move_that_has_arrived_unseen_is_ended() {
+fn a_reassignment_that_is_complete_but_still_open_is_ended() {
     for (dialect, mut cluster) in Cluster::both(1..=4) {
         cluster.create("t", &[&[1, 2], &[1, 2]]);
         cluster.order("t", 0, Some(&[3, 4])).expect("started");
         cluster.order("t", 1, Some(&[3, 4])).expect("started");
-        // Its leader wrote the ISR into the tree itself.
+        // Its leader has written the ISR directly to ZooKeeper.
         cluster.set_partition("t", 0, |it| it.isr = vec![1, 2, 3, 4]);
         let decision = cluster.quietly(|context, _| look_after(context));
-        assert_eq!((decision.units.len(), decision.response), (1, Look::default()), "{dialect}");
+        assert_eq!((decision.units.len(), decision.response), (1, ReassignmentScan::default()), "{dialect}");
         assert_eq!(cluster.partition("t", 0).replicas, [3, 4]);
         assert_eq!(cluster.partition("t", 1).removing_replicas, [1, 2]);
     }
@@ -236,7 +237,8 @@ fn only_an_old_tool_may_move_a_partition_to_a_stopped_broker() {
     assert_eq!(cluster.partition("t", 0).replicas, [1, 3]);
 }
 
-/// The first replica of the target leads as soon as it may: during the move when asked to, afterwards by the balance.
+/// The first replica of the target leads as soon as it may: on request during the reassignment, and by the preferred
+/// leader election afterwards.
 #[test]
 fn the_preferred_leader_is_the_target_s() {
     let mut cluster = Cluster::kraft_with([1, 2, 3, 4]);
@@ -253,15 +255,15 @@ fn the_preferred_leader_is_the_target_s() {
 }
 
 #[test]
-fn whatever_is_ordered_a_partition_ends_with_it_or_with_its_origin() {
+fn a_partition_ends_with_the_requested_or_the_original_replicas() {
     for seed in 0..200 {
         let mut random = Random::new(seed);
         let cluster = if seed % 2 == 0 { Cluster::kraft_with(0..8) } else { Cluster::zookeeper_with(0..8) };
-        check_orders(cluster, &mut random, seed);
+        check_requests(cluster, &mut random, seed);
     }
 }
 
-fn check_orders(mut cluster: Cluster, random: &mut Random, seed: u64) {
+fn check_requests(mut cluster: Cluster, random: &mut Random, seed: u64) {
     let set = |replicas: &[BrokerId]| replicas.iter().copied().collect::<BTreeSet<_>>();
     let mut origin = vec![0, 1, 2];
     cluster.create("t", &[&origin]);

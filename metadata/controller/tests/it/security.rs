@@ -1,4 +1,5 @@
-//! ACLs, SCRAM users, client quotas and delegation tokens, as operators change them under either authority.
+//! ACLs, SCRAM users, client quotas and delegation tokens, as operators change them in ZooKeeper mode and in KRaft
+//! mode.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -158,7 +159,7 @@ fn a_bad_acl_is_refused_alone() {
     assert_eq!(cluster.image.security.acls.len(), 1);
 }
 
-/// S3 of Kafka's own move: its znode would have no parent, and the mirror would hang on it.
+/// Its znode would have no parent, so the dual-write would be stuck on it.
 #[test]
 fn a_name_with_a_slash_waits_for_the_end_of_zookeeper() {
     let slash = [acl(ResourceType::Group, PatternType::Literal, "a/b", Operation::Read)];

@@ -195,7 +195,7 @@ fn create_partitions_adds_behind_the_last() {
 }
 
 #[test]
-fn widenings_that_are_refused() {
+fn invalid_partition_additions_are_refused() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     cluster.create("t", &[&[1], &[2]]);
     let cases = [

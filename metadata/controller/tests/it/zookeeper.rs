@@ -1,4 +1,5 @@
-//! The same controller over the ZooKeeper dialect: ephemerals, leader epochs, deletion by acknowledgement.
+//! The controller in the ZooKeeper dialect: ephemeral znodes, leader epochs, and topic deletions that wait for
+//! acknowledgements.
 
 use kedge_controller::{
     activation::{LogState, activate},
@@ -70,7 +71,7 @@ fn controlled_shutdown_moves_what_it_can() {
 }
 
 #[test]
-fn taking_over_repairs_what_happened_while_nobody_ruled() {
+fn a_new_controller_repairs_what_changed_while_none_was_active() {
     let mut cluster = Cluster::zookeeper_with([1, 2]);
     cluster.create("led-by-the-dead", &[&[1, 2]]);
     cluster.set_partition("led-by-the-dead", 0, |it| (it.replicas, it.isr, it.leader) = (vec![3, 2], vec![3, 2], 3));

@@ -11,7 +11,8 @@ use super::Partitions;
 pub enum Assignor {
     /// As many partitions for each member as subscriptions allow, with few moves.
     Uniform,
-    /// Runs of each topic: who has a partition of one has that of every other of the same size.
+    /// A range of each topic. Topics with equally many partitions are assigned alike, so co-partitioned ones stay
+    /// together.
     Range,
 }
 
@@ -78,7 +79,8 @@ impl Assignor {
     }
 }
 
-/// Moves partitions from who has most to who has least, where that makes them more alike; whether any has moved.
+/// Moves partitions from the members with the most to those with the fewest, where that evens them out. Returns whether
+/// any has moved.
 fn even_out(targets: &mut [Partitions], subscriptions: &[Subscription], members: &[Candidate<'_>]) -> bool {
     let mut by_load: BTreeSet<(usize, usize)> = targets.iter().map(BTreeSet::len).zip(0..).collect();
     // Givers, each with a subscription that has none of its topics.

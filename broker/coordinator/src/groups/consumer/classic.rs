@@ -1,7 +1,7 @@
-//! Members of the classic protocol in such a group, and the group's way from one protocol to the other while it has members.
+//! Classic members in a group of the consumer protocol, and the upgrade and downgrade of a group that has members.
 //!
-//! To a classic member its epoch is the generation. It never leads: it is sent round by Heartbeat to join whenever it has a step to
-//! make, and SyncGroup gives it what it holds.
+//! A classic member sees its member epoch as the generation, and is never the group's leader. Whenever its assignment
+//! has to change, Heartbeat tells it to rejoin, and SyncGroup gives it the partitions that it holds.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ fn with_ids<'a>(named: impl Iterator<Item = (&'a String, &'a Vec<i32>)>, topics:
     existing.flat_map(|(topic_id, numbers)| numbers.iter().map(move |number| (topic_id, *number))).collect()
 }
 
-/// What a classic member says of itself, and what it owns; none if its subscription is not a consumer's, or too large.
+/// A classic member's metadata and owned partitions. None if its subscription is not a consumer's, or is too large.
 fn read_member(member: Member, topics: &TopicsImage) -> Option<(ConsumerGroupMemberMetadataValue, Partitions)> {
     let (subscription, _) =
         decode_prefixed::<ConsumerProtocolSubscription>(member.protocols.first()?.1.clone()).ok()?;
@@ -85,7 +85,8 @@ impl Group {
             return Err(ErrorCode::GROUP_MAX_SIZE_REACHED.into());
         }
         let (mut group, topics) = (ConsumerGroup::new(&self.group_id), beat.topics);
-        // What a member was given counts before what another, in a rebalance, says that it owns.
+        // If two members claim a partition during a rebalance, the one to which it was assigned wins over one that only
+        // reports to own it.
         let mut members: Vec<(&String, &Member)> = self.members.iter().collect();
         members.sort_by_key(|(_, member)| member.assignment.is_empty());
         for (member_id, member) in members {
@@ -232,7 +233,7 @@ impl ConsumerGroup {
         Ok(JoinReply { generation_id, protocol_type, protocol_name, ..JoinReply::refused(ErrorCode::NONE, &member_id) })
     }
 
-    /// The classic member that a request speaks for, in its generation. It counts as a sign of life.
+    /// The classic member that has sent a request, if the generation is its current one. This renews its session.
     fn classic_member(
         &mut self,
         (member_id, instance_id): (&str, Option<&str>),

@@ -1,4 +1,5 @@
-//! What every event of such a group ends with, and those that nobody asks for: a load, a write that ends, time.
+//! Writes the records of each event of a group of the consumer protocol. It also handles the events that are not
+//! requests: a load, the end of a write, and timeouts.
 
 use kedge_protocol::ErrorCode;
 
@@ -18,11 +19,11 @@ const WRITE_BYTES_MAX: usize = 256 << 10;
 /// While writes fail, the whole group is tried this often, however many members ask.
 const REWRITE_INTERVAL_MS: i64 = 1_000;
 
-/// Who waits for an event, and what for.
+/// The request that waits for an event's records, and its response.
 pub(in super::super) type Answer = Option<(WaiterId, Reply)>;
 
 impl Group {
-    /// Lets the group's members be changed; the answer is given when the log has all that it rests on.
+    /// Runs an event that may change the group. Its response is sent when the log has every record on which it rests.
     pub(in super::super) fn consumer_event(
         &mut self,
         turn: &mut Turn<'_>,
@@ -38,7 +39,8 @@ impl Group {
             tombstones.extend(group.unwritten.drain(..).filter(|record| record.value.is_none()));
             answer = answer.map(|(waiter, reply)| (waiter, unwritten(reply, ErrorCode::NOT_ENOUGH_REPLICAS)));
         } else if group.unwritten.is_empty() && group.writes_count > 0 && answer.is_some() {
-            // Writes end in their order.
+            // The response rests on a write that is still in flight. Writes end in order, so it waits for a new one
+            // behind that.
             group.store(Key::Epoch);
         }
         let (mut records, state) = (std::mem::take(&mut group.unwritten), group.state());
@@ -82,7 +84,7 @@ impl Group {
 }
 
 impl ConsumerGroup {
-    /// Members are given a session to show up in.
+    /// Gives each loaded member a new session.
     pub(in super::super) fn loaded(&mut self, turn: &Turn<'_>) {
         for member in self.members.values_mut() {
             member.heard_of(turn.now_ms, &turn.settings.for_group(&self.group_id));
@@ -107,9 +109,9 @@ impl ConsumerGroup {
         None
     }
 
-    /// A write has ended; whether the log has it, and all before it.
+    /// Notes the end of a write. Returns whether it and all earlier ones have succeeded.
     pub(in super::super) fn written(&mut self, tombstones: Vec<KeyedRecord>, is_written: bool) -> bool {
-        // It may be of the group that had this id before.
+        // The write may belong to a deleted group with the same ID.
         self.writes_count = self.writes_count.saturating_sub(1);
         if !is_written {
             self.lost.get_or_insert_default().extend(tombstones);

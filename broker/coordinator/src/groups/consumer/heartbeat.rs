@@ -46,7 +46,7 @@ pub struct BeatReply {
     pub assignment: Option<Partitions>,
 }
 
-/// A code, and words for the client's log if it needs any.
+/// An error code, and an optional message for the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal(pub ErrorCode, pub Option<String>);
 
@@ -56,7 +56,7 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
-/// A member leaves out what has not changed, but when it joins and after an error.
+/// A member omits the fields that have not changed, except when it joins and after an error.
 fn is_whole(request: &ConsumerGroupHeartbeatRequest) -> bool {
     request.rebalance_timeout_ms >= 0
         && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
@@ -64,7 +64,7 @@ fn is_whole(request: &ConsumerGroupHeartbeatRequest) -> bool {
 }
 
 impl Beat<'_> {
-    /// What can be said against it without its group.
+    /// The checks of a request that do not need its group.
     pub(in super::super) fn check(&self) -> Result<(), Refusal> {
         let request = &self.request;
         let ids =
@@ -176,7 +176,8 @@ impl ConsumerGroup {
         Ok(BeatReply { member_epoch: *member_epoch, heartbeat_interval_ms: settings.heartbeat_interval_ms, assignment })
     }
 
-    /// Makes room for who joins: a static member takes the place of its predecessor, who must have left unless one of them is classic.
+    /// Makes room for a joining member. A static one replaces its predecessor, which must have left unless one of the
+    /// two is classic.
     pub(super) fn admit(
         &mut self,
         member_id: &str,

@@ -144,7 +144,7 @@ impl ConsumerGroup {
         self.lost.iter().flatten().cloned().chain(own).collect()
     }
 
-    /// Takes a record in. Compaction leaves any of them out, so none needs another before it.
+    /// Applies a loaded record. Compaction can have removed any other record, so this depends on none.
     pub(in super::super) fn replay(&mut self, entry: Entry) {
         let set_of = |topics: Vec<TopicPartitions>| -> Partitions {
             topics.iter().flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number))).collect()

@@ -1,4 +1,4 @@
-//! From what members subscribe and what the cluster has, to the group's epoch and its targets.
+//! Derives a group's epoch and target assignment from its members' subscriptions and the cluster's topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +14,10 @@ use super::{
     records::Key,
 };
 
-/// How often a group looks for new topics and partitions, however many members beat.
+/// How often a group checks for new topics and partitions, however many heartbeats it gets.
 const LOOK_INTERVAL_MS: i64 = 1_000;
-/// How long what a pattern matched holds while topics stay the same: rights may have changed. Kafka's default.
+/// How long a pattern's matches are used while the topics stay the same. Permissions may have changed by then. It is
+/// Kafka's default.
 const MATCHES_LAST_MS: i64 = 600_000;
 
 /// The topics that a regular expression stands for.
@@ -50,7 +51,7 @@ fn pattern_of(member: &ConsumerMember) -> Option<&String> {
 }
 
 impl ConsumerGroup {
-    /// A member, which may be new, has said this of itself; whether that calls for a new assignment.
+    /// Stores the metadata of a member, which may be new. Returns whether that needs a new assignment.
     pub(super) fn update(&mut self, member_id: &str, metadata: ConsumerGroupMemberMetadataValue) -> bool {
         let is_new = !self.members.contains_key(member_id);
         let member = self.members.entry(member_id.to_owned()).or_default();
@@ -71,7 +72,8 @@ impl ConsumerGroup {
         is_new || wishes_differ
     }
 
-    /// After a load, until a member of the consumer protocol has spoken: only its rights say what a pattern stands for.
+    /// After a load, this waits for a heartbeat of the consumer protocol, because a pattern is matched with the
+    /// permissions of its sender.
     pub(super) fn lacks_matches(&self) -> bool {
         self.unmatched_patterns().next().is_some()
     }
@@ -192,7 +194,7 @@ impl ConsumerGroup {
         let (kinds, kind_of) = self.kinds();
         let subscription = |member| self.names_of(member).filter_map(|name| sizes.get(name).copied()).collect();
         let subscriptions: Vec<Subscription> = kinds.into_iter().map(subscription).collect();
-        // A static member keeps its place in the row under a new id.
+        // A static member keeps its position in this order when it gets a new member ID.
         let mut row: Vec<((&String, &ConsumerMember), usize)> = self.members.iter().zip(kind_of).collect();
         row.sort_by_key(|((_, member), _)| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
         let candidates: Vec<Candidate<'_>> = row.iter().map(|((_, member), kind)| (*kind, &member.target)).collect();

@@ -320,7 +320,7 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
 }
 
 #[test]
-fn who_keeps_what_it_is_to_give_up_is_fenced_and_a_deleted_group_leaves_nothing() {
+fn a_member_that_does_not_revoke_is_fenced_and_a_deleted_group_leaves_nothing() {
     let mut world = World::new();
     for index in [2, 3] {
         world.toggle(index, false);

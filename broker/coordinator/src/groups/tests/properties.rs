@@ -187,8 +187,8 @@ impl World {
         commits.for_each(|commit| *commit = Parked::VoidCommit);
     }
 
-    /// The oldest write ends, mostly well. Tombstones nobody waits for always do: failing, they leave in the log what the next
-    /// coordinator drops again.
+    /// Completes the oldest write, usually with success. Tombstones that no request waits for always succeed, because
+    /// their failure would only leave records that the next coordinator deletes again.
     fn end_write(&mut self) {
         let Some(write) = self.writes.pop_front() else { return };
         let result = if write.then != Then::Nothing && self.random.below(8) == 0 {

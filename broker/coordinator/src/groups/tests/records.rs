@@ -177,7 +177,7 @@ fn transactional_offsets_count_once_committed() {
     assert_eq!(loader.finish()["g"].offsets[&place()].committed_offset, 300);
 }
 
-/// Who read the offset before them would process again what an open transaction has done.
+/// A consumer that got the earlier offset would process again what an open transaction has processed.
 #[test]
 fn offsets_of_an_open_transaction_are_pending_and_keep_their_group() {
     let committed = batch(0, &[records::offset_record("g", &place(), &offset(1, 0), Release::CURRENT)]);

@@ -234,7 +234,7 @@ async fn offsets_survive_a_hand_over() {
 
 /// Every restart of another replica raises the leader epoch.
 #[tokio::test(start_paused = true)]
-async fn a_new_epoch_of_the_same_leader_is_not_felt() {
+async fn a_new_epoch_of_the_same_leader_causes_no_reload() {
     let (groups, _) = elected(5).await;
     assert_eq!(groups.commit(commit(11)).await, [ErrorCode::NONE]);
     let joining = tokio::spawn({

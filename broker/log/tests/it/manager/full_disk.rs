@@ -94,13 +94,13 @@ fn writers_stop_in_turn_and_resume_by_themselves() {
         (&orders, Some(AppendOrigin::Coordinator), RESERVE_BYTES / 4),
         (&offsets, None, RESERVE_BYTES / 4),
     ];
-    for (log, origin, floor_bytes) in writers {
-        case.leave(floor_bytes + 200_000);
+    for (log, origin, min_free_bytes) in writers {
+        case.leave(min_free_bytes + 200_000);
         // The clock stands still, so only the bytes that were written lead to a new measurement.
         let refusal = std::iter::repeat_with(|| write(log, origin)).take(100).find_map(Result::err).unwrap();
         assert!(refusal.is_disk_full() && !refusal.is_storage(), "{refusal}");
         assert_eq!(refusal.error_code(), kedge_protocol::ErrorCode::KAFKA_STORAGE_ERROR);
-        assert!(case.usable_bytes().abs_diff(floor_bytes) < 6_000, "{} of {floor_bytes}", case.usable_bytes());
+        assert!(case.usable_bytes().abs_diff(min_free_bytes) < 6_000, "{} of {min_free_bytes}", case.usable_bytes());
         case.leave(2 * RESERVE_BYTES);
         write(log, origin).unwrap();
     }

@@ -106,7 +106,7 @@ fn what_the_cleaner_changes_becomes_a_batch_with_the_same_offsets_and_timestamps
 }
 
 #[test]
-fn directory_ids_and_strays_are_kept_out_of_its_sight() {
+fn directory_ids_and_strays_are_hidden_from_old_apache_kafka() {
     let bench = Bench::new();
     let (manager, _) = bench.open(&["d1", "d2"]);
     manager.write_meta_properties(&MetaProperties { node_id: Some(1), ..Default::default() }, true).unwrap();

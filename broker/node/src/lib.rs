@@ -17,6 +17,8 @@ pub mod metrics;
 mod migration;
 mod monitoring;
 pub mod node;
+#[cfg(test)]
+mod private_api_tests;
 pub mod quorum;
 pub mod recovery;
 pub mod roles;

@@ -329,22 +329,4 @@ pub(crate) fn read_answer<T: DeserializeOwned>(answer: Bytes) -> Result<T, Codec
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_request_of_0_2_0_in_generation_0_is_read() {
-        let mut request = vec![1];
-        put_bytes(&mut request, b"cluster");
-        request.extend([0, 0, 0, 2, 0, 0, 0, 3]);
-        put_json(&mut request, &HandoverRpc::Sealed);
-        let (address, body) = read_address(request.into()).unwrap();
-        assert_eq!((address.from, address.to, address.generation, address.directories), (2, 3, 0, None));
-        assert_eq!(read_json::<HandoverRpc>(body).unwrap(), HandoverRpc::Sealed);
-    }
-
-    #[test]
-    fn an_answer_tells_a_leader_of_0_2_0_to_expect_probes() {
-        assert!(answered(&true).ends_with(b"true\x01"));
-    }
-}
+mod tests;

@@ -197,6 +197,42 @@ mod tests {
     };
 
     use super::*;
+    use crate::private_api_tests::{ADDRESS, Node};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_response_is_a_status_byte_and_then_the_backup_or_the_reason_as_in_0_2_0() {
+        let backup = Backup {
+            cluster_id: "c".into(),
+            node_id: 1,
+            created_ms: 2,
+            metadata: None,
+            broker: None,
+            has_leader: true,
+        };
+        let answered = [b"\x00", &backup::encode(std::slice::from_ref(&backup))[..]].concat();
+        let refusal = CodecError { what: "image", problem: "too large".to_owned() };
+        let refused = b"\x01image: too large";
+        for (taken, golden) in [(Ok(backup), &answered[..]), (Err(refusal), &refused[..])] {
+            let mut apis = ApiTable::new();
+            serve(&mut apis, move |_| std::future::ready(taken.clone()));
+            let node = Node::serving(apis);
+            assert_eq!(node.exchange(32_006, b"").await.unwrap(), golden);
+            assert_eq!(node.exchange(32_006, b"ignored").await.unwrap(), golden);
+        }
+
+        let read = async |response: &[u8]| {
+            let node = Node::answering(32_006, response);
+            let answer = ask(&node.connector, ADDRESS, CONNECT_TIMEOUT).await;
+            assert_eq!(node.requests(), [Bytes::new()]);
+            answer.map(|backup| backup.node_id).map_err(|error| error.to_string())
+        };
+        assert_eq!(read(&answered).await, Ok(1));
+        assert_eq!(read(refused).await, Err("image: too large".to_owned()));
+        assert_eq!(read(b"\x01").await, Err(String::new()));
+        for unknown in [&b""[..], b"\x02reason"] {
+            assert_eq!(read(unknown).await, Err(BackupError::UnknownFormat.to_string()));
+        }
+    }
 
     /// A recovery goes on without a controller that is unreachable, and trusts the file of a broker that runs Apache Kafka.
     #[tokio::test(start_paused = true)]

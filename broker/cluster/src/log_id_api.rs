@@ -2,13 +2,16 @@
 
 use std::{future::ready, time::Duration};
 
-use bytes::Bytes;
 use kedge_metadata_state::MetadataLogId;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     context::Operation,
     dispatch::ApiTable,
-    rights::METADATA_LOG_ID_API,
+    private_api::with_codec,
+};
+use kedge_protocol::{
+    ApiKey,
+    private_messages::{MetadataLogIdRequest, MetadataLogIdResponse},
 };
 use serde::{Deserialize, Serialize};
 
@@ -18,20 +21,22 @@ pub struct LogIdResponse {
     pub metadata_log_id: Option<MetadataLogId>,
 }
 
-/// It needs the same right as a fetch of the log.
+/// It needs the same permission as a fetch of the log.
 pub fn serve(apis: &mut ApiTable, log_id: impl Fn() -> Option<MetadataLogId> + Send + Sync + 'static) {
-    apis.serve_private(METADATA_LOG_ID_API, Operation::ClusterAction, move |_, _| {
+    let handler = with_codec(move |_, _: MetadataLogIdRequest| {
         let response = LogIdResponse { metadata_log_id: log_id() };
-        ready(Ok(serde_json::to_vec(&response).expect("the response has string keys only").into()))
+        let json = serde_json::to_vec(&response).expect("the response has string keys only").into();
+        ready(Ok(MetadataLogIdResponse { json }))
     });
+    apis.serve_private(ApiKey::KEDGE_METADATA_LOG_ID, Operation::ClusterAction, handler);
 }
 
 /// None if the controller runs Apache Kafka.
 pub async fn ask(connection: &mut NodeConnection, timeout: Duration) -> Result<Option<LogIdResponse>, ClientError> {
-    let api_version = match connection.agree(METADATA_LOG_ID_API, 0..=0, timeout).await {
+    let api_version = match connection.agree(ApiKey::KEDGE_METADATA_LOG_ID, 0..=0, timeout).await {
         Err(ClientError::NotServed { .. }) => return Ok(None),
         agreed => agreed?,
     };
-    let mut response = connection.exchange(METADATA_LOG_ID_API, api_version, Bytes::new(), timeout).await?;
-    serde_json::from_slice(&response.take_rest()).map(Some).map_err(|error| ClientError::Protocol(error.to_string()))
+    let response = connection.call(api_version, &MetadataLogIdRequest {}, timeout).await?;
+    serde_json::from_slice(&response.json).map(Some).map_err(|error| ClientError::Protocol(error.to_string()))
 }

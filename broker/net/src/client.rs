@@ -30,7 +30,6 @@ use crate::{
     limits::{FIRST_READ_BYTES, TRUSTED_RESPONSE_BYTES},
     node_api::own_identity,
     old_kedge::{self, OldKedge},
-    rights::{RAFT_RPC_API, is_private},
 };
 
 /// A connection that was not used for so long is not used again: whatever lies between the two may have forgotten it, or the peer may have
@@ -189,7 +188,7 @@ impl NodeConnection {
             self.note_served(&listed);
         }
         let knows_identities = self.versions_of(ApiKey::API_VERSIONS).is_some_and(|versions| versions.contains(&3));
-        if is_private(key) && knows_identities && !self.has_said_who_it_is {
+        if key.is_private() && knows_identities && !self.has_said_who_it_is {
             self.introduce(deadline).await?;
         }
         self.check_not_old(key)?;
@@ -221,7 +220,7 @@ impl NodeConnection {
     }
 
     fn check_not_old(&self, key: ApiKey) -> Result<(), OldKedge> {
-        if self.is_old_kedge && is_private(key) { Err(OldKedge) } else { Ok(()) }
+        if self.is_old_kedge && key.is_private() { Err(OldKedge) } else { Ok(()) }
     }
 
     fn note_served(&mut self, listed: &[ApiVersion]) {
@@ -241,7 +240,7 @@ impl NodeConnection {
         }
         let listed = self.identify(deadline).await?.api_keys;
         let lists = |key: ApiKey| listed.iter().any(|api| api.api_key == key.0);
-        Ok(*self.is_apache_voter.insert(lists(ApiKey::VOTE) && !lists(RAFT_RPC_API)))
+        Ok(*self.is_apache_voter.insert(lists(ApiKey::VOTE) && !lists(ApiKey::KEDGE_RAFT)))
     }
 
     /// [`NodeConnection::call`] in the newest version that both speak.

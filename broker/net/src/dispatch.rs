@@ -33,7 +33,6 @@ use crate::{
     reply::{FileRange, Reply},
     request_name::RequestName,
     response_budget::{Charge, is_listing},
-    rights::is_private,
     wrong_node::is_elsewhere,
 };
 
@@ -212,13 +211,15 @@ impl ApiTable {
             R::MIN_VERSION,
             R::MAX_VERSION
         );
-        let entry = ApiEntry { versions, listed: !is_private(R::KEY), handler };
+        let entry = ApiEntry { versions, listed: !R::KEY.is_private(), handler };
         let replaced = self.entries.insert(R::KEY.0, entry);
         assert!(replaced.is_none(), "{} is served twice", R::NAME);
     }
 
-    /// Serves a private exchange between Kedge nodes under an API key that ApiVersions lists to [`KEDGE_SOFTWARE`] alone: raw bytes in
-    /// and out. Whoever asks must be allowed `operation` on the cluster.
+    /// Serves version 0 of a private API that is exempt from quotas, as the traffic of the quorum has to be. ApiVersions lists it only to
+    /// [`KEDGE_SOFTWARE`]. The sender must have the permission `operation` on the cluster, or its connection is closed.
+    ///
+    /// The handler takes and returns bytes. [`with_codec`](crate::private_api::with_codec) makes one from a handler of messages.
     pub fn serve_private<F, Fut>(&mut self, key: ApiKey, operation: Operation, handler: F)
     where
         F: Fn(RequestContext, Bytes) -> Fut + Send + Sync + 'static,
@@ -233,7 +234,7 @@ impl ApiTable {
         });
     }
 
-    /// The same for an exchange whose answer can say that it is refused: `handler` asks the context.
+    /// [`Self::serve_private`] for an API whose response can carry a refusal. The handler has to check the permission.
     pub fn serve_private_checked_by_handler<F, Fut>(&mut self, key: ApiKey, handler: F)
     where
         F: Fn(RequestContext, Bytes) -> Fut + Send + Sync + 'static,

@@ -1,15 +1,16 @@
-//! What Kedge's own tools and nodes ask of a Kedge node beside Kafka's APIs: who it is, arming, the move.
+//! The node API: the private API with which Kedge's commands and nodes describe a node, give it the migration settings, and direct a
+//! migration.
 //!
-//! One private API on every listener, framed as a Kafka request; both bodies are JSON. ApiVersions lists its key to a Kedge alone, which
-//! is how a foreign broker is told from a Kedge: Apache Kafka logs two errors with stack traces for a key that it does not know. What the
-//! documents say is `kedge_migration::node_api`, and also which right on the cluster each of them needs.
+//! Every listener serves it, and both bodies are JSON. `kedge_migration::node_api` defines those documents, and the permission on the
+//! cluster that each request needs. ApiVersions lists the key only to Kedge. A caller looks for it there first, which tells a Kedge broker
+//! from an Apache Kafka broker without sending the request: Apache Kafka logs two errors with stack traces for an unknown key.
 
 use std::{convert::Infallible, future::Future, io::ErrorKind, time::Duration};
 
-use bytes::Bytes;
 use kedge_protocol::{
     ApiKey,
     messages::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response::ApiVersion},
+    private_messages::{NodeRequest, NodeResponse},
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::sleep;
@@ -18,12 +19,10 @@ use crate::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
     context::{Operation, RequestContext, Resource},
-    dispatch::{ApiTable, KEDGE_SOFTWARE},
+    dispatch::{ApiTable, InvalidRequest, KEDGE_SOFTWARE},
     limits::{NODE_REQUEST_BYTES_MAX, UNAUTHORIZED_NODE_REQUEST_BYTES_MAX},
+    private_api::with_codec,
 };
-
-/// The private key.
-pub const NODE_API: ApiKey = ApiKey(32_001);
 
 /// The version of this program, as nodes tell each other.
 pub const KEDGE_VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -74,14 +73,14 @@ where
     F: Fn(RequestContext, Q) -> Fut + Send + Sync + 'static,
     Fut: Future<Output = A> + Send + 'static,
 {
-    table.serve_private_checked_by_handler(NODE_API, move |context, body| {
-        let answer =
-            parse(&context, &body).map_err(crate::dispatch::InvalidRequest).map(|request| answer(context, request));
+    let handler = with_codec(move |context, request: NodeRequest| {
+        let answer = parse(&context, &request.json).map_err(InvalidRequest).map(|request| answer(context, request));
         async move {
             let reply = answer?.await;
-            Ok(Bytes::from(serde_json::to_vec(&reply).expect("a reply has string keys only")))
+            Ok(NodeResponse { json: serde_json::to_vec(&reply).expect("a reply has string keys only").into() })
         }
     });
+    table.serve_private_checked_by_handler(ApiKey::KEDGE_NODE, handler);
 }
 
 /// Which right a request needs is known only after parsing, so the size is checked first.
@@ -111,7 +110,7 @@ pub(crate) fn own_identity() -> ApiVersionsRequest {
     }
 }
 
-/// What a node of any age serves. A Kedge lists [`NODE_API`] only to one that says who it is, which [`NodeConnection::agree`] does not.
+/// What a node of any age serves. A Kedge lists [`ApiKey::KEDGE_NODE`] only to one that says who it is, which [`NodeConnection::agree`] does not.
 pub async fn served(connection: &mut NodeConnection, timeout: Duration) -> Result<Vec<ApiVersion>, ClientError> {
     let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, timeout).await?;
     let response = match api_version {
@@ -130,18 +129,18 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
 ) -> Result<A, NodeCallError> {
     let failed = |source: ClientError| NodeCallError::Client { address: address.to_owned(), source };
     let foreign = |problem: String, served| NodeCallError::Foreign { address: address.to_owned(), problem, served };
-    let body = serde_json::to_vec(request).expect("a request has string keys only");
+    let json = serde_json::to_vec(request).expect("a request has string keys only").into();
     let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await.map_err(failed)?;
     let served = match connection.identify(timeout).await {
         // Before 2.4, Apache Kafka answers in version 0.
         Err(ClientError::Decode(problem)) => return Err(foreign(problem.to_string(), None)),
         served => served.map_err(failed)?,
     };
-    if served.api_keys.iter().all(|api| api.api_key != NODE_API.0) {
+    if served.api_keys.iter().all(|api| api.api_key != ApiKey::KEDGE_NODE.0) {
         return Err(foreign("it supports only the standard Kafka APIs".to_owned(), Some(Box::new(served))));
     }
-    let mut answer = connection.exchange(NODE_API, 0, Bytes::from(body), timeout).await.map_err(failed)?;
-    serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string(), None))
+    let response = connection.call(0, &NodeRequest { json }, timeout).await.map_err(failed)?;
+    serde_json::from_slice(&response.json).map_err(|problem| foreign(problem.to_string(), None))
 }
 
 /// Asks for what takes as long as the cluster is large. No clock ends the wait while the node shows on a second connection that it is
@@ -218,7 +217,7 @@ mod tests {
                 false
             }
         }
-        let allowed = RequestContext::for_test(NODE_API, 0);
+        let allowed = RequestContext::for_test(ApiKey::KEDGE_NODE, 0);
         let denied = RequestContext { authorizer: std::sync::Arc::new(DenyAll), ..allowed.clone() };
         let body = |size| format!("\"{}\"", "a".repeat(size)).into_bytes();
         let parsed = |context| [100, 10_000, 300_000].map(|size| parse::<String>(context, &body(size)).is_ok());

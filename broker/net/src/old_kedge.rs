@@ -10,7 +10,7 @@
 
 use std::{collections::BTreeMap, future::ready, time::Duration};
 
-use kedge_protocol::messages::api_versions_response::ApiVersion;
+use kedge_protocol::{ApiKey, messages::api_versions_response::ApiVersion};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::error;
@@ -18,8 +18,6 @@ use tracing::error;
 use crate::{
     context::{Operation, RequestContext},
     dispatch::{ApiTable, KEDGE_SOFTWARE},
-    node_api::NODE_API,
-    rights::SCRUB_API,
 };
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
@@ -35,7 +33,7 @@ pub struct OldKedge;
 /// Whether an ApiVersions response to Kedge comes from an old node. Its last private API is the node API, whereas every listener of 0.2.0
 /// and later has higher keys too: Scrub on a broker, and CompareLogs on a controller.
 pub(crate) fn is_listed_by_old_node(apis: &[ApiVersion]) -> bool {
-    apis.iter().map(|api| api.api_key).max() == Some(NODE_API.0)
+    apis.iter().map(|api| api.api_key).max() == Some(ApiKey::KEDGE_NODE.0)
 }
 
 /// Fails unless the sender of a request has identified itself on this connection as Kedge 0.2.0 or later.
@@ -73,7 +71,7 @@ impl ApiTable {
     /// The table of a fake node that serves the node API, and must not be taken for an old one.
     pub fn of_current_node_for_test() -> ApiTable {
         let mut table = ApiTable::new();
-        table.serve_private(SCRUB_API, Operation::ClusterAction, |_, body| ready(Ok(body)));
+        table.serve_private(ApiKey::KEDGE_SCRUB, Operation::ClusterAction, |_, body| ready(Ok(body)));
         table
     }
 }
@@ -90,7 +88,6 @@ mod tests {
         lines_for_test::LinesForTest,
         listener::{self, ListenerShared, RunningListener},
         node_api::{self, NodeCallError},
-        rights::{COMPARE_LOGS_API, RAFT_RPC_API},
     };
 
     const TIMEOUT: Duration = Duration::from_secs(5);
@@ -99,7 +96,7 @@ mod tests {
     fn start_old_node(address: &str) -> (SharedConnector, RunningListener) {
         let mut apis = ApiTable::new();
         apis.serve(0..=0, |_, _: MetadataRequest| async { MetadataResponse::default().into() });
-        for key in [RAFT_RPC_API, NODE_API] {
+        for key in [ApiKey::KEDGE_RAFT, ApiKey::KEDGE_NODE] {
             apis.serve_private(key, Operation::ClusterAction, |_, _| ready(Ok(Bytes::from_static(b"null"))));
         }
         let network = MemoryNetwork::new(|| Duration::from_millis(1));
@@ -118,12 +115,12 @@ mod tests {
         assert!(matches!(answer, NodeCallError::Client { source: ClientError::OldKedge(_), .. }), "{answer:?}");
         assert!(!answer.is_foreign());
 
-        let agreed = connect().await.agree(COMPARE_LOGS_API, 0..=0, TIMEOUT).await;
+        let agreed = connect().await.agree(ApiKey::KEDGE_COMPARE_LOGS, 0..=0, TIMEOUT).await;
         assert!(matches!(agreed, Err(ClientError::OldKedge(_))), "{agreed:?}");
 
         let mut connection = connect().await;
         assert!(!connection.is_apache_voter(TIMEOUT).await.unwrap());
-        let answer = connection.exchange(RAFT_RPC_API, 0, Bytes::new(), TIMEOUT).await;
+        let answer = connection.exchange(ApiKey::KEDGE_RAFT, 0, Bytes::new(), TIMEOUT).await;
         assert!(matches!(answer, Err(ClientError::OldKedge(_))));
         connection.call_newest(0..=0, &MetadataRequest::default(), TIMEOUT).await.unwrap();
     }
@@ -155,7 +152,7 @@ mod tests {
     fn a_sender_has_to_be_kedge_0_2_0_or_later() {
         let is_accepted = |software: Option<&str>| {
             let client_software = software.map(Into::into);
-            check_sender(&RequestContext { client_software, ..RequestContext::for_test(RAFT_RPC_API, 0) }).is_ok()
+            check_sender(&RequestContext { client_software, ..RequestContext::for_test(ApiKey::KEDGE_RAFT, 0) }).is_ok()
         };
         assert_eq!([None, Some("kedge 0.1.0"), Some("other 0.2.0")].map(is_accepted), [false; 3]);
         assert_eq!([Some("kedge 0.2.0"), Some("kedge 0.10.0"), Some("kedge 1.0.0")].map(is_accepted), [true; 3]);

@@ -7,13 +7,6 @@ use kedge_protocol::{
     messages::{AddPartitionsToTxnRequest, FetchRequest},
 };
 
-use crate::{
-    node_api::NODE_API,
-    rights::{
-        COMPARE_LOGS_API, METADATA_BACKUP_API, METADATA_LOG_ID_API, RAFT_RPC_API, SCRUB_API, TRANSFER_LEADERSHIP_API,
-    },
-};
-
 /// The `request` label of Kafka's `RequestMetrics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RequestName {
@@ -69,15 +62,8 @@ impl RequestName {
             RequestName::FetchConsumer => "FetchConsumer".into(),
             RequestName::FetchFollower => "FetchFollower".into(),
             RequestName::AddPartitionsToTxnVerification => "AddPartitionsToTxnVerification".into(),
-            RequestName::Api(RAFT_RPC_API) => "KedgeRaft".into(),
-            RequestName::Api(COMPARE_LOGS_API) => "KedgeCompareLogs".into(),
-            RequestName::Api(TRANSFER_LEADERSHIP_API) => "KedgeTransferLeadership".into(),
-            RequestName::Api(METADATA_LOG_ID_API) => "KedgeMetadataLogId".into(),
-            RequestName::Api(METADATA_BACKUP_API) => "KedgeMetadataBackup".into(),
-            RequestName::Api(SCRUB_API) => "KedgeScrub".into(),
-            RequestName::Api(NODE_API) => "KedgeNode".into(),
             RequestName::Api(key) if key.info().is_some() => key.name().into(),
-            RequestName::Api(key) => key.0.to_string().into(),
+            RequestName::Api(key) => key.private_name().map_or_else(|| key.0.to_string().into(), Cow::from),
         }
     }
 }

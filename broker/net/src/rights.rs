@@ -7,35 +7,10 @@
 
 use kedge_protocol::{ApiKey, ErrorCode};
 
-use crate::{
-    context::{Operation::*, ResourceType, ResourceType::*},
-    node_api::NODE_API,
-};
+use crate::context::{Operation::*, ResourceType, ResourceType::*};
 
 /// A right: an operation on a type of resource.
 pub type Right = (crate::context::Operation, ResourceType);
-
-/// Raft RPCs ride the controller listener under this key, which ApiVersions lists to a Kedge alone.
-pub const RAFT_RPC_API: ApiKey = ApiKey(32_000);
-
-/// A broker asks the controller under this key whether it may lead with a log that may be incomplete.
-pub const COMPARE_LOGS_API: ApiKey = ApiKey(32_002);
-
-/// A broker asks the controller under this key to elect another leader in the place of a damaged replica.
-pub const TRANSFER_LEADERSHIP_API: ApiKey = ApiKey(32_003);
-
-/// `kedge scrub` and other brokers start scrubs under this key, and ask for their results.
-pub const SCRUB_API: ApiKey = ApiKey(32_004);
-
-/// A node asks a controller under this key for the ID of its metadata log.
-pub const METADATA_LOG_ID_API: ApiKey = ApiKey(32_005);
-/// `kedge metadata-quorum` asks a node under this key for all of its metadata.
-pub const METADATA_BACKUP_API: ApiKey = ApiKey(32_006);
-
-/// Whether an API is Kedge's own. ApiVersions lists those only to Kedge.
-pub(crate) fn is_private(key: ApiKey) -> bool {
-    key >= RAFT_RPC_API
-}
 
 /// Every API of Kafka 3.9 and of Kedge's own. Rights are asked for in this order; which of them are needed, and which are one as good as
 /// another, the handler says.
@@ -126,13 +101,13 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::END_QUORUM_EPOCH, &[(ClusterAction, Cluster)]),
     (ApiKey::FETCH_SNAPSHOT, &[(ClusterAction, Cluster)]),
     (ApiKey::UPDATE_RAFT_VOTER, &[(ClusterAction, Cluster)]),
-    (RAFT_RPC_API, &[(ClusterAction, Cluster)]),
-    (COMPARE_LOGS_API, &[(ClusterAction, Cluster)]),
-    (TRANSFER_LEADERSHIP_API, &[(ClusterAction, Cluster)]),
-    (METADATA_LOG_ID_API, &[(ClusterAction, Cluster)]),
-    (METADATA_BACKUP_API, &[(ClusterAction, Cluster)]),
-    (SCRUB_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
-    (NODE_API, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
+    (ApiKey::KEDGE_RAFT, &[(ClusterAction, Cluster)]),
+    (ApiKey::KEDGE_COMPARE_LOGS, &[(ClusterAction, Cluster)]),
+    (ApiKey::KEDGE_TRANSFER_LEADERSHIP, &[(ClusterAction, Cluster)]),
+    (ApiKey::KEDGE_METADATA_LOG_ID, &[(ClusterAction, Cluster)]),
+    (ApiKey::KEDGE_METADATA_BACKUP, &[(ClusterAction, Cluster)]),
+    (ApiKey::KEDGE_SCRUB, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
+    (ApiKey::KEDGE_NODE, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     // Before anybody can have a right, and what a client says of itself.
     (ApiKey::API_VERSIONS, &[]),
     (ApiKey::SASL_HANDSHAKE, &[]),
@@ -159,16 +134,16 @@ pub fn authorization_error(resource_type: ResourceType) -> ErrorCode {
 
 #[cfg(test)]
 mod tests {
-    use kedge_protocol::api::API_INFO;
+    use kedge_protocol::api::{API_INFO, PRIVATE_APIS};
 
     use super::*;
 
     /// A new API comes with its messages: whoever adds them has to say here who may ask.
     #[test]
     fn every_api_has_one_row() {
-        for info in API_INFO {
-            let rows = RIGHTS.iter().filter(|(key, _)| *key == info.key).count();
-            assert_eq!(rows, 1, "{} needs one row in RIGHTS", info.key);
+        for api in API_INFO.iter().map(|info| info.key).chain(PRIVATE_APIS.iter().map(|(key, _)| *key)) {
+            let rows = RIGHTS.iter().filter(|(key, _)| *key == api).count();
+            assert_eq!(rows, 1, "{api} needs one row in RIGHTS");
         }
     }
 }

@@ -10,10 +10,7 @@ use kedge_controller::{
     leadership_transfer::Transfer,
     log_comparison::{Comparison, LogEnd, NO_TIMEOUT_MS, SenderLog, Verdict},
 };
-use kedge_controller_shell::api::{
-    compare_logs::{CompareLogsRequest, CompareLogsResponse},
-    transfer_leadership::{TransferLeadershipRequest, TransferLeadershipResponse},
-};
+use kedge_controller_shell::api::{compare_logs, transfer_leadership};
 use kedge_metadata_state::{MetadataLogId, TopicIdPartition};
 use kedge_net::{
     client::NodeConnection,
@@ -22,10 +19,13 @@ use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
     node_api,
-    scrub_api::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
 };
 use kedge_protocol::{
     ApiKey, Message, Request, Uuid,
+    private_messages::{
+        CompareLogsRequest, CompareLogsResponse, TransferLeadershipRequest, TransferLeadershipResponse,
+    },
+    scrub::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
     wire::{Decoder, Encoder},
 };
 use kedge_raft::{Peer, RaftRpc, RaftTransport};
@@ -98,12 +98,12 @@ fn comparison_bytes(timeout_and_sender_log: &str) -> String {
     )
 }
 
-fn compare_logs_request(comparisons: &[Comparison], _version: i16) -> CompareLogsRequest {
-    CompareLogsRequest { broker_id: 1, comparisons: comparisons.to_vec() }
+fn compare_logs_request(comparisons: &[Comparison], version: i16) -> CompareLogsRequest {
+    compare_logs::request(1, comparisons, version)
 }
 
 fn read_comparisons(version: i16, golden: &str) -> Vec<Comparison> {
-    decode::<CompareLogsRequest>(version, hex(golden)).unwrap().comparisons
+    compare_logs::comparisons_of(decode(version, hex(golden)).unwrap())
 }
 
 /// Version 1 is newer than 0.2.0.
@@ -149,8 +149,9 @@ fn an_unknown_sender_log_is_in_doubt() {
 
 #[test]
 fn compare_logs_responses() {
-    let response = |error_code, verdicts: &[Verdict]| CompareLogsResponse { error_code, verdicts: verdicts.to_vec() };
-    let read = |version, golden: &str| decode::<CompareLogsResponse>(version, hex(golden)).unwrap().verdicts;
+    let response =
+        |error_code, verdicts: &[Verdict]| CompareLogsResponse { error_code, ..compare_logs::response(verdicts) };
+    let read = |version, golden: &str| compare_logs::verdicts_of(decode(version, hex(golden)).unwrap());
     let verdicts = [Verdict::Lead, Verdict::WaitFor(vec![2, 3]), Verdict::WaitFor(Vec::new()), Verdict::Changed];
     let golden = "0000 00000004 01 00000000 02 00000002 00000002 00000003 02 00000000 03 00000000";
     for version in 0..=1 {
@@ -166,9 +167,9 @@ fn compare_logs_responses() {
 }
 
 #[test]
-fn transfer_leadership() {
-    let request = |transfers: &[Transfer]| TransferLeadershipRequest { broker_id: 1, transfers: transfers.to_vec() };
-    let read = |golden: &str| decode::<TransferLeadershipRequest>(0, hex(golden)).unwrap().transfers;
+fn transfer_leadership_messages() {
+    let request = |transfers: &[Transfer]| transfer_leadership::request(1, transfers);
+    let read = |golden: &str| transfer_leadership::transfers_of(decode(0, hex(golden)).unwrap());
     let transfers = [vec![5, 4], Vec::new()].map(|successors| Transfer { at: PARTITION, leader_epoch: 3, successors });
     let golden = "00000001 00000002
         aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 00000002 00000003 00000002 00000005 00000004
@@ -184,10 +185,8 @@ fn transfer_leadership() {
 #[test]
 fn scrub_requests() {
     assert_bytes(&ScrubRequest::default(), 0, "00 00000000 ffffffff");
-    let selections = vec![
-        Selection { topic: "t".to_owned(), partition: Some(2) },
-        Selection { topic: String::new(), partition: None },
-    ];
+    let selections =
+        vec![Selection { topic: "t".to_owned(), partition: 2 }, Selection { topic: String::new(), partition: -1 }];
     for (action, code) in [
         (Action::Describe, "00"),
         (Action::Start, "01"),
@@ -195,12 +194,12 @@ fn scrub_requests() {
         (Action::AcceptLoss, "03"),
         (Action::CanLead, "04"),
     ] {
-        let request = ScrubRequest { action, selections: selections.clone(), former_replica: Some(0) };
+        let request = ScrubRequest { former_replica: 0, ..ScrubRequest::new(action, selections.clone()) };
         assert_bytes(&request, 0, &format!("{code} 00000002 0001 74 00000002 0000 ffffffff 00000000"));
-        assert_eq!((request.action, request.former_replica), (action, Some(0)));
+        assert_eq!((request.action(), request.former_replica()), (action, Some(0)));
     }
     let odd: ScrubRequest = decode(0, hex("05 00000001 0001 74 fffffffe fffffffe")).unwrap();
-    assert_eq!((odd.action, odd.selections[0].partition, odd.former_replica), (Action::Describe, None, None));
+    assert_eq!((odd.action(), odd.selections[0].partition(), odd.former_replica()), (Action::Describe, None, None));
     assert_eq!(decode::<ScrubRequest>(0, hex("00 00000001 ffff 00000000 ffffffff")), None, "a null topic");
 }
 
@@ -212,7 +211,7 @@ fn scrub_responses() {
         partition: 2,
         is_offline: false,
         size_bytes: 3,
-        pending_bytes: Some(0),
+        pending_bytes: 0,
         was_scrubbed: true,
         corrections: 4,
         repairs: 5,
@@ -230,7 +229,7 @@ fn scrub_responses() {
          0000 00000000 01 0000000000000000 ffffffffffffffff 00 0000000000000000 0000000000000000 00000000 0000
          0000 00000000 00 0000000000000000 ffffffffffffffff 00 0000000000000000 0000000000000000 00000000 ffff",
     );
-    assert_eq!(Vec::from_iter(response.replicas.iter().map(|replica| replica.pending_bytes)), [Some(0), None, None]);
+    assert_eq!(Vec::from_iter(response.replicas.iter().map(ReplicaStatus::pending_bytes)), [Some(0), None, None]);
 }
 
 /// A node at [`ADDRESS`], on a network in memory.

@@ -2,19 +2,29 @@
 
 use std::fmt;
 
-pub use crate::generated::apis::API_INFO;
+pub use crate::generated::{apis::API_INFO, private_apis::PRIVATE_APIS};
 
 /// The number of an API. Constants for those we know, `ApiKey(n)` for whatever a client sends.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ApiKey(pub i16);
 
 impl ApiKey {
-    /// Kafka's name, for example `Fetch`; `Unknown` for an API that we have no messages for.
+    /// Kafka's name, for example `Fetch`; `Unknown` for an API that is not in [`API_INFO`].
     pub fn name(self) -> &'static str {
         self.info().map_or("Unknown", |info| info.name)
     }
 
-    /// The row of [`API_INFO`].
+    /// Whether the key is in the range of Kedge's own APIs. ApiVersions lists those only to Kedge.
+    pub fn is_private(self) -> bool {
+        self.0 >= kedge_schema::FIRST_PRIVATE_KEY
+    }
+
+    /// The name of one of Kedge's own APIs, for example `KedgeScrub`.
+    pub fn private_name(self) -> Option<&'static str> {
+        PRIVATE_APIS.iter().find(|(key, _)| *key == self).map(|(_, name)| *name)
+    }
+
+    /// The row of [`API_INFO`]. A private API has none.
     pub fn info(self) -> Option<&'static ApiInfo> {
         API_INFO.binary_search_by_key(&self, |info| info.key).ok().map(|index| &API_INFO[index])
     }

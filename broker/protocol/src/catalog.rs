@@ -4,7 +4,7 @@ use crate::sample::{Random, Sample};
 use crate::wire::{DecodeError, Decoder, EncodeError, Encoder, Message};
 use bytes::Bytes;
 
-pub use crate::generated::catalog::{ARRAYS, MESSAGES};
+pub use crate::generated::catalog::{ARRAYS, MESSAGES, PRIVATE_MESSAGES};
 
 /// One message and what a test can do with it.
 #[derive(Clone, Copy, Debug)]

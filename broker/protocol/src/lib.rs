@@ -1,8 +1,9 @@
 //! Encodes and decodes the Kafka protocol, in every API version that Kedge supports. The crate does no I/O. Pure.
 //!
 //! Begin with [`wire`], which has the encoder, the decoder and the [`Message`] trait. [`messages`] has the request and
-//! response types, which are generated from `schemas/`. [`header`] has the request and response headers, [`error`] the
-//! error codes, and [`batch`] the record batch format.
+//! response types, which are generated from `schemas/`, and [`private_messages`] those of Kedge's own APIs.
+//! `schemas/README.md` says how to add one. [`header`] has the request and response headers, [`error`] the error codes,
+//! and [`batch`] the record batch format.
 
 pub mod api;
 pub mod batch;
@@ -20,6 +21,7 @@ pub mod metadata_records;
 pub mod monotonic;
 #[cfg(feature = "test-util")]
 pub mod sample;
+pub mod scrub;
 pub mod split_mix;
 pub mod transaction_states;
 pub mod uuid;
@@ -27,7 +29,7 @@ pub mod wire;
 
 pub use api::{ApiInfo, ApiKey};
 pub use error::ErrorCode;
-pub use generated::{messages, principal, transaction_records};
+pub use generated::{messages, principal, private_messages, transaction_records};
 pub use metadata_records::MetadataRecord;
 pub use monotonic::{AtomicMonotonicTime, MonotonicTime};
 pub use uuid::Uuid;

@@ -1,16 +1,8 @@
-//! Parses the Kafka message definitions in `broker/protocol/schemas/`, from which the protocol code is generated. Begin
-//! with [`parse`].
-//!
-//! Each line defines one message or field. Two spaces of indentation make one level of nesting, and `#` starts a
-//! comment.
-//!
-//! ```text
-//! request FetchRequest key=1 versions=0-17 flexible=12+ listeners=zkBroker,broker,controller
-//!   ClusterId string 12+ null=12+ tag=0 default=null ignorable
-//!   Topics []FetchTopic 0+
-//!     Topic string 0-12 ignorable
-//!   struct Shared            (a struct that several fields use)
-//! ```
+//! Parses the message schemas in `broker/protocol/schemas/`, from which the protocol code is generated. The `README.md` there describes
+//! their language. Begin with [`parse`].
+
+/// The lowest key of Kedge's own APIs.
+pub const FIRST_PRIVATE_KEY: i16 = 32_000;
 
 /// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +70,8 @@ pub struct Field {
     pub ignorable: bool,
     /// The array is read when it is looped over.
     pub lazy: bool,
+    /// Bytes without a length, which run to the end of the message.
+    pub rest: bool,
 }
 
 /// Fields under one name.
@@ -112,6 +106,11 @@ impl Message {
     /// Its name.
     pub fn name(&self) -> &str {
         &self.structs[0].name
+    }
+
+    /// Whether it is a request or a response of one of Kedge's own APIs.
+    pub fn is_private(&self) -> bool {
+        self.key.is_some_and(|key| key >= FIRST_PRIVATE_KEY)
     }
 }
 
@@ -229,6 +228,7 @@ fn parse_field(line: &Line, parent: Versions) -> Result<Field, String> {
         never_flexible: false,
         ignorable: false,
         lazy: false,
+        rest: false,
     };
     for word in options {
         match word.split_once('=') {
@@ -238,6 +238,7 @@ fn parse_field(line: &Line, parent: Versions) -> Result<Field, String> {
             None if *word == "never-flexible" => field.never_flexible = true,
             None if *word == "ignorable" => field.ignorable = true,
             None if *word == "lazy" => field.lazy = true,
+            None if *word == "rest" => field.rest = true,
             _ => return Err(format!("unknown word {word}")),
         }
     }
@@ -291,6 +292,10 @@ pub fn struct_name(ty: &Type) -> Option<&str> {
 /// What the runtime relies on: known structs, lazy arrays of structs, tags in flexible versions only, no records inside a tagged field, and no
 /// array element that takes no bytes (a count is checked against the bytes that remain).
 fn check(message: &Message) -> Result<(), String> {
+    // The header version is looked up among Kafka's APIs only.
+    if message.is_private() && message.first_flexible != i16::MAX {
+        return Err(format!("{}: a private API cannot be flexible", message.name()));
+    }
     for owner in &message.structs {
         for field in &owner.fields {
             let what = format!("{}.{}", owner.name, field.name);
@@ -304,6 +309,11 @@ fn check(message: &Message) -> Result<(), String> {
             let is_struct_array = matches!(&field.ty, Type::Array(inner) if matches!(**inner, Type::Struct(_)));
             if field.lazy && (!is_struct_array || field.tag.is_some()) {
                 return Err(format!("{what}: only an untagged array of structs can be lazy"));
+            }
+            if field.rest && !can_run_to_the_end(message, field) {
+                return Err(format!(
+                    "{what}: only the last field of a message, with bytes that are never null, can be the rest"
+                ));
             }
             if field.tag.is_none() {
                 continue;
@@ -320,6 +330,12 @@ fn check(message: &Message) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Nothing may follow such a field, not even the tagged fields of a flexible version.
+fn can_run_to_the_end(message: &Message, field: &Field) -> bool {
+    let is_last = message.structs[0].fields.last().is_some_and(|last| std::ptr::eq(last, field));
+    is_last && message.first_flexible == i16::MAX && field.ty == Type::Bytes && field.nullable.is_none()
 }
 
 fn holds_records(message: &Message, ty: &Type) -> bool {
@@ -366,6 +382,27 @@ mod tests {
     fn error(fields: &str) -> String {
         let text = format!("data A versions=0-3 flexible=2+\n{fields}");
         parse(&text).expect_err("a bad schema").to_string()
+    }
+
+    #[test]
+    fn nothing_follows_the_rest_of_a_message() {
+        let parsed = |flexible: &str, fields: &str| parse(&format!("data A versions=0 flexible={flexible}\n{fields}"));
+        assert!(parsed("none", "  B int8 0+\n  C bytes 0+ rest\n").unwrap()[0].structs[0].fields[1].rest);
+        for (flexible, fields) in [
+            ("0+", "  B bytes 0+ rest\n"),
+            ("none", "  B bytes 0+ rest\n  C int8 0+\n"),
+            ("none", "  B []C 0+\n    D bytes 0+ rest\n"),
+            ("none", "  B string 0+ rest\n"),
+            ("none", "  B bytes 0+ null=0+ rest\n"),
+        ] {
+            assert!(parsed(flexible, fields).unwrap_err().to_string().ends_with("can be the rest"), "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_private_api_cannot_be_flexible() {
+        let error = parse("request ARequest key=32000 versions=0 flexible=0+\n").unwrap_err();
+        assert_eq!(error.to_string(), "line 1: ARequest: a private API cannot be flexible");
     }
 
     #[test]

@@ -16,9 +16,11 @@ use kedge_client::{admin::AdminClient, peer::REQUEST_DEADLINE};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
-    scrub_api::{Action, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
 };
-use kedge_protocol::messages::MetadataResponse;
+use kedge_protocol::{
+    messages::MetadataResponse,
+    scrub::{Action, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
+};
 use tokio::time::{Instant, sleep};
 
 use self::report::{Outcome, Work};
@@ -79,14 +81,14 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
             return Err(ToolError(format!("--cluster is {other}, but this is cluster {cluster_id}.")));
         }
         let broker_ids = args.brokers(&metadata, &client)?;
-        let selection = args.topic.clone().map(|topic| Selection { topic, partition: args.partition });
+        let selection = args.topic.clone().map(|topic| Selection { topic, partition: args.partition.unwrap_or(-1) });
         let mut brokers: Vec<Broker> =
             broker_ids.into_iter().map(|id| Broker::new(id, &client, selection.clone())).collect();
         if args.describe {
             ask_all(&mut brokers, Action::Describe).await?;
         } else {
             ask_all(&mut brokers, Action::Start).await?;
-            wait(&mut brokers, out, |replica| replica.pending_bytes.is_some()).await?;
+            wait(&mut brokers, out, |replica| replica.pending_bytes().is_some()).await?;
             // Now every replica knows its own damage, so a failed repair is not just one that came too early.
             repair(&mut brokers, Action::Repair, out).await?;
         }
@@ -117,7 +119,7 @@ async fn scrub_controllers(mut client: AdminClient, args: &ScrubArgs, out: &mut 
         ask_all(&mut nodes, Action::Describe).await?;
     } else {
         ask_all(&mut nodes, Action::Start).await?;
-        wait(&mut nodes, out, |files| files.pending_bytes.is_some()).await?;
+        wait(&mut nodes, out, |files| files.pending_bytes().is_some()).await?;
     }
     controllers::write(&nodes.into_iter().map(|node| (node.id, node.outcome)).collect(), args.describe, out)
 }
@@ -155,7 +157,7 @@ async fn ask_all(brokers: &mut [Broker], action: Action) -> Result<(), ToolError
 
 async fn repair(brokers: &mut [Broker], action: Action, out: &mut impl Write) -> Result<(), ToolError> {
     ask_all(brokers, action).await?;
-    wait(brokers, out, |replica| replica.pending_bytes.is_some() || report::is_being_repaired(replica)).await
+    wait(brokers, out, |replica| replica.pending_bytes().is_some() || report::is_being_repaired(replica)).await
 }
 
 /// Polls the brokers until no replica is busy.
@@ -255,8 +257,7 @@ impl Broker {
             Some(connection) => connection,
             None => NodeConnection::connect(&self.connector, &self.address, "kedge-scrub", REQUEST_DEADLINE).await?,
         };
-        let request =
-            ScrubRequest { action, selections: self.selection.iter().cloned().collect(), former_replica: None };
+        let request = ScrubRequest::new(action, self.selection.iter().cloned().collect());
         let response = connection.call_newest(0..=0, &request, REQUEST_DEADLINE).await?;
         self.connection = Some(connection);
         Ok(response)

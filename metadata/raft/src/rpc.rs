@@ -1,26 +1,26 @@
-//! The bytes of RPCs between voters.
+//! The RPCs between voters.
+//!
+//! `broker/protocol/schemas/private/api_32000_raft.schema` defines their frame: a request is a [`RaftAddress`] and then a body, and a
+//! response is a [`RaftAnswer`]. This module defines the bodies. Each JSON document and the chunk have a length of four bytes before them,
+//! and no bytes may follow a body.
 //!
 //! ```text
-//! request:  u8 format, cluster id, i32 from, i32 to, from format 2 on the i32 generation,
-//!           in format 3 the directory IDs of both ends, then
-//!   append:   JSON {vote, prev_log_id, leader_commit}, u32 count, entries as in the write-ahead log
-//!   vote:     JSON VoteRequest
-//!   snapshot: JSON {vote, meta, offset, done}, chunk
-//!   handover: JSON HandoverRpc
-//!   reconfiguration: JSON ReconfigurationRpc
-//! answer:   u8 status (0 answered, 1 refused), then JSON of openraft's answer, or the reason as text
-//!           after the JSON, u8 1, without which a leader of 0.2.0 would not expect probes from this voter
+//! append:          JSON {vote, prev_log_id, leader_commit, senders_log}, u32 count, entries as in the write-ahead log
+//! vote:            JSON VoteRequest, with senders_log
+//! snapshot:        JSON {vote, meta, offset, done, senders_log}, chunk
+//! handover:        JSON HandoverRpc
+//! reconfiguration: JSON ReconfigurationRpc
 //! ```
-//!
-//! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Only a dynamic
-//! quorum, or the upgrade to one, uses format 3. Format 1 is only read: 0.2.0 sends it in generation 0.
-//!
-//! The JSON of an append, a vote and a snapshot also has the field `senders_log`.
 
 use bytes::{BufMut, Bytes};
 use kedge_metadata_state::{
     Uuid,
     voters::{Voter, VoterEndpoint},
+};
+use kedge_protocol::{
+    Message,
+    private_messages::{RaftAddress, RaftAnswer},
+    wire::Decoder,
 };
 use openraft::{
     error::InstallSnapshotError,
@@ -39,12 +39,12 @@ use crate::{
     wal::frame::{put_entry, read_entry},
 };
 
-const FORMAT: u8 = 1;
-const FORMAT_WITH_GENERATION: u8 = 2;
-const FORMAT_WITH_DIRECTORIES: u8 = 3;
-const ANSWERED: u8 = 0;
-const REFUSED: u8 = 1;
-const SENDS_PROBES: u8 = 1;
+const FORMAT_WITH_GENERATION: i8 = 2;
+const FORMAT_WITH_DIRECTORIES: i8 = 3;
+const ANSWERED: i8 = 0;
+const REFUSED: i8 = 1;
+/// The trailer of an answer, without which a leader of 0.2.0 would not expect probes from this voter.
+const SENDS_PROBES: &[u8] = &[1];
 
 /// Who sends a request to whom.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,42 +153,36 @@ fn read_senders_log(body: Bytes) -> SendersLog {
 
 fn put_address(address: &Address) -> Vec<u8> {
     let format = if address.directories.is_some() { FORMAT_WITH_DIRECTORIES } else { FORMAT_WITH_GENERATION };
-    let mut out = vec![format];
-    put_bytes(&mut out, address.cluster_id.as_bytes());
-    out.put_i32(address.from);
-    out.put_i32(address.to);
-    out.put_i32(address.generation);
-    if let Some(Directories { from, to }) = address.directories {
-        out.put_slice(from.as_bytes());
-        out.put_slice(to.as_bytes());
-    }
-    out
+    let Directories { from, to } = address.directories.unwrap_or(Directories { from: Uuid::ZERO, to: Uuid::ZERO });
+    let message = RaftAddress {
+        format,
+        cluster_id: address.cluster_id.clone().into(),
+        from: address.from,
+        to: address.to,
+        generation: address.generation,
+        from_directory_id: from,
+        to_directory_id: to,
+    };
+    message.to_bytes(format.into()).expect("the format has every field that is set").into()
 }
 
 /// Reads the address off a request; the rest is the body.
 pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecError> {
-    let mut reader = Reader(request);
-    let format = reader.u8("RPC format")?;
-    if !(FORMAT..=FORMAT_WITH_DIRECTORIES).contains(&format) {
-        return Err(CodecError::new("RPC format", format!("unknown format {format}")));
-    }
-    let cluster_id = reader.bytes("RPC cluster ID")?;
-    let cluster_id = std::str::from_utf8(&cluster_id).map_err(|error| CodecError::new("RPC cluster ID", error))?;
+    let mut input = Decoder::new(request);
+    let [format] = input.peek().ok_or_else(|| CodecError::new("RPC address", "the request is empty"))?;
+    let read = RaftAddress::decode(format.into(), &mut input).map_err(|error| CodecError::new("RPC address", error))?;
+    let body = input.take_rest();
+    let cluster_id = std::str::from_utf8(&read.cluster_id).map_err(|error| CodecError::new("RPC cluster ID", error))?;
+    let directories = Directories { from: read.from_directory_id, to: read.to_directory_id };
     let address = Address {
         cluster_id: cluster_id.to_owned(),
-        from: reader.i32("RPC sender")?,
-        to: reader.i32("RPC target")?,
-        generation: if format == FORMAT { 0 } else { reader.i32("RPC generation")? },
-        directories: match format {
-            FORMAT_WITH_DIRECTORIES => Some(Directories {
-                from: reader.uuid("RPC sender's directory")?,
-                to: reader.uuid("RPC target's directory")?,
-            }),
-            _ => None,
-        },
-        senders_log: read_senders_log(reader.0.clone()),
+        from: read.from,
+        to: read.to,
+        generation: read.generation,
+        directories: (read.format >= FORMAT_WITH_DIRECTORIES).then_some(directories),
+        senders_log: read_senders_log(body.clone()),
     };
-    Ok((address, reader.0))
+    Ok((address, body))
 }
 
 pub(crate) fn append_request(address: &Address, request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
@@ -284,10 +278,12 @@ pub(crate) fn committed_term(rpc: RaftRpc, body: Bytes) -> Result<Option<u64>, C
 
 /// An answer.
 pub(crate) fn answered<T: Serialize>(answer: &T) -> Bytes {
-    let mut out = vec![ANSWERED];
-    put_json(&mut out, answer);
-    out.put_u8(SENDS_PROBES);
-    Bytes::from(out)
+    let body = serde_json::to_vec(answer).expect("an answer has string keys only").into();
+    put_answer(&RaftAnswer { status: ANSWERED, body, trailer: Bytes::from_static(SENDS_PROBES) })
+}
+
+fn put_answer(answer: &RaftAnswer) -> Bytes {
+    answer.to_bytes(0).expect("an answer is smaller than 2 GiB")
 }
 
 /// The answer to a leader's request that makes it step down, and stand again above this vote.
@@ -300,9 +296,7 @@ pub(crate) fn higher_vote(rpc: RaftRpc, vote: Vote) -> Bytes {
 
 /// The answer that refuses a request of another voter, and says why.
 pub fn refused(problem: &str) -> Bytes {
-    let mut out = vec![REFUSED];
-    put_bytes(&mut out, problem.as_bytes());
-    Bytes::from(out)
+    put_answer(&RaftAnswer { status: REFUSED, body: Bytes::copy_from_slice(problem.as_bytes()), trailer: Bytes::new() })
 }
 
 /// The refusal of a vote to a candidate that has been removed, and whose log ends before its removal.
@@ -317,13 +311,11 @@ pub(crate) fn superseded() -> Bytes {
 
 /// Reads an answer; a refusal is an error with its reason.
 pub(crate) fn read_answer<T: DeserializeOwned>(answer: Bytes) -> Result<T, CodecError> {
-    let mut reader = Reader(answer);
-    match reader.u8("RPC status")? {
-        ANSWERED => reader.json("RPC answer"),
-        REFUSED => {
-            let problem = reader.bytes("RPC refusal")?;
-            Err(CodecError::new("refused", String::from_utf8_lossy(&problem)))
-        }
+    let RaftAnswer { status, body, .. } =
+        RaftAnswer::from_bytes(0, answer).map_err(|error| CodecError::new("RPC answer", error))?;
+    match status {
+        ANSWERED => serde_json::from_slice(&body).map_err(|error| CodecError::new("RPC answer", error)),
+        REFUSED => Err(CodecError::new("refused", String::from_utf8_lossy(&body))),
         status => Err(CodecError::new("RPC status", format!("unknown value {status}"))),
     }
 }

@@ -65,9 +65,10 @@ use kedge_protocol::{
         OffsetForLeaderEpochRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest,
         TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
+    scrub::ScrubRequest,
 };
 
-use kedge_net::{dispatch::ApiTable, scrub_api::ScrubRequest};
+use kedge_net::dispatch::ApiTable;
 use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch, scrub};
 
 use crate::services::Broker;

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use kedge_net::{
-    context::RequestContext,
-    dispatch::Answer,
-    scrub_api::{ScrubRequest, ScrubResponse},
-};
-use kedge_protocol::messages::{
-    FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest,
-    OffsetForLeaderEpochResponse,
+use kedge_net::{context::RequestContext, dispatch::Answer};
+use kedge_protocol::{
+    messages::{
+        FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest,
+        OffsetForLeaderEpochResponse,
+    },
+    scrub::{ScrubRequest, ScrubResponse},
 };
 use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch, scrub};
 

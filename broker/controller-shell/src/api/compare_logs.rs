@@ -1,15 +1,15 @@
-//! CompareLogs, a private API between a Kedge broker and the active controller: its encoding and its handler.
+//! CompareLogs, a private API between a Kedge broker and the active controller: its handler, and the conversions between its
+//! messages and the controller's types.
 
 use kedge_controller::log_comparison::{self, Comparison, LogEnd, SenderLog, Verdict};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
-    rights::COMPARE_LOGS_API,
 };
 use kedge_protocol::{
-    ErrorCode, private_api,
-    wire::{Body, Decoder, Encoder},
+    ErrorCode,
+    private_messages::{CompareLogsRequest, CompareLogsResponse, PartitionComparison, PartitionVerdict, ReplicaLogEnd},
 };
 
 use crate::runtime::ControllerHandle;
@@ -21,24 +21,6 @@ const CHANGED: i8 = 3;
 /// Version 1 says what the sender knows of its log. Version 0 is that of Kedge 0.2.0, which a rolling upgrade meets.
 pub const VERSIONS: std::ops::RangeInclusive<i16> = 0..=1;
 
-/// Asks whether a broker may lead partitions of which it may have lost records.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct CompareLogsRequest {
-    /// The elected leader, or a replica that stands for election.
-    pub broker_id: BrokerId,
-    /// Its partitions.
-    pub comparisons: Vec<Comparison>,
-}
-
-/// The controller's answer.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct CompareLogsResponse {
-    /// For the whole request.
-    pub error_code: i16,
-    /// In the order of the request.
-    pub verdicts: Vec<Verdict>,
-}
-
 /// Decides, and commits the resulting elections.
 pub async fn compare_logs(
     controller: ControllerHandle,
@@ -49,88 +31,82 @@ pub async fn compare_logs(
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
         return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let decided = controller.decide(move |context, soft| {
-        log_comparison::compare_logs(context, &mut soft.waits, request.broker_id, &request.comparisons)
-    });
+    let (broker_id, comparisons) = (request.broker_id, comparisons_of(request));
+    let decided = controller
+        .decide(move |context, soft| log_comparison::compare_logs(context, &mut soft.waits, broker_id, &comparisons));
     match decided.await {
-        Ok(verdicts) => CompareLogsResponse { error_code: ErrorCode::NONE.0, verdicts }.into(),
+        Ok(verdicts) => response(&verdicts).into(),
         Err(error) => refused(error.error_code()),
     }
 }
 
-impl Body for CompareLogsRequest {
-    fn write(&self, version: i16, out: &mut Encoder) {
-        out.i32(self.broker_id);
-        let comparisons = Vec::from_iter(self.comparisons.iter().map(|comparison| (version, comparison)));
-        out.array(false, "Comparisons", &comparisons, |out, (version, comparison)| {
-            out.uuid(comparison.at.topic_id);
-            out.i32(comparison.at.partition_id);
-            out.i32(comparison.leader_epoch);
-            out.i32(comparison.partition_epoch);
-            out.i64(comparison.waited_ms);
-            match (version, comparison.sender_log) {
-                (0, SenderLog::InDoubt) => out.i64(comparison.timeout_ms),
-                // In this version, only a timeout keeps the controller from waiting for stopped brokers.
-                (0, _) => out.i64(comparison.timeout_ms.min(log_comparison::ACTIVE_REPLICA_WAIT_MS)),
-                (_, sender_log) => {
-                    out.i64(comparison.timeout_ms);
-                    out.i8(sender_log as i8);
-                }
-            }
-            out.array(false, "LogEnds", &Vec::from_iter(&comparison.log_ends), |out, (broker_id, end)| {
-                out.i32(*broker_id);
-                out.i32(end.last_epoch);
-                out.i64(end.end_offset);
-            });
-        });
-    }
+/// The request of a broker, for a controller that serves this version.
+pub fn request(broker_id: BrokerId, comparisons: &[Comparison], version: i16) -> CompareLogsRequest {
+    let log_end = |(broker_id, end): (&BrokerId, &LogEnd)| ReplicaLogEnd {
+        broker_id: *broker_id,
+        last_epoch: end.last_epoch,
+        end_offset: end.end_offset,
+    };
+    let comparisons = comparisons.iter().map(|comparison| PartitionComparison {
+        topic_id: comparison.at.topic_id,
+        partition_index: comparison.at.partition_id,
+        leader_epoch: comparison.leader_epoch,
+        partition_epoch: comparison.partition_epoch,
+        waited_ms: comparison.waited_ms,
+        timeout_ms: timeout_in_version(comparison, version),
+        sender_log: comparison.sender_log as i8,
+        log_ends: comparison.log_ends.iter().map(log_end).collect(),
+    });
+    CompareLogsRequest { broker_id, comparisons: comparisons.collect() }
+}
 
-    fn read(version: i16, input: &mut Decoder) -> CompareLogsRequest {
-        let sender_log = |input: &mut Decoder| {
-            let code = (version >= 1).then(|| input.i8());
-            let known =
-                [SenderLog::ProbablyComplete, SenderLog::Complete].into_iter().find(|it| Some(*it as i8) == code);
-            known.unwrap_or(SenderLog::InDoubt)
-        };
-        let log_end = |input: &mut Decoder| (input.i32(), LogEnd { last_epoch: input.i32(), end_offset: input.i64() });
-        let comparison = |input: &mut Decoder| Comparison {
-            at: TopicIdPartition { topic_id: input.uuid(), partition_id: input.i32() },
-            leader_epoch: input.i32(),
-            partition_epoch: input.i32(),
-            waited_ms: input.i64(),
-            timeout_ms: input.i64(),
-            sender_log: sender_log(input),
-            log_ends: input.array(false, "LogEnds", log_end).into_iter().collect(),
-        };
-        CompareLogsRequest { broker_id: input.i32(), comparisons: input.array(false, "Comparisons", comparison) }
+/// Version 0 cannot say that the sender's log is not in doubt, so the controller would wait for stopped brokers. Only a short timeout keeps
+/// it from doing so.
+fn timeout_in_version(comparison: &Comparison, version: i16) -> i64 {
+    match version == 0 && comparison.sender_log != SenderLog::InDoubt {
+        true => comparison.timeout_ms.min(log_comparison::ACTIVE_REPLICA_WAIT_MS),
+        false => comparison.timeout_ms,
     }
 }
 
-impl Body for CompareLogsResponse {
-    fn write(&self, _: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
-        out.array(false, "Verdicts", &Vec::from_iter(&self.verdicts), |out, verdict| {
-            let (kind, awaited): (i8, &[BrokerId]) = match verdict {
-                Verdict::Lead => (LEAD, &[]),
-                Verdict::WaitFor(awaited) => (WAIT_FOR, awaited),
-                Verdict::Changed => (CHANGED, &[]),
-            };
-            out.i8(kind);
-            out.array(false, "Awaited", awaited, Encoder::i32);
-        });
-    }
-
-    fn read(_: i16, input: &mut Decoder) -> CompareLogsResponse {
-        let verdict = |input: &mut Decoder| match (input.i8(), input.array(false, "Awaited", Decoder::i32)) {
-            (LEAD, _) => Verdict::Lead,
-            (WAIT_FOR, awaited) => Verdict::WaitFor(awaited),
-            _ => Verdict::Changed,
-        };
-        CompareLogsResponse { error_code: input.i16(), verdicts: input.array(false, "Verdicts", verdict) }
-    }
+/// What a request asks. A `SenderLog` that is unknown or absent is in doubt, which makes the controller wait for the most replicas.
+pub fn comparisons_of(request: CompareLogsRequest) -> Vec<Comparison> {
+    let log_end = |ReplicaLogEnd { broker_id, last_epoch, end_offset }| (broker_id, LogEnd { last_epoch, end_offset });
+    let sender_log = |code: i8| {
+        let known = [SenderLog::ProbablyComplete, SenderLog::Complete].into_iter().find(|it| *it as i8 == code);
+        known.unwrap_or(SenderLog::InDoubt)
+    };
+    let comparisons = request.comparisons.into_iter().map(|partition| Comparison {
+        at: TopicIdPartition { topic_id: partition.topic_id, partition_id: partition.partition_index },
+        leader_epoch: partition.leader_epoch,
+        partition_epoch: partition.partition_epoch,
+        waited_ms: partition.waited_ms,
+        timeout_ms: partition.timeout_ms,
+        sender_log: sender_log(partition.sender_log),
+        log_ends: partition.log_ends.into_iter().map(log_end).collect(),
+    });
+    comparisons.collect()
 }
 
-private_api!(COMPARE_LOGS_API, CompareLogsRequest, CompareLogsResponse, *VERSIONS.end());
+/// The response with these verdicts.
+pub fn response(verdicts: &[Verdict]) -> CompareLogsResponse {
+    let verdicts = verdicts.iter().map(|verdict| match verdict {
+        Verdict::Lead => PartitionVerdict { kind: LEAD, awaited: Vec::new() },
+        Verdict::WaitFor(awaited) => PartitionVerdict { kind: WAIT_FOR, awaited: awaited.clone() },
+        Verdict::Changed => PartitionVerdict { kind: CHANGED, awaited: Vec::new() },
+    });
+    CompareLogsResponse { error_code: ErrorCode::NONE.0, verdicts: verdicts.collect() }
+}
+
+/// The verdicts of a response. An unknown one is read as [`Verdict::Changed`], with which the broker does not lead.
+pub fn verdicts_of(response: CompareLogsResponse) -> Vec<Verdict> {
+    let verdicts = response.verdicts.into_iter().map(|verdict| match verdict.kind {
+        LEAD => Verdict::Lead,
+        WAIT_FOR => Verdict::WaitFor(verdict.awaited),
+        _ => Verdict::Changed,
+    });
+    verdicts.collect()
+}
 
 #[cfg(test)]
 mod tests {
@@ -139,9 +115,7 @@ mod tests {
     use super::*;
 
     fn round_trip<M: Message>(message: &M) -> M {
-        let mut out = Encoder::new();
-        message.encode(1, &mut out).unwrap();
-        M::decode(1, &mut Decoder::new(out.into_bytes())).unwrap()
+        M::from_bytes(1, message.to_bytes(1).unwrap()).unwrap()
     }
 
     #[test]
@@ -155,14 +129,15 @@ mod tests {
             sender_log: SenderLog::Complete,
             log_ends: [(5, LogEnd { last_epoch: 6, end_offset: 7 })].into(),
         };
-        let request = CompareLogsRequest { broker_id: 5, comparisons: (0..10_000).map(comparison).collect() };
-        assert_eq!(round_trip(&request), request);
+        let comparisons: Vec<_> = (0..10_000).map(comparison).collect();
+        let read = round_trip(&request(5, &comparisons, 1));
+        assert_eq!((read.broker_id, comparisons_of(read)), (5, comparisons));
     }
 
     #[test]
     fn every_verdict_is_read_as_it_was_written() {
         let verdicts = vec![Verdict::Lead, Verdict::WaitFor(vec![2, 3]), Verdict::Changed];
-        let response = CompareLogsResponse { error_code: 41, verdicts };
-        assert_eq!(round_trip(&response), response);
+        let read = round_trip(&CompareLogsResponse { error_code: 41, ..response(&verdicts) });
+        assert_eq!((read.error_code, verdicts_of(read)), (41, verdicts));
     }
 }

@@ -1,36 +1,18 @@
-//! TransferLeadership, a private API between a Kedge broker and the active controller: its encoding and its handler.
+//! TransferLeadership, a private API between a Kedge broker and the active controller: its handler, and the conversions
+//! between its request and the controller's types.
 
 use kedge_controller::leadership_transfer::{self, Transfer};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
-    rights::TRANSFER_LEADERSHIP_API,
 };
 use kedge_protocol::{
-    ErrorCode, private_api,
-    wire::{Body, Decoder, Encoder},
+    ErrorCode,
+    private_messages::{PartitionTransfer, TransferLeadershipRequest, TransferLeadershipResponse},
 };
 
 use crate::runtime::ControllerHandle;
-
-/// Asks for other leaders of partitions whose logs are damaged on their leader.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct TransferLeadershipRequest {
-    /// The leader.
-    pub broker_id: BrokerId,
-    /// Its partitions.
-    pub transfers: Vec<Transfer>,
-}
-
-/// The controller's answer. The metadata shows which leaders have changed.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct TransferLeadershipResponse {
-    /// For the whole request.
-    pub error_code: i16,
-}
-
-private_api!(TRANSFER_LEADERSHIP_API, TransferLeadershipRequest, TransferLeadershipResponse);
 
 /// Decides, and commits the elections.
 pub async fn transfer_leadership(
@@ -42,39 +24,29 @@ pub async fn transfer_leadership(
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
         return response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let decided = controller.decide(move |context, _| {
-        leadership_transfer::transfer_leadership(context, request.broker_id, &request.transfers)
-    });
+    let (broker_id, transfers) = (request.broker_id, transfers_of(request));
+    let decided =
+        controller.decide(move |context, _| leadership_transfer::transfer_leadership(context, broker_id, &transfers));
     response(decided.await.map_or_else(|error| error.error_code(), |()| ErrorCode::NONE))
 }
 
-impl Body for TransferLeadershipRequest {
-    fn write(&self, _: i16, out: &mut Encoder) {
-        out.i32(self.broker_id);
-        out.array(false, "Transfers", &Vec::from_iter(&self.transfers), |out, transfer| {
-            out.uuid(transfer.at.topic_id);
-            out.i32(transfer.at.partition_id);
-            out.i32(transfer.leader_epoch);
-            out.array(false, "Successors", &transfer.successors, Encoder::i32);
-        });
-    }
-
-    fn read(_: i16, input: &mut Decoder) -> TransferLeadershipRequest {
-        let transfer = |input: &mut Decoder| Transfer {
-            at: TopicIdPartition { topic_id: input.uuid(), partition_id: input.i32() },
-            leader_epoch: input.i32(),
-            successors: input.array(false, "Successors", Decoder::i32),
-        };
-        TransferLeadershipRequest { broker_id: input.i32(), transfers: input.array(false, "Transfers", transfer) }
-    }
+/// The request of a leader.
+pub fn request(broker_id: BrokerId, transfers: &[Transfer]) -> TransferLeadershipRequest {
+    let transfers = transfers.iter().map(|transfer| PartitionTransfer {
+        topic_id: transfer.at.topic_id,
+        partition_index: transfer.at.partition_id,
+        leader_epoch: transfer.leader_epoch,
+        successors: transfer.successors.clone(),
+    });
+    TransferLeadershipRequest { broker_id, transfers: transfers.collect() }
 }
 
-impl Body for TransferLeadershipResponse {
-    fn write(&self, _: i16, out: &mut Encoder) {
-        out.i16(self.error_code);
-    }
-
-    fn read(_: i16, input: &mut Decoder) -> TransferLeadershipResponse {
-        TransferLeadershipResponse { error_code: input.i16() }
-    }
+/// What a request asks.
+pub fn transfers_of(request: TransferLeadershipRequest) -> Vec<Transfer> {
+    let transfers = request.transfers.into_iter().map(|partition| Transfer {
+        at: TopicIdPartition { topic_id: partition.topic_id, partition_id: partition.partition_index },
+        leader_epoch: partition.leader_epoch,
+        successors: partition.successors,
+    });
+    transfers.collect()
 }

@@ -8,8 +8,9 @@ use kedge_metadata_state::{BrokerId, Image, image::Endpoint};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
-    node_api::{self, NODE_API, NodeCallError},
+    node_api::{self, NodeCallError},
 };
+use kedge_protocol::ApiKey;
 use tokio::time::timeout;
 use tracing::warn;
 
@@ -56,7 +57,7 @@ async fn ask(connector: &SharedConnector, address: &str) -> Result<Option<usize>
     let mut connection = NodeConnection::connect(connector, address, "kedge-balance", TIMEOUT).await?;
     let apis = node_api::served(&mut connection, TIMEOUT).await?;
     // Apache Kafka neither scrubs nor keeps logs.
-    if apis.iter().all(|api| api.api_key != NODE_API.0) {
+    if apis.iter().all(|api| api.api_key != ApiKey::KEDGE_NODE.0) {
         return Ok(Some(0));
     }
     match node_api::call(connector, address, &Node::Balance(Ask::Logs), TIMEOUT).await? {

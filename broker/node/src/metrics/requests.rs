@@ -85,7 +85,7 @@ fn collect_listener(name: &str, listener: &ListenerMetrics, page: &mut Page) {
 
 #[cfg(test)]
 mod tests {
-    use kedge_net::{node_api::NODE_API, request_metrics::SentBytes, rights::RAFT_RPC_API};
+    use kedge_net::request_metrics::SentBytes;
     use kedge_protocol::ApiKey;
 
     use super::*;
@@ -99,7 +99,9 @@ mod tests {
     #[test]
     fn each_private_api_has_a_series_of_its_own() {
         let metrics = RequestMetrics::default();
-        for (key, name) in [(RAFT_RPC_API, "KedgeRaft"), (NODE_API, "KedgeNode"), (ApiKey(30_001), "30001")] {
+        for (key, name) in
+            [(ApiKey::KEDGE_RAFT, "KedgeRaft"), (ApiKey::KEDGE_NODE, "KedgeNode"), (ApiKey(30_001), "30001")]
+        {
             metrics.api(RequestName::Api(key)).versions.lock().entry(0).or_default().add(1);
             assert!(printed(&metrics).contains(&format!("requests_total{{request=\"{name}\"}} 1")), "{name}");
         }

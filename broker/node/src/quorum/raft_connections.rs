@@ -5,7 +5,7 @@ mod kafka_requests;
 use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kedge_cluster::log_id_api;
 use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_net::{
@@ -14,31 +14,40 @@ use kedge_net::{
     context::RequestContext,
     dispatch::InvalidRequest,
     old_kedge,
-    rights::RAFT_RPC_API,
 };
+use kedge_protocol::private_messages::{RaftRequest, RaftResponse};
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
 use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
 
-/// The first byte of `body` identifies the RPC, and the rest is its request.
+/// Passes another voter's request to the Raft node.
 pub(crate) async fn handle_raft_rpc(
     node: RaftNode,
     context: RequestContext,
-    body: Bytes,
-) -> Result<Bytes, InvalidRequest> {
+    RaftRequest { kind, message }: RaftRequest,
+) -> Result<RaftResponse, InvalidRequest> {
     if let Err(old) = old_kedge::check_sender(&context) {
-        return Ok(kedge_raft::refused(&format!("the sender is refused: {old}")));
+        return Ok(RaftResponse { message: kedge_raft::refused(&format!("the sender is refused: {old}")) });
     }
-    let rpc = match body.first() {
-        Some(0) => RaftRpc::Append,
-        Some(1) => RaftRpc::Vote,
-        Some(2) => RaftRpc::Snapshot,
-        Some(3) => RaftRpc::Handover,
-        Some(4) => RaftRpc::Reconfiguration,
-        kind => return Err(InvalidRequest(format!("Raft RPC of unknown kind {kind:?}"))),
-    };
-    Ok(node.handle_rpc(rpc, body.slice(1..)).await)
+    let rpc = rpc_of_kind(kind).ok_or_else(|| InvalidRequest(format!("Raft RPC of unknown kind {kind}")))?;
+    Ok(RaftResponse { message: node.handle_rpc(rpc, message).await })
+}
+
+/// The field `Kind` of a [`RaftRequest`]. A pulse is an append to its receiver.
+fn kind_of(rpc: RaftRpc) -> i8 {
+    match rpc {
+        RaftRpc::Append | RaftRpc::Pulse => 0,
+        RaftRpc::Vote => 1,
+        RaftRpc::Snapshot => 2,
+        RaftRpc::Handover => 3,
+        RaftRpc::Reconfiguration => 4,
+    }
+}
+
+fn rpc_of_kind(kind: i8) -> Option<RaftRpc> {
+    let received = [RaftRpc::Append, RaftRpc::Vote, RaftRpc::Snapshot, RaftRpc::Handover, RaftRpc::Reconfiguration];
+    received.into_iter().find(|rpc| kind_of(*rpc) == kind)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,19 +121,10 @@ impl RaftTransport for RaftConnections {
             self.keep(peer, purpose, connection);
             return Err(TransportError::ApacheKafka { target });
         }
-        let mut body = BytesMut::with_capacity(1 + request.len());
-        body.put_u8(match rpc {
-            RaftRpc::Append | RaftRpc::Pulse => 0,
-            RaftRpc::Vote => 1,
-            RaftRpc::Snapshot => 2,
-            RaftRpc::Handover => 3,
-            RaftRpc::Reconfiguration => 4,
-        });
-        body.extend_from_slice(&request);
-        let mut answer =
-            connection.exchange(RAFT_RPC_API, 0, body.freeze(), timeout).await.map_err(failed(target, timeout))?;
+        let request = RaftRequest { kind: kind_of(rpc), message: request };
+        let response = connection.call(0, &request, timeout).await.map_err(failed(target, timeout))?;
         self.keep(peer, purpose, connection);
-        Ok(answer.take_rest())
+        Ok(response.message)
     }
 
     async fn call_kafka(
@@ -157,7 +157,10 @@ mod tests {
         dispatch::ApiTable,
         listener::{self, ListenerShared, RunningListener},
     };
-    use kedge_protocol::messages::{VoteRequest, VoteResponse};
+    use kedge_protocol::{
+        ApiKey,
+        messages::{VoteRequest, VoteResponse},
+    };
 
     use super::*;
 
@@ -168,10 +171,19 @@ mod tests {
         let mut apis = ApiTable::new();
         apis.serve(0..=2, |_, _: VoteRequest| async { VoteResponse::default().into() });
         if is_kedge {
-            apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, |_, _| async { Ok(Bytes::from_static(b"yes")) });
+            apis.serve_private(ApiKey::KEDGE_RAFT, Operation::ClusterAction, |_, _| async {
+                Ok(Bytes::from_static(b"yes"))
+            });
         }
         let incoming = network.listen(([10, 0, 0, 2], 9093).into()).unwrap();
         listener::start(incoming, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
+    }
+
+    #[test]
+    fn the_kinds_of_rpc_are_read_as_in_0_2_0() {
+        use RaftRpc::*;
+        let expected = [None, Some(Append), Some(Vote), Some(Snapshot), Some(Handover), Some(Reconfiguration), None];
+        assert_eq!([-1, 0, 1, 2, 3, 4, 5].map(rpc_of_kind), expected);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,4 +1,4 @@
-//! Scrub (`kedge_net::scrub_api`) on the controller listener. The controller's files count as one replica.
+//! Scrub (`kedge_protocol::scrub`) on the controller listener. The controller's files count as one replica.
 
 use std::future::ready;
 
@@ -7,15 +7,17 @@ use kedge_metadata_store::handover::VoterMode;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::ApiTable,
-    scrub_api::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse},
 };
-use kedge_protocol::ErrorCode;
+use kedge_protocol::{
+    ErrorCode,
+    scrub::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse},
+};
 use kedge_raft::{DamagedFile, RaftNode};
 
 /// `process_id` has to change with each start.
 pub(crate) fn serve(apis: &mut ApiTable, raft: RaftNode, process_id: i64) {
     apis.serve(0..=0, move |context, request: ScrubRequest| {
-        ready(ScrubResponse { process_id, ..answer(&raft, &context, request.action) }.into())
+        ready(ScrubResponse { process_id, ..answer(&raft, &context, request.action()) }.into())
     });
 }
 
@@ -44,7 +46,7 @@ fn answer(raft: &RaftNode, context: &RequestContext, action: Action) -> ScrubRes
         topic: METADATA_TOPIC.to_owned(),
         is_offline: is_passive,
         size_bytes: status.size_bytes as i64,
-        pending_bytes: (status.is_pending() && !is_passive).then_some(status.size_bytes as i64),
+        pending_bytes: if status.is_pending() && !is_passive { status.size_bytes as i64 } else { -1 },
         repairs: status.repaired_count as i64,
         damage: status.damage.iter().map(range).collect(),
         ..Default::default()

@@ -1,11 +1,9 @@
-//! A private API that returns a running node's [`Backup`]. The request is empty. The response is a status byte, and then the backup or
-//! the reason why there is none.
+//! A private API that returns a running node's [`Backup`]. Its name is MetadataBackup.
 //!
 //! Clients can reach a broker's listeners, so its answer has no [secrets](kedge_recovery::secrets). A controller's has them.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use kedge_api::{handlers::describe_configs::is_secret, services::Broker};
 use kedge_cluster::metadata_source::SharedLineage;
@@ -18,7 +16,11 @@ use kedge_net::{
     connector::SharedConnector,
     context::{Operation, RequestContext, Resource},
     dispatch::ApiTable,
-    rights::METADATA_BACKUP_API,
+    private_api::with_codec,
+};
+use kedge_protocol::{
+    ApiKey,
+    private_messages::{MetadataBackupRequest, MetadataBackupResponse},
 };
 use kedge_raft::{CodecError, RaftNode};
 use kedge_recovery::{
@@ -31,8 +33,8 @@ use tokio::time::{timeout, timeout_at};
 use super::broker_copy;
 use crate::{node::Common, secret_changes::SecretChanges};
 
-const ANSWERED: u8 = 0;
-const REFUSED: u8 = 1;
+const ANSWERED: i8 = 0;
+const REFUSED: i8 = 1;
 /// A leader answers a fetch, and by default commits a record, several times in this period.
 pub const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,7 +56,7 @@ fn serve<F>(apis: &mut ApiTable, take: impl Fn(&RequestContext) -> F + Send + Sy
 where
     F: Future<Output = Result<Backup, CodecError>> + Send + 'static,
 {
-    apis.serve_private_checked_by_handler(METADATA_BACKUP_API, move |context, _| {
+    let handler = with_codec(move |context, _: MetadataBackupRequest| {
         let taking = context.authorize(Operation::ClusterAction, Resource::Cluster).then(|| take(&context));
         async move {
             let taken = match taking {
@@ -65,9 +67,10 @@ where
                 Ok(backup) => (ANSWERED, may_block(|| backup::encode(&[backup]))),
                 Err(reason) => (REFUSED, reason.into_bytes()),
             };
-            Ok([&[status], &body[..]].concat().into())
+            Ok(MetadataBackupResponse { status, body: body.into() })
         }
     });
+    apis.serve_private_checked_by_handler(ApiKey::KEDGE_METADATA_BACKUP, handler);
 }
 
 pub(crate) fn serve_on_controller(apis: &mut ApiTable, raft: RaftNode, cluster_id: String, clock: SharedClock) {
@@ -176,13 +179,15 @@ pub(super) async fn ask(
     };
     let connected = NodeConnection::connect(connector, address, "kedge-metadata-quorum", connect_timeout).await;
     let mut connection = connected.map_err(not_connected)?;
-    let api_version = connection.agree(METADATA_BACKUP_API, 0..=0, connect_timeout).await.map_err(not_connected)?;
-    let response = connection.exchange(METADATA_BACKUP_API, api_version, Bytes::new(), BACKUP_TIMEOUT).await;
-    let response = response.map_err(|error| NoBackup::Failed(error.to_string()))?.take_rest();
-    let decoded = match &response[..] {
-        [ANSWERED, ..] => backup::decode(response.slice(1..)),
-        [REFUSED, reason @ ..] => return Err(NoBackup::Failed(String::from_utf8_lossy(reason).into_owned())),
-        _ => Err(BackupError::UnknownFormat),
+    let api_version =
+        connection.agree(ApiKey::KEDGE_METADATA_BACKUP, 0..=0, connect_timeout).await.map_err(not_connected)?;
+    let decoded = match connection.call(api_version, &MetadataBackupRequest {}, BACKUP_TIMEOUT).await {
+        Ok(MetadataBackupResponse { status: ANSWERED, body }) => backup::decode(body),
+        Ok(MetadataBackupResponse { status: REFUSED, body }) => {
+            return Err(NoBackup::Failed(String::from_utf8_lossy(&body).into_owned()));
+        }
+        Ok(_) | Err(ClientError::Decode(_)) => Err(BackupError::UnknownFormat),
+        Err(error) => return Err(NoBackup::Failed(error.to_string())),
     };
     let backup = decoded.and_then(|mut backups| backups.pop().ok_or(BackupError::NoBackup));
     backup.map_err(|error| NoBackup::Failed(error.to_string()))
@@ -190,6 +195,7 @@ pub(super) async fn ask(
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use kedge_net::{
         connector::memory::MemoryNetwork,
         listener::{self, ListenerShared},

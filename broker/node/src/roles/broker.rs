@@ -36,8 +36,8 @@ use kedge_net::{
     connector::SharedConnector,
     dispatch::ApiTable,
     listener::{Census, RunningListener},
-    node_api::NODE_API,
 };
+use kedge_protocol::ApiKey;
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
@@ -146,7 +146,7 @@ pub(crate) async fn start(
         let mut apis = handlers::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
         recovery::api::serve_on_broker(&mut apis, services.clone(), common);
-        apis.hold_until(is_listed.clone(), [NODE_API]);
+        apis.hold_until(is_listed.clone(), [ApiKey::KEDGE_NODE]);
         listeners.push(serve_clients(socket, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;

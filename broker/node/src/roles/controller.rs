@@ -19,9 +19,9 @@ use kedge_net::{
     context::Operation,
     dispatch::{ApiTable, FeatureReport},
     listener::RunningListener,
-    rights::RAFT_RPC_API,
+    private_api::with_codec,
 };
-use kedge_protocol::Uuid;
+use kedge_protocol::{ApiKey, Uuid, private_messages::RaftRequest};
 use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::{identity::OwnCluster, security_reader::SecurityReader};
 use tokio::{sync::watch, task::JoinHandle};
@@ -170,9 +170,8 @@ pub(crate) async fn start(
     recovery::api::serve_on_controller(&mut apis, raft.clone(), cluster_id.to_owned(), common.clock.clone());
     scrub::serve(&mut apis, raft.clone(), common.clock.now_ms());
     let node = raft.clone();
-    apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, move |context, body| {
-        handle_raft_rpc(node.clone(), context, body)
-    });
+    let handler = with_codec(move |context, request: RaftRequest| handle_raft_rpc(node.clone(), context, request));
+    apis.serve_private(ApiKey::KEDGE_RAFT, Operation::ClusterAction, handler);
     let answering = Arc::new(migration::ControllerNodeApi {
         node_id: config.node_id,
         is_broker: config.process_roles.broker,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::catalog::{ArrayEntry, MessageEntry, least};
 
-/// All messages of all groups.
+/// All of Kafka's messages.
 pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<consumer_protocol::ConsumerProtocolSubscription>("consumer_protocol", None, false),
     MessageEntry::of::<consumer_protocol::ConsumerProtocolAssignment>("consumer_protocol", None, false),
@@ -218,6 +218,26 @@ pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<principal::DefaultPrincipalData>("principal", None, false),
     MessageEntry::of::<transaction_records::TransactionLogKey>("transaction_records", None, false),
     MessageEntry::of::<transaction_records::TransactionLogValue>("transaction_records", None, false),
+];
+
+/// The messages of Kedge's own APIs.
+pub const PRIVATE_MESSAGES: &[MessageEntry] = &[
+    MessageEntry::of::<private_messages::RaftRequest>("private_messages", Some(32000), true),
+    MessageEntry::of::<private_messages::RaftResponse>("private_messages", Some(32000), false),
+    MessageEntry::of::<private_messages::RaftAddress>("private_messages", None, false),
+    MessageEntry::of::<private_messages::RaftAnswer>("private_messages", None, false),
+    MessageEntry::of::<private_messages::NodeRequest>("private_messages", Some(32001), true),
+    MessageEntry::of::<private_messages::NodeResponse>("private_messages", Some(32001), false),
+    MessageEntry::of::<private_messages::CompareLogsRequest>("private_messages", Some(32002), true),
+    MessageEntry::of::<private_messages::CompareLogsResponse>("private_messages", Some(32002), false),
+    MessageEntry::of::<private_messages::TransferLeadershipRequest>("private_messages", Some(32003), true),
+    MessageEntry::of::<private_messages::TransferLeadershipResponse>("private_messages", Some(32003), false),
+    MessageEntry::of::<private_messages::ScrubRequest>("private_messages", Some(32004), true),
+    MessageEntry::of::<private_messages::ScrubResponse>("private_messages", Some(32004), false),
+    MessageEntry::of::<private_messages::MetadataLogIdRequest>("private_messages", Some(32005), true),
+    MessageEntry::of::<private_messages::MetadataLogIdResponse>("private_messages", Some(32005), false),
+    MessageEntry::of::<private_messages::MetadataBackupRequest>("private_messages", Some(32006), true),
+    MessageEntry::of::<private_messages::MetadataBackupResponse>("private_messages", Some(32006), false),
 ];
 
 /// All arrays whose elements are more than numbers.
@@ -2504,6 +2524,58 @@ pub const ARRAYS: &[ArrayEntry] = &[
         lazy: false,
         element_bytes: size_of::<metadata_records::register_controller_record::ControllerFeature>(),
         least: &[least(0, 0, 7, 1)],
+    },
+    ArrayEntry {
+        message: "CompareLogsRequest",
+        field: "CompareLogsRequest.Comparisons",
+        lazy: false,
+        element_bytes: size_of::<private_messages::compare_logs_request::PartitionComparison>(),
+        least: &[
+            least(0, 0, 64, size_of::<private_messages::compare_logs_request::ReplicaLogEnd>()),
+            least(1, 1, 65, size_of::<private_messages::compare_logs_request::ReplicaLogEnd>()),
+        ],
+    },
+    ArrayEntry {
+        message: "CompareLogsRequest",
+        field: "PartitionComparison.LogEnds",
+        lazy: false,
+        element_bytes: size_of::<private_messages::compare_logs_request::ReplicaLogEnd>(),
+        least: &[least(0, 1, 16, 0)],
+    },
+    ArrayEntry {
+        message: "CompareLogsResponse",
+        field: "CompareLogsResponse.Verdicts",
+        lazy: false,
+        element_bytes: size_of::<private_messages::compare_logs_response::PartitionVerdict>(),
+        least: &[least(0, 1, 9, 4)],
+    },
+    ArrayEntry {
+        message: "TransferLeadershipRequest",
+        field: "TransferLeadershipRequest.Transfers",
+        lazy: false,
+        element_bytes: size_of::<private_messages::transfer_leadership_request::PartitionTransfer>(),
+        least: &[least(0, 0, 32, 4)],
+    },
+    ArrayEntry {
+        message: "ScrubRequest",
+        field: "ScrubRequest.Selections",
+        lazy: false,
+        element_bytes: size_of::<private_messages::scrub_request::Selection>(),
+        least: &[least(0, 0, 7, 1)],
+    },
+    ArrayEntry {
+        message: "ScrubResponse",
+        field: "ScrubResponse.Replicas",
+        lazy: false,
+        element_bytes: size_of::<private_messages::scrub_response::ReplicaStatus>(),
+        least: &[least(0, 0, 66, 2 + size_of::<private_messages::scrub_response::DamagedRange>())],
+    },
+    ArrayEntry {
+        message: "ScrubResponse",
+        field: "ReplicaStatus.Damage",
+        lazy: false,
+        element_bytes: size_of::<private_messages::scrub_response::DamagedRange>(),
+        least: &[least(0, 0, 19, 1)],
     },
     ArrayEntry {
         message: "TransactionLogValue",

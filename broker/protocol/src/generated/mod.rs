@@ -14,4 +14,6 @@ pub mod messages;
 pub mod metadata_record;
 pub mod metadata_records;
 pub mod principal;
+pub mod private_apis;
+pub mod private_messages;
 pub mod transaction_records;

@@ -88,6 +88,18 @@ pub trait Message: Body {
         input.check()?;
         Ok(message)
     }
+
+    /// [`Message::encode`] into a buffer of its own.
+    fn to_bytes(&self, version: i16) -> Result<Bytes, EncodeError> {
+        let mut out = Encoder::new();
+        self.encode(version, &mut out)?;
+        Ok(out.into_bytes())
+    }
+
+    /// [`Message::decode`] from the beginning of a buffer. Bytes after the message are ignored.
+    fn from_bytes(version: i16, bytes: Bytes) -> Result<Self, DecodeError> {
+        Self::decode(version, &mut Decoder::new(bytes))
+    }
 }
 
 /// A request and what answers it.
@@ -96,29 +108,4 @@ pub trait Request: Message {
     const KEY: ApiKey;
     /// The message that answers it, in the same version.
     type Response: Message;
-}
-
-/// Makes two types the request and the response of one of Kedge's private APIs. Without a highest version, it has only version 0.
-#[macro_export]
-macro_rules! private_api {
-    ($key:expr, $request:ident, $response:ident) => {
-        $crate::private_api!($key, $request, $response, 0);
-    };
-    ($key:expr, $request:ident, $response:ident, $max_version:expr) => {
-        $crate::private_api!($request, $max_version);
-        $crate::private_api!($response, $max_version);
-
-        impl $crate::Request for $request {
-            const KEY: $crate::ApiKey = $key;
-            type Response = $response;
-        }
-    };
-    ($message:ident, $max_version:expr) => {
-        impl $crate::Message for $message {
-            const NAME: &'static str = stringify!($message);
-            const MIN_VERSION: i16 = 0;
-            const MAX_VERSION: i16 = $max_version;
-            const FIRST_FLEXIBLE: i16 = i16::MAX;
-        }
-    };
 }

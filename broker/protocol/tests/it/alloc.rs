@@ -4,7 +4,7 @@
 #![allow(unsafe_code)] // a global allocator cannot be written without it
 
 use bytes::{Bytes, BytesMut};
-use kedge_protocol::catalog::{MESSAGES, MessageEntry};
+use kedge_protocol::catalog::{MESSAGES, MessageEntry, PRIVATE_MESSAGES};
 use kedge_protocol::header::decode_request_header;
 use kedge_protocol::messages::{MetadataRequest, metadata_request::MetadataRequestTopic};
 use kedge_protocol::metadata_records::MetadataRecord;
@@ -80,7 +80,7 @@ fn check(message: &MessageEntry, version: i16, input: Bytes, what: &str) -> usiz
 
 fn each_version(mut test: impl FnMut(&MessageEntry, i16, &mut dyn FnMut() -> u64)) {
     let mut random = seeded(7);
-    for message in MESSAGES {
+    for message in MESSAGES.iter().chain(PRIVATE_MESSAGES) {
         for version in message.min_version..=message.max_version {
             test(message, version, &mut random);
         }

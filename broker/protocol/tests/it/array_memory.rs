@@ -42,6 +42,7 @@ fn reason(array: &ArrayEntry) -> &'static str {
         "NodeEndpoints" | "LiveBrokers" | "Endpoints" | "EndPoints" | "Listeners" | "LeaderEndpoints" | "Brokers"
         | "Nodes" => "one for each broker or listener",
         "Features" | "FeatureUpdates" | "SupportedFeatures" | "FinalizedFeatures" => "one for each feature",
+        _ if array.message == "ScrubRequest" => "at most SELECTIONS_MAX in a request",
         _ if array.message == "FetchRequest" => "names below 8 bytes, from Kafka 1.0 and older",
         _ if array.message == "FetchResponse" => "versions that no broker asks for",
         _ if starts(&["OffsetForLeaderEpochRequest"]) => "names of one byte, from Kafka 2.0 and older",

@@ -1,8 +1,11 @@
 //! Every message in every version: a random value comes back as it was, and the bytes are stable.
 
-use kedge_protocol::catalog::MESSAGES;
+use kedge_protocol::catalog::{MESSAGES, PRIVATE_MESSAGES};
 use kedge_protocol::sample::seeded;
-use kedge_protocol::{ApiKey, api::API_INFO};
+use kedge_protocol::{
+    ApiKey,
+    api::{API_INFO, PRIVATE_APIS},
+};
 
 const VALUES_PER_VERSION: u64 = 20;
 
@@ -10,7 +13,7 @@ const VALUES_PER_VERSION: u64 = 20;
 fn random_values_of_every_message_and_version_round_trip() {
     let mut random = seeded(1);
     let mut checked = 0;
-    for message in MESSAGES {
+    for message in MESSAGES.iter().chain(PRIVATE_MESSAGES) {
         for version in message.min_version..=message.max_version {
             for _ in 0..VALUES_PER_VERSION {
                 let bytes = (message.sample)(version, &mut random).expect("a sampled value round-trips");
@@ -25,11 +28,31 @@ fn random_values_of_every_message_and_version_round_trip() {
 
 #[test]
 fn versions_outside_the_range_are_refused() {
-    for message in MESSAGES {
+    for message in MESSAGES.iter().chain(PRIVATE_MESSAGES) {
         for version in [message.min_version - 1, message.max_version + 1] {
             assert!((message.decode)(version, Default::default()).is_err(), "{} v{version}", message.name);
         }
     }
+}
+
+/// The keys are on the wire, and the names are labels of the request metrics.
+#[test]
+fn private_apis_keep_their_keys_and_names_and_are_not_among_kafkas() {
+    let released = [
+        (32_000, "KedgeRaft"),
+        (32_001, "KedgeNode"),
+        (32_002, "KedgeCompareLogs"),
+        (32_003, "KedgeTransferLeadership"),
+        (32_004, "KedgeScrub"),
+        (32_005, "KedgeMetadataLogId"),
+        (32_006, "KedgeMetadataBackup"),
+    ];
+    assert_eq!(released.map(|(key, _)| ApiKey(key).private_name()), released.map(|(_, name)| Some(name)));
+    for (key, name) in PRIVATE_APIS {
+        assert!(key.is_private() && key.info().is_none(), "{name}");
+        assert_eq!(PRIVATE_MESSAGES.iter().filter(|message| message.key == Some(key.0)).count(), 2, "{name}");
+    }
+    assert!(API_INFO.iter().all(|api| !api.key.is_private()));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Scrub, Kedge's private API (`kedge_net::scrub_api`).
+//! Scrub, Kedge's private API (`kedge_protocol::scrub`).
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
@@ -6,9 +6,11 @@ use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
     blocking::{may_block, may_take_long},
     context::{Operation, RequestContext, Resource},
-    scrub_api::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
 };
-use kedge_protocol::ErrorCode;
+use kedge_protocol::{
+    ErrorCode,
+    scrub::{Action, DamagedRange, ReplicaStatus, ScrubRequest, ScrubResponse, Selection},
+};
 
 use crate::ReplicaManager;
 
@@ -25,7 +27,7 @@ pub fn scrub(replicas: &ReplicaManager, context: &RequestContext, request: &Scru
     let image = replicas.context.image();
     let ids = selected(replicas, &image, &request.selections);
     let unfit =
-        if request.action == Action::CanLead { may_block(|| replicas.unfit_replicas()) } else { BTreeSet::new() };
+        if request.action() == Action::CanLead { may_block(|| replicas.unfit_replicas()) } else { BTreeSet::new() };
     let status = |id: &TopicIdPartition| {
         let status = act(replicas, &image, *id, request)?;
         Some(ReplicaStatus { is_offline: status.is_offline || unfit.contains(id), ..status })
@@ -41,9 +43,9 @@ pub fn scrub(replicas: &ReplicaManager, context: &RequestContext, request: &Scru
 /// A broker may do all but remove records.
 fn is_authorized(context: &RequestContext, request: &ScrubRequest) -> bool {
     let is_broker = || context.would_authorize(Operation::ClusterAction, Resource::Cluster);
-    let operation = match request.action {
+    let operation = match request.action() {
         Action::AcceptLoss => Operation::Alter,
-        _ if request.former_replica.is_some() || is_broker() => Operation::ClusterAction,
+        _ if request.former_replica().is_some() || is_broker() => Operation::ClusterAction,
         Action::Describe | Action::CanLead => Operation::Describe,
         Action::Start | Action::Repair => Operation::Alter,
     };
@@ -60,7 +62,7 @@ fn selected(replicas: &ReplicaManager, image: &Image, selections: &[Selection]) 
         .filter_map(|selection| {
             let topic_id = image.topics.get(&selection.topic)?.topic_id;
             let at = |partition_id| TopicIdPartition { topic_id, partition_id };
-            Some((at(selection.partition.unwrap_or(0)), at(selection.partition.unwrap_or(i32::MAX))))
+            Some((at(selection.partition().unwrap_or(0)), at(selection.partition().unwrap_or(i32::MAX))))
         })
         .collect();
     ranges.into_iter().flat_map(|(first, last)| hosted.range(first..=last).map(|(id, _)| *id)).collect()
@@ -78,10 +80,10 @@ fn act(
     let Ok(partition) = replicas.find(id) else { return Some(ReplicaStatus { is_offline: true, ..named }) };
     let scrubber = &replicas.context.scrubber;
     let log = partition.log();
-    if let Some(broker_id) = request.former_replica {
+    if let Some(broker_id) = request.former_replica() {
         scrubber.note_former_replica(id, broker_id);
     }
-    match request.action {
+    match request.action() {
         Action::Describe | Action::CanLead => {}
         Action::Start => scrubber.request_scrub(id),
         Action::Repair => scrubber.repair_now(id, &log, Vec::new()),
@@ -108,7 +110,7 @@ fn act(
     let unscrubbed_bytes = scrub.is_pending().then(|| size_bytes.saturating_sub(scrub.scrubbed_bytes) as i64);
     Some(ReplicaStatus {
         size_bytes: size_bytes as i64,
-        pending_bytes: unscrubbed_bytes.or(progress.is_replacing.then_some(0)),
+        pending_bytes: unscrubbed_bytes.unwrap_or(if progress.is_replacing { 0 } else { -1 }),
         was_scrubbed: scrub.answered > 0,
         corrections: progress.corrections as i64,
         repairs: progress.repairs as i64,

@@ -45,7 +45,7 @@ pub(super) fn write(
 
 #[cfg(test)]
 mod tests {
-    use kedge_net::scrub_api::{DamagedRange, ReplicaStatus};
+    use kedge_protocol::scrub::{DamagedRange, ReplicaStatus};
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write};
 
-use kedge_net::scrub_api::{DamagedRange, ReplicaStatus};
+use kedge_protocol::scrub::{DamagedRange, ReplicaStatus};
 
 use super::ScrubArgs;
 use crate::ToolError;
@@ -59,10 +59,10 @@ pub(super) fn is_being_repaired(replica: &ReplicaStatus) -> bool {
 pub(super) fn progress<'a>(replicas: impl Iterator<Item = &'a ReplicaStatus>) -> String {
     let replicas: Vec<&ReplicaStatus> = replicas.collect();
     let total_bytes: i64 = replicas.iter().map(|replica| replica.size_bytes).sum();
-    let pending_bytes: i64 = replicas.iter().filter_map(|replica| replica.pending_bytes).sum();
+    let pending_bytes: i64 = replicas.iter().filter_map(|replica| replica.pending_bytes()).sum();
     format!(
         "Scrubbed {} of {} replicas, {} of {}. Repairs under way: {}.",
-        replicas.iter().filter(|replica| replica.pending_bytes.is_none()).count(),
+        replicas.iter().filter(|replica| replica.pending_bytes().is_none()).count(),
         replicas.len(),
         size(total_bytes - pending_bytes),
         size(total_bytes),
@@ -91,7 +91,7 @@ pub(super) fn write(
         }
     }
     let replicas = || outcomes.values().flat_map(Outcome::replicas);
-    if replicas().any(|replica| replica.pending_bytes.is_some()) {
+    if replicas().any(|replica| replica.pending_bytes().is_some()) {
         writeln!(out, "{}", progress(replicas()))?;
     }
     match (is_damaged, is_complete) {

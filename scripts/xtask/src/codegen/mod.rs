@@ -12,6 +12,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The module of Kedge's own APIs.
+const PRIVATE_GROUP: &str = "private_messages";
+
 /// Writes the generated files, or with `check` only compares them. Errors: a bad schema, rustfmt, or the first stale file.
 pub(crate) fn run(check: bool) -> Result<(), String> {
     let protocol = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../broker/protocol");
@@ -46,7 +49,7 @@ pub(crate) fn run(check: bool) -> Result<(), String> {
 fn generate(schemas: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
     let mut files = BTreeMap::new();
     let mut groups: BTreeMap<&str, Vec<Message>> = BTreeMap::new();
-    for path in list(schemas)? {
+    for path in schema_files(schemas)? {
         let text = fs::read_to_string(schemas.join(&path)).map_err(|error| format!("{}: {error}", path.display()))?;
         let messages = kedge_schema::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
         groups.entry(group_of(&path)?).or_default().extend(messages);
@@ -63,22 +66,29 @@ fn generate(schemas: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
     files.insert("metadata_record.rs".into(), groups::metadata_record_enum(metadata));
     let messages = groups.get("messages").ok_or_else(|| no_group("requests and responses"))?;
     files.insert("apis.rs".into(), groups::api_table(messages) + &api_schemas(schemas)?);
+    let private = groups.get(PRIVATE_GROUP).ok_or_else(|| no_group("private APIs"))?;
+    files.insert("private_apis.rs".into(), groups::private_api_table(private));
     files.insert("catalog.rs".into(), groups::catalog(&groups));
     files.insert("mod.rs".into(), groups::root_module(groups.keys().copied()));
     Ok(files)
 }
 
-/// The constant that embeds the schema files of the APIs.
+/// The constant that embeds the schema files of Kafka's APIs.
 fn api_schemas(schemas: &Path) -> Result<String, String> {
-    let files = list(schemas)?.into_iter().filter(|path| group_of(path) == Ok("messages"));
+    let files = schema_files(schemas)?.into_iter().filter(|path| group_of(path) == Ok("messages"));
     let texts: Vec<String> = files.map(|path| format!("include_str!(\"../../schemas/{}\")", path.display())).collect();
     Ok(format!("\n/// The schema of each API.\npub(crate) const API_SCHEMAS: &[&str] = &[{}];\n", texts.join(",")))
+}
+
+fn schema_files(schemas: &Path) -> Result<Vec<PathBuf>, String> {
+    Ok(list(schemas)?.into_iter().filter(|path| path.extension().is_some_and(|it| it == "schema")).collect())
 }
 
 /// The module that a schema file's messages go to.
 fn group_of(path: &Path) -> Result<&'static str, String> {
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
     Ok(match stem {
+        _ if path.starts_with("private") => PRIVATE_GROUP,
         "metadata_records" => "metadata_records",
         "control_records" => "control_records",
         "group_records" => "group_records",

@@ -20,6 +20,12 @@ pub(crate) fn snake(name: &str) -> String {
     out
 }
 
+/// The name of a request's API: `Fetch` for `FetchRequest`, and `KedgeScrub` for the private `ScrubRequest`.
+pub(crate) fn api(request: &kedge_schema::Message) -> String {
+    let prefix = if request.is_private() { "Kedge" } else { "" };
+    format!("{prefix}{}", request.name().trim_end_matches("Request"))
+}
+
 /// `LeaderAndIsr` to `LEADER_AND_ISR`.
 pub(crate) fn constant(name: &str) -> String {
     snake(name).to_ascii_uppercase()

@@ -60,7 +60,7 @@ fn message_impl(message: &Message, fields: &Struct) -> String {
         let module = names::snake(api);
         out += &format!(
             "impl Request for {name} {{ const KEY: ApiKey = ApiKey::{}; type Response = super::{module}_response::{api}Response; }}\n",
-            names::constant(api)
+            names::constant(&names::api(message))
         );
     }
     out
@@ -264,7 +264,9 @@ impl Context<'_> {
         let flexible = if field.never_flexible { "false" } else { "flexible" };
         let nullable = self.nullable(field);
         match (&field.ty, optional(field)) {
-            _ if ["ErrorCode", "PartitionErrorCode"].contains(&field.name.as_str()) => {
+            _ if field.rest => format!("out.raw(&{this});\n"),
+            // The request metrics count the error codes of Kafka's APIs only.
+            _ if ["ErrorCode", "PartitionErrorCode"].contains(&field.name.as_str()) && !self.message.is_private() => {
                 format!("out.error_code({this});\n")
             }
             (Type::Fixed(method), _) => format!("out.{method}({this});\n"),
@@ -368,6 +370,7 @@ impl Context<'_> {
         let nullable = self.nullable(field);
         let (opt, nullable) = if optional(field) { ("opt_", format!("{nullable}, ")) } else { ("", String::new()) };
         match &field.ty {
+            _ if field.rest => "input.take_rest()".into(),
             Type::Fixed(method) => format!("input.{method}()"),
             Type::String => format!("input.{opt}string({flexible}, {nullable}{label})"),
             Type::Bytes => format!("input.{opt}bytes({flexible}, {nullable}{label})"),

@@ -176,7 +176,8 @@ fn context(key: ApiKey, version: i16, is_allowed: bool) -> RequestContext {
 
 fn request_schemas() -> Vec<Message> {
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/schemas")).unwrap();
-    let texts = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
+    let files = files.map(|file| file.unwrap().path()).filter(|path| path.extension().is_some_and(|it| it == "schema"));
+    let texts = files.map(|path| std::fs::read_to_string(path).unwrap());
     texts.flat_map(|text| kedge_schema::parse(&text).unwrap()).filter(|message| message.kind == "request").collect()
 }
 

@@ -18,7 +18,7 @@ use kedge_net::{
     client::{ClientError, NodeConnection},
     clock::SharedClock,
     connector::SharedConnector,
-    node_api::{self, NODE_API},
+    node_api,
 };
 use kedge_protocol::ApiKey;
 use kedge_replica::{ImageCell, Published};
@@ -184,7 +184,7 @@ impl Peers {
                 Release::OLDEST
             );
         }
-        Ok((!serves(NODE_API, 0)).then_some(release))
+        Ok((!serves(ApiKey::KEDGE_NODE, 0)).then_some(release))
     }
 
     async fn write(&self, releases: &BTreeMap<BrokerId, Release>) -> bool {

@@ -13,11 +13,7 @@ use kedge_controller_shell::{
 };
 use kedge_log::TopicPartition;
 use kedge_metadata_state::TopicIdPartition;
-use kedge_net::{
-    dispatch::ApiTable,
-    node_api::NODE_API,
-    rights::{COMPARE_LOGS_API, TRANSFER_LEADERSHIP_API},
-};
+use kedge_net::dispatch::ApiTable;
 use kedge_protocol::{
     ApiKey, ErrorCode,
     messages::{LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest},
@@ -34,9 +30,9 @@ pub const SERVED_FIRST: [ApiKey; 9] = [
     ApiKey::CONTROLLED_SHUTDOWN,
     ApiKey::ALTER_PARTITION,
     ApiKey::ALLOCATE_PRODUCER_IDS,
-    COMPARE_LOGS_API,
-    TRANSFER_LEADERSHIP_API,
-    NODE_API,
+    ApiKey::KEDGE_COMPARE_LOGS,
+    ApiKey::KEDGE_TRANSFER_LEADERSHIP,
+    ApiKey::KEDGE_NODE,
 ];
 
 /// Adds LeaderAndIsr, StopReplica, UpdateMetadata, ControlledShutdown, AlterPartition, AllocateProducerIds, CompareLogs and

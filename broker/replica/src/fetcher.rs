@@ -28,7 +28,7 @@ use kedge_metrics::Meter;
 use kedge_net::{
     blocking::{may_block, may_hang},
     client::{ClientError, NodeConnection},
-    node_api::{self, NODE_API},
+    node_api,
 };
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
@@ -507,7 +507,7 @@ impl Fetcher {
         let mut fetch_version =
             connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, timeout).await?;
         let may_lack_ids = is_on_zookeeper
-            && node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
+            && node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != ApiKey::KEDGE_NODE.0);
         if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }

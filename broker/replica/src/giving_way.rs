@@ -19,10 +19,8 @@ use std::{
 
 use futures_util::future::join_all;
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
-use kedge_net::{
-    blocking::may_block,
-    scrub_api::{Action, SELECTIONS_MAX, ScrubRequest, Selection},
-};
+use kedge_net::blocking::may_block;
+use kedge_protocol::scrub::{Action, SELECTIONS_MAX, ScrubRequest, Selection};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
@@ -117,10 +115,9 @@ impl ReplicaManager {
         let image = self.context.image();
         let selection = |id: &TopicIdPartition| {
             let topic = image.topics.by_id.get(&id.topic_id)?.name.clone();
-            Some(Selection { topic, partition: Some(id.partition_id) })
+            Some(Selection { topic, partition: id.partition_id })
         };
-        let request =
-            ScrubRequest { action, selections: ids.iter().filter_map(selection).collect(), former_replica: None };
+        let request = ScrubRequest::new(action, ids.iter().filter_map(selection).collect());
         if request.selections.is_empty() {
             return Vec::new();
         }

@@ -1,7 +1,6 @@
 //! Fixed-width big-endian fields and length-prefixed bytes, for the entry format, the write-ahead log and the RPCs. Pure.
 
 use bytes::{Buf, BufMut, Bytes};
-use kedge_protocol::Uuid;
 
 /// Bytes that cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,11 +60,6 @@ impl Reader {
     pub(crate) fn i64(&mut self, what: &'static str) -> Result<i64, CodecError> {
         self.need(8, what)?;
         Ok(self.0.get_i64())
-    }
-
-    pub(crate) fn uuid(&mut self, what: &'static str) -> Result<Uuid, CodecError> {
-        self.need(16, what)?;
-        Ok(Uuid::from_u128(self.0.get_u128()))
     }
 
     pub(crate) fn bytes(&mut self, what: &'static str) -> Result<Bytes, CodecError> {

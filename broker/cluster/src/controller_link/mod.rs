@@ -8,10 +8,7 @@ pub mod zookeeper;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kedge_controller_shell::api::{
-    compare_logs::{self, CompareLogsRequest},
-    transfer_leadership::TransferLeadershipRequest,
-};
+use kedge_controller_shell::api::{compare_logs, transfer_leadership};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
@@ -52,11 +49,10 @@ async fn compare_logs(
     broker_id: BrokerId,
     comparisons: Vec<Comparison>,
 ) -> Result<Vec<Verdict>, LinkError> {
-    let request = CompareLogsRequest { broker_id, comparisons };
-    Ok(channel
-        .call(compare_logs::VERSIONS, timeout, |_| request.clone(), |response| response.error_code)
-        .await?
-        .verdicts)
+    let request = |version| compare_logs::request(broker_id, &comparisons, version);
+    channel.call(compare_logs::VERSIONS, timeout, request, |response| response.error_code)
+        .await
+        .map(compare_logs::verdicts_of)
 }
 
 /// See [`kedge_replica::link::ControllerLink::transfer_leadership`].
@@ -66,6 +62,6 @@ async fn transfer_leadership(
     broker_id: BrokerId,
     transfers: Vec<Transfer>,
 ) -> Result<(), LinkError> {
-    let request = TransferLeadershipRequest { broker_id, transfers };
+    let request = transfer_leadership::request(broker_id, &transfers);
     channel.call(0..=0, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
 }

@@ -8,11 +8,7 @@ use bytes::Bytes;
 use kedge_log::{PartitionLog, VerifiedBatches};
 use kedge_metadata_state::{Authority, BrokerId, TopicIdPartition};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
-use kedge_net::{
-    blocking::may_block,
-    client::ClientError,
-    scrub_api::{Action, ScrubRequest, ScrubResponse, Selection},
-};
+use kedge_net::{blocking::may_block, client::ClientError};
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{
@@ -21,6 +17,7 @@ use kedge_protocol::{
         fetch_response::PartitionData,
         offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     },
+    scrub::{Action, ScrubRequest, ScrubResponse, Selection},
     wire::Records,
 };
 
@@ -176,8 +173,7 @@ impl<'a> Peers<'a> {
     }
 
     async fn is_kedge(&self, broker_id: BrokerId) -> bool {
-        let selection =
-            Selection { topic: self.log.topic_partition().topic.clone(), partition: Some(self.id.partition_id) };
+        let selection = Selection { topic: self.log.topic_partition().topic.clone(), partition: self.id.partition_id };
         let request = ScrubRequest { selections: vec![selection], ..Default::default() };
         matches!(self.manager.ask_about_scrub(broker_id, &request).await, Ok(Some(_)))
     }

@@ -20,8 +20,10 @@ use std::{
 use futures_util::future::join_all;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, image::PartitionImage};
-use kedge_net::scrub_api::{Action, ReplicaStatus, SELECTIONS_MAX, ScrubRequest, Selection};
-use kedge_protocol::ErrorCode;
+use kedge_protocol::{
+    ErrorCode,
+    scrub::{Action, ReplicaStatus, SELECTIONS_MAX, ScrubRequest, Selection},
+};
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -73,7 +75,7 @@ fn partition_of<'a>(image: &'a Image, log: &PartitionLog) -> Option<&'a Partitio
 /// the broker has restarted, and nothing is known.
 fn next_step(status: Option<&ReplicaStatus>, scrubbing: Scrubbing) -> Next {
     match status {
-        Some(status) if status.pending_bytes.is_some() || !status.damage.is_empty() => Next::Wait(scrubbing),
+        Some(status) if status.pending_bytes().is_some() || !status.damage.is_empty() => Next::Wait(scrubbing),
         Some(status) if status.was_scrubbed => Next::Delete,
         _ => Next::StartAgain,
     }
@@ -171,12 +173,12 @@ impl ReplicaManager {
     ) -> Vec<(&'a PartitionLog, Next)> {
         let selection = |log: &&PartitionLog| {
             let TopicPartition { topic, partition } = log.topic_partition();
-            Selection { topic: topic.clone(), partition: Some(*partition) }
+            Selection { topic: topic.clone(), partition: *partition }
         };
         let request = ScrubRequest {
-            action: if scrubbing.is_some() { Action::Describe } else { Action::Start },
+            action: if scrubbing.is_some() { Action::Describe } else { Action::Start } as i8,
             selections: logs.iter().map(selection).collect(),
-            former_replica: Some(self.config.broker_id),
+            former_replica: self.config.broker_id,
         };
         let for_all = |next: &dyn Fn() -> Next| logs.iter().map(|log| (*log, next())).collect();
         let response = match self.ask_about_scrub(broker_id, &request).await {

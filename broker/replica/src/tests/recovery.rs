@@ -1,9 +1,9 @@
 //! Two brokers that start after a crash, with damage that no scrub has found.
 
 use kedge_log::{AppendOptions, AppendOrigin, LogConfig, PartitionLog, TopicPartition};
-use kedge_net::{
-    rights::SCRUB_API,
-    scrub_api::{Action, ScrubRequest},
+use kedge_protocol::{
+    ApiKey,
+    scrub::{Action, ScrubRequest},
 };
 
 use super::{
@@ -172,8 +172,8 @@ fn alone(lines: &[&str], leader: BrokerId) -> TestBroker {
 }
 
 fn accept_loss(broker: &TestBroker) {
-    let request = ScrubRequest { action: Action::AcceptLoss, ..Default::default() };
-    crate::api::scrub::scrub(&broker.manager, &RequestContext::for_test(SCRUB_API, 0), &request);
+    let request = ScrubRequest::new(Action::AcceptLoss, Vec::new());
+    crate::api::scrub::scrub(&broker.manager, &RequestContext::for_test(ApiKey::KEDGE_SCRUB, 0), &request);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,9 +4,11 @@ use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
     node_api,
-    scrub_api::ScrubRequest,
 };
-use kedge_protocol::messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest};
+use kedge_protocol::{
+    messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest},
+    scrub::ScrubRequest,
+};
 use tokio::{net::TcpListener, sync::watch, time::timeout};
 
 use super::*;

@@ -6,11 +6,11 @@ use kedge_log::{
     AppendOptions, CleanerMemory, LogConfig, PartitionLog,
     faulty_files::{BadSectors, FaultyFileSystem},
 };
-use kedge_net::{
-    rights::SCRUB_API,
-    scrub_api::{Action, ReplicaStatus, ScrubRequest},
+use kedge_protocol::{
+    ApiKey,
+    batch::{BatchIter, ControlType},
+    scrub::{Action, ReplicaStatus, ScrubRequest},
 };
-use kedge_protocol::batch::{BatchIter, ControlType};
 
 use super::{
     replication::{Pair, TIMEOUT, apache_pair, led_by, pair, pair_started_by, until},
@@ -72,18 +72,18 @@ pub(super) const IN_LOWEST_OFFSET_BYTE: usize = 7;
 const IN_LEADER_EPOCH: usize = 14;
 
 fn ask(pair: &Pair, index: usize, action: Action) -> ReplicaStatus {
-    let context = RequestContext::for_test(SCRUB_API, 0);
-    scrub(&pair.brokers[index].manager, &context, &ScrubRequest { action, ..Default::default() }).replicas.remove(0)
+    let context = RequestContext::for_test(ApiKey::KEDGE_SCRUB, 0);
+    scrub(&pair.brokers[index].manager, &context, &ScrubRequest::new(action, Vec::new())).replicas.remove(0)
 }
 
 /// What `kedge scrub` does. Returns why the repair has failed on each of these brokers.
 async fn run_scrub(pair: &Pair, indexes: &[usize], then: Action) -> Vec<Option<String>> {
     let ask_all = |action| indexes.iter().map(|index| ask(pair, *index, action)).collect::<Vec<_>>();
     ask_all(Action::Start);
-    until(|| ask_all(Action::Describe).iter().all(|status| status.pending_bytes.is_none())).await;
+    until(|| ask_all(Action::Describe).iter().all(|status| status.pending_bytes().is_none())).await;
     ask_all(then);
     let has_ended =
-        |it: &ReplicaStatus| it.pending_bytes.is_none() && (it.damage.is_empty() || it.repair_failure.is_some());
+        |it: &ReplicaStatus| it.pending_bytes().is_none() && (it.damage.is_empty() || it.repair_failure.is_some());
     until(|| ask_all(Action::Describe).iter().all(has_ended)).await;
     ask_all(Action::Describe).into_iter().map(|status| status.repair_failure).collect()
 }

@@ -9,12 +9,12 @@ use kedge_log::{
     checkpoint::{HIGH_WATERMARK_CHECKPOINT, read_offset_checkpoint},
 };
 use kedge_metadata_state::BrokerId;
-use kedge_net::{
-    context::RequestContext,
-    rights::SCRUB_API,
-    scrub_api::{Action, ReplicaStatus, ScrubRequest},
+use kedge_net::context::RequestContext;
+use kedge_protocol::{
+    ApiKey,
+    batch::BatchIter,
+    scrub::{Action, ReplicaStatus, ScrubRequest},
 };
-use kedge_protocol::batch::BatchIter;
 
 use super::{Checked, World};
 use crate::{
@@ -71,13 +71,13 @@ impl World {
     /// Does what `kedge scrub` does for one broker.
     pub(super) fn scrub(&mut self, broker_id: BrokerId) -> Checked {
         let ask = |world: &World, action: Action| {
-            let context = RequestContext::for_test(SCRUB_API, 0);
-            let request = ScrubRequest { action, ..Default::default() };
+            let context = RequestContext::for_test(ApiKey::KEDGE_SCRUB, 0);
+            let request = ScrubRequest::new(action, Vec::new());
             Some(kedge_replica::api::scrub::scrub(&world.services(broker_id)?.replicas, &context, &request).replicas)
         };
         self.run_until("the brokers do not start", World::are_all_serving)?;
         ask(self, Action::Start).expect("it is serving");
-        let is_intact = |replica: &ReplicaStatus| replica.pending_bytes.is_none() && replica.damage.is_empty();
+        let is_intact = |replica: &ReplicaStatus| replica.pending_bytes().is_none() && replica.damage.is_empty();
         self.run_until("the scrub leaves damage", |world| {
             ask(world, Action::Describe).is_some_and(|all| all.iter().all(is_intact))
         })

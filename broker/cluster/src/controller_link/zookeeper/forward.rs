@@ -11,7 +11,7 @@ use bytes::Bytes;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     context::RequestContext,
-    node_api::{self, NODE_API},
+    node_api,
 };
 use kedge_protocol::{ApiKey, ErrorCode, messages::EnvelopeRequest};
 use kedge_replica::link::LinkError;
@@ -90,7 +90,7 @@ impl ZooKeeperLink {
         let mut connection = connection.map_err(unreachable)?.meant_for(controller_id);
         // Apache Kafka advertises Envelope but accepts it only during its own migration. Kedge has it only on its inter-broker listener.
         let served = node_api::served(&mut connection, ELECTED_TIMEOUT).await.map_err(unreachable)?;
-        if ![NODE_API, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
+        if ![ApiKey::KEDGE_NODE, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
             return Err(NOT_FORWARDED);
         }
         Ok(connection)

@@ -22,10 +22,9 @@ use kedge_net::{
     connector,
     context::{Authorizer, Operation, Principal, Resource},
     listener::{self, ListenerShared, RunningListener},
-    node_api::NODE_API,
 };
 use kedge_protocol::{
-    Message,
+    ApiKey, Message,
     messages::{
         AlterConfigsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse,
         IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
@@ -278,8 +277,8 @@ async fn start_broker(
     if extra_apis.contains(&ApiKey::ENVELOPE) {
         controller_api::serve_forwarded_zookeeper_apis(&mut apis, &controller, link.member_apis());
     }
-    if extra_apis.contains(&NODE_API) {
-        apis.serve_private(NODE_API, Operation::Describe, |_, body| async move { Ok(body) });
+    if extra_apis.contains(&ApiKey::KEDGE_NODE) {
+        apis.serve_private(ApiKey::KEDGE_NODE, Operation::Describe, |_, body| async move { Ok(body) });
     }
     let address = socket.local_addr().unwrap();
     let shared = ListenerShared { authorizer: Arc::new(DenyEve), ..ListenerShared::for_test(LISTENER, apis) };
@@ -334,7 +333,7 @@ struct Cluster {
 }
 
 async fn start_cluster() -> Cluster {
-    start_cluster_serving(&[ApiKey::ENVELOPE, NODE_API]).await
+    start_cluster_serving(&[ApiKey::ENVELOPE, ApiKey::KEDGE_NODE]).await
 }
 
 async fn start_cluster_serving(extra_apis: &[ApiKey]) -> Cluster {
@@ -527,7 +526,7 @@ async fn a_forwarded_request_waits_for_an_election() {
 
 #[tokio::test]
 async fn nothing_is_forwarded_to_apache_kafka_or_to_a_listener_without_envelope() {
-    for advertised in [ApiKey::ENVELOPE, NODE_API] {
+    for advertised in [ApiKey::ENVELOPE, ApiKey::KEDGE_NODE] {
         let cluster = start_cluster_serving(&[advertised]).await;
         let refused = ask(&cluster.brokers[1 - cluster.controller], 7, &CreateTopicsRequest::default()).await;
         assert_eq!(refused, Err(LinkError::Refused(ErrorCode::NOT_CONTROLLER)));

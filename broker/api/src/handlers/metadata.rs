@@ -7,6 +7,7 @@
 //!   every broker forwards, so any live one does; this one if it is, because what it has answered it shows.
 //! - A topic that does not exist may be created: see [`auto_creation`].
 //! - v8: authorized operations, if asked for; those of the cluster until v10.
+//! - Unlike in Kafka, a broker lists itself while all brokers are fenced: see [`View::lists_this_broker_anyway`].
 
 use std::{
     borrow::Cow,
@@ -63,8 +64,7 @@ pub(crate) async fn handle(
         image = broker.image.load().image;
     }
     let view = View::new(&image, &context);
-    // After a response with topics but no brokers, librdkafka forgets all addresses and does not connect again.
-    let lists_itself = view.reachable.is_empty() && asked_topics.as_ref().is_none_or(|topics| !topics.is_empty());
+    let lists_itself = view.lists_this_broker_anyway(asked_topics.as_ref().is_none_or(|topics| !topics.is_empty()));
     let mut response = MetadataResponse {
         brokers: view.brokers(lists_itself.then_some(broker.broker_id)),
         cluster_id: Some(broker.cluster_id.clone()),
@@ -213,6 +213,19 @@ impl<'a> View<'a> {
             .map(|(broker_id, broker)| (*broker_id, &**broker))
             .collect();
         View { image, context, reachable }
+    }
+
+    /// Whether the response lists the broker that sends it, even if that broker is fenced. It does so if the request is for topics, and no
+    /// unfenced broker has the request's listener. The broker is not named as a leader. Apache Kafka lists no broker in this case.
+    ///
+    /// librdkafka 2.16 forgets every broker that a Metadata response leaves out. After a response with topics but no brokers, a consumer has
+    /// no address left, and does not return to its bootstrap servers. One moment in which all brokers are fenced would stop it for good,
+    /// although the cluster recovers.
+    ///
+    /// One listed broker therefore does not prove that any broker is unfenced. A request for no topics still lists only unfenced brokers,
+    /// and `safe-to-restart` uses one to confirm a single broker. A broker whose image lacks its own registration cannot list itself.
+    fn lists_this_broker_anyway(&self, asks_for_topics: bool) -> bool {
+        self.reachable.is_empty() && asks_for_topics
     }
 
     fn brokers(&self, even_if_fenced: Option<BrokerId>) -> Vec<MetadataResponseBroker> {

@@ -269,8 +269,20 @@ async fn run_until(
     node.await.map(|ending| if ending == Ending::Restart { Ending::Failed } else { ending }).map_err(ToolError::new)
 }
 
-/// The signals that a node reacts to. One that was ignored when the process began stays ignored: `nohup` and shells that put a
-/// command into the background mean it (docs/decisions/0009-sighup.md).
+/// The signals that a node reacts to.
+///
+/// SIGTERM always causes a controlled shutdown, with exit code 0. SIGINT does the same.
+///
+/// SIGHUP does not stop the node. Apache Kafka shuts down on it, but that is a side effect of the JVM, which stops a broker whose operator
+/// closes the terminal. By convention, a daemon takes SIGHUP as a request to reopen its files. So the node reopens its `--log-file`, which
+/// `kafka-server-start.sh -daemon` passes, and logs an INFO line; logrotate then needs no `copytruncate`. Without that flag, the log goes to
+/// standard output and there is nothing to reopen. `kedge_node::security` has a handler of its own, which reloads the TLS keystores and
+/// truststores for new connections. SIGHUP never changes a role, a listener or a config key. A script that stops Apache Kafka with
+/// `kill -HUP` has to send SIGTERM instead, as `kafka-server-stop.sh` does.
+///
+/// If SIGINT or SIGHUP was ignored when the process started, as `/proc/self/status` shows, it gets no handler here and stays ignored, as in
+/// the JVM. `nohup` ignores SIGHUP, and a shell without job control ignores SIGINT for a command that it starts with `&`. Both do so to protect
+/// the process from the terminal. A node with TLS reloads its certificates at SIGHUP even then.
 struct StopSignals {
     terminate: Signal,
     interrupt: Option<Signal>,
@@ -290,7 +302,7 @@ impl StopSignals {
         })
     }
 
-    /// Done at the first SIGTERM or SIGINT. At SIGHUP the log file is opened anew, and the node goes on.
+    /// Returns at the first SIGTERM or SIGINT. Until then, it reopens the log file at each SIGHUP.
     async fn wait(mut self) {
         loop {
             let name = tokio::select! {

@@ -1,4 +1,5 @@
-//! What waits for one broker: requests in order, or one marker that says "everything" when they are too many.
+//! What waits for one broker: requests in order, or one marker that says "everything" when they are too many. The
+//! [parent module](super) explains why that is safe.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -218,14 +219,16 @@ impl Missed {
         }
     }
 
-    /// Everything the broker has to know now: what it missed goes first, so that a topic made anew under the same name stays.
+    /// The requests that bring the broker to this image. The missed deletions go first, because StopReplica names a topic without its ID:
+    /// after the image, they would also delete a new topic of the same name.
     pub fn requests(self, pusher: &Arc<Pusher>, image: &Arc<Image>, broker: &BrokerRegistration) -> Vec<PushRequest> {
         let mut requests = Resync::new(pusher.clone(), image.clone()).requests(broker.broker_id);
         let is_replica = |at: &TopicIdPartition| {
             let partition = image.topics.partition(&at.topic_id, at.partition_id);
             partition.is_some_and(|partition| partition.replicas.contains(&broker.broker_id))
         };
-        // A replica that came back meanwhile stays; of a topic that is going away the whole request speaks.
+        // A replica that has since been assigned to this broker again must not be deleted. If its topic is being deleted, the resync
+        // has a StopReplica for it anyway.
         let deletes: Vec<_> = self.deletes.into_iter().filter(|(at, _)| !is_replica(at)).collect();
         let mut first = Vec::new();
         let marks: Vec<_> = self.marks.into_values().collect();

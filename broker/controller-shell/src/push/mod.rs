@@ -1,9 +1,61 @@
-//! Sends LeaderAndIsr, UpdateMetadata and StopReplica requests ("pushes") from the controller to brokers in ZooKeeper
-//! mode, both Apache Kafka and Kedge.
+//! Sends LeaderAndIsr, UpdateMetadata and StopReplica requests ("pushes") from the controller to brokers in ZooKeeper mode, both Apache Kafka
+//! and Kedge.
 //!
-//! Begin with [`BrokerPush`], which is notified of every commit and never blocks the controller. For an unreachable
-//! broker it keeps a single marker instead of a growing queue, and sends everything that the broker missed once it is
-//! reachable again.
+//! # What it guarantees
+//!
+//! A broker is sent only committed metadata, and within a term it is sent the changes in the order of their commits. It may skip
+//! intermediate states, but it is never sent an older state after a newer one. A broker that stays registered and can be reached is
+//! eventually sent the latest state. A slow or unreachable broker neither blocks the controller nor makes its memory grow with every commit.
+//!
+//! # Why that holds
+//!
+//! **The order of commits is kept.** The [runtime](crate::runtime) calls its [`CommitListener`] from one task, after each commit. That call
+//! computes the requests ([`plan`]) and appends them to one [`mailbox`] for each broker. One worker empties each mailbox. It has one request
+//! in flight, and repeats it until there is a response (`Worker::exchange`). The order matters because not everything in a push has an
+//! epoch. UpdateMetadata simply overwrites what the broker tells clients. StopReplica names a topic without its ID, and the deletion of a
+//! topic passes the check of the leader epoch. If such a request arrived after those for a new topic of the same name, the broker
+//! would delete the new topic's log.
+//!
+//! **Requests carry states, not differences.** A repeated request therefore does no harm, and a [`Resync`] of the whole image replaces any
+//! number of requests. Each term begins with one, because nobody knows what the last controller had delivered. A mailbox that overflows
+//! gives up its requests for one too. An image does not show what has been removed from it, so the mailbox keeps the deletions of the
+//! dropped requests ([`mailbox::Missed`]), and they are sent before the image. Sent after it, they could remove a new topic of the same name.
+//! The mailbox updates its image and its queue under one lock. Otherwise a request could be queued behind an image that is newer than it,
+//! and would take the broker back to an older state.
+//!
+//! **The receiver fences old senders.** A controller may push after it has been replaced, because it learns of that late. Each request
+//! carries the controller epoch, and a broker rejects one that is lower than the highest that it has seen. Each request also carries the
+//! broker epoch for which it was planned, so that a restarted broker, whose logs may have lost their ends, does not accept the roles of its
+//! former process. A new registration gets a new mailbox and a new worker (`ActivePushes::open_and_close`). A quorum does not leave that
+//! check to the broker: its worker confirms on each new connection that the process is the registered one (`Worker::connect`).
+//!
+//! **A broker learns of a leader before it has to follow it.** A replica does not follow a leader that its broker does not know to be alive.
+//! So a [`Resync`] sends the list of brokers before LeaderAndIsr. A quorum does so for every change, because it can unfence a broker and
+//! elect it in one commit.
+//!
+//! **Only the controller's own decisions delete logs.** StopReplica with the delete flag is sent for a topic whose deletion was requested,
+//! and for a replica that a reassignment has removed. An external write that removes a replica or a topic from ZooKeeper has copied no
+//! records, so that log may be the only one, and it is kept. A ZooKeeper controller finishes a topic's deletion only when the brokers have
+//! acknowledged it ([`DeletionFeedback`]), and a new term asks them again.
+//!
+//! # What it does not guarantee
+//!
+//! There is no order between brokers: a follower may learn of a new leader before that leader does. The controller answers a client without
+//! waiting for the pushes. If a term ends before the StopReplica for a reassigned replica is delivered, a ZooKeeper controller's successor
+//! does not repeat it, and the log stays on the disk. If a broker rejects a whole request, a ZooKeeper controller does not send it again:
+//! that means a newer controller or a newer process, and ZooKeeper reports either. A quorum sends the whole image instead. A request that
+//! cannot be encoded is logged and skipped.
+//!
+//! # Tests
+//!
+//! The snapshots of `plan/tests.rs` fix the requests and their order for each kind of change. See also
+//! `external_writes_to_a_topic_znode_delete_no_log`, `a_topic_is_deleted_before_its_namesake_is_created` and
+//! `requests_come_in_order_until_there_are_too_many`. The planted bugs `PushEpochIsNotRaised` and `UnansweredPushIsIgnored` break what the
+//! migration has to do for a quorum's pushes.
+//!
+//! # Modules
+//!
+//! Begin with [`BrokerPush`], the listener of a ZooKeeper controller.
 //!
 //! - [`QuorumPush`]: does the same for a quorum, while Apache Kafka brokers in ZooKeeper mode take part in a migration.
 //! - [`plan`]: computes the requests for each broker from a metadata change. Pure.
@@ -79,17 +131,17 @@ pub enum PushEvent {
     },
 }
 
-/// Who hears of answers. Called from the workers' tasks; must not block.
+/// The receiver of these events. It is called from the workers' tasks, and must not block.
 pub type PushEvents = Arc<dyn Fn(PushEvent) + Send + Sync>;
 
 /// How pushes are sent.
 #[derive(Clone, Debug)]
 pub struct PushConfig {
-    /// The broker that pushes while it rules.
+    /// The node that pushes while it is the active controller.
     pub controller_id: BrokerId,
     /// `inter.broker.listener.name`: where brokers are pushed to (no control plane listener is supported).
     pub inter_broker_listener_name: String,
-    /// The way to brokers.
+    /// Opens connections to brokers.
     pub connector: SharedConnector,
     /// `controller.socket.timeout.ms`.
     pub request_timeout: Duration,
@@ -126,7 +178,7 @@ struct ActivePushes {
     channels: BTreeMap<BrokerId, Channel>,
 }
 
-/// The way to one registration of one broker.
+/// The mailbox and the worker for one registration of one broker.
 struct Channel {
     broker_epoch: i64,
     address: String,

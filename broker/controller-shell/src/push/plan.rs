@@ -1,7 +1,7 @@
 //! From a change of the image to requests per broker: Kafka's `ControllerBrokerRequestBatch`, as a function. Pure.
 //!
-//! Per broker the order is LeaderAndIsr, UpdateMetadata, StopReplica. Everything sent is an absolute upsert, so whatever a broker
-//! missed is made good by a [`Resync`]. Each broker is sent the newest version that it serves.
+//! For one change, a ZooKeeper controller sends each broker LeaderAndIsr, UpdateMetadata and StopReplica, in this order. The
+//! [parent module](super) gives the rules of order. Each broker is sent the newest version that it serves.
 //!
 //! Differences from Kafka: the controller epoch of every partition is the present one (the image does not keep the epoch of the
 //! decision; receivers only log it), and StopReplica for a reassigned replica follows the LeaderAndIsr of the same change instead
@@ -96,8 +96,8 @@ impl Pusher {
     }
 }
 
-/// Partitions as an UpdateMetadata tells of them. They are the same for every broker, and held once for all.
-type Told = LazyArray<UpdateMetadataTopicState>;
+/// The partition states of an UpdateMetadata. They are the same for every broker, and held once for all.
+type SharedPartitionStates = LazyArray<UpdateMetadataTopicState>;
 
 /// Everything that brokers have to know of an image, for those that have been pushed to before or may have been, by whomever. A new
 /// term begins with it.
@@ -106,28 +106,28 @@ pub struct Resync {
     pusher: Arc<Pusher>,
     image: Arc<Image>,
     /// Made for the first broker that is asked for.
-    told: OnceLock<Told>,
+    states: OnceLock<SharedPartitionStates>,
 }
 
 impl Resync {
     /// Does no work yet.
     pub fn new(pusher: Arc<Pusher>, image: Arc<Image>) -> Resync {
-        Resync { pusher, image, told: OnceLock::new() }
+        Resync { pusher, image, states: OnceLock::new() }
     }
 
     /// Nothing for a broker that the image lacks.
     ///
     /// The broker list goes first: a replica does not follow a leader that its broker does not know to be alive.
     pub fn requests(&self, broker_id: BrokerId) -> Vec<PushRequest> {
-        let Resync { pusher, image, told } = self;
+        let Resync { pusher, image, states } = self;
         let Some(broker) = image.cluster.brokers.get(&broker_id) else { return Vec::new() };
-        let told = told.get_or_init(|| all_partitions(pusher, image));
+        let states = states.get_or_init(|| all_partitions(pusher, image));
         if pusher.is_kraft_controller {
-            return quorum::everything(pusher, image, broker, told.clone());
+            return quorum::everything(pusher, image, broker, states.clone());
         }
-        let mut requests = vec![update_metadata(pusher, image, broker, Told::default(), TYPE_UNKNOWN)];
+        let mut requests = vec![update_metadata(pusher, image, broker, SharedPartitionStates::default(), TYPE_UNKNOWN)];
         requests.extend(own_replicas(pusher, image, image, broker));
-        requests.push(update_metadata(pusher, image, broker, told.clone(), TYPE_FULL));
+        requests.push(update_metadata(pusher, image, broker, states.clone(), TYPE_FULL));
         requests.extend(outstanding_deletions(pusher, image, broker));
         requests
     }
@@ -144,12 +144,12 @@ fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegist
 /// What a ZooKeeper controller sends to whom after a change of the image.
 pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched, origin: Origin) -> Pushes {
     let changes = Changes::between(before, after, touched, origin);
-    let told =
-        Some(changes.told(pusher, after)).filter(|told| !told.is_empty() || brokers_differ(before, after, touched));
+    let states = Some(changes.partition_states(pusher, after))
+        .filter(|states| !states.is_empty() || brokers_differ(before, after, touched));
     let mut pushes = Pushes::new();
     for broker in pusher.targets(after) {
         let requests = match pusher.has_pushed_to(before, broker) {
-            true => changes.for_broker(pusher, after, broker, told.clone()),
+            true => changes.for_broker(pusher, after, broker, states.clone()),
             false => arrival(pusher, before, after, broker),
         };
         if !requests.is_empty() {
@@ -161,11 +161,11 @@ pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched,
 
 /// What brokers are told about each other changed: who is there, where, in which rack.
 fn brokers_differ(before: &Image, after: &Image, touched: &Touched) -> bool {
-    let told = |image: &Image, broker_id: &BrokerId| {
+    let listed = |image: &Image, broker_id: &BrokerId| {
         let broker = image.cluster.brokers.get(broker_id).filter(|broker| !broker.fenced)?;
         Some((broker.broker_epoch, broker.listeners.clone(), broker.rack.clone()))
     };
-    touched.brokers.iter().any(|broker_id| told(before, broker_id) != told(after, broker_id))
+    touched.brokers.iter().any(|broker_id| listed(before, broker_id) != listed(after, broker_id))
 }
 
 /// A partition that changed.
@@ -205,15 +205,15 @@ impl<'a> Changes<'a> {
         Changes { partitions: partitions.collect(), deleted, origin }
     }
 
-    fn told(&self, pusher: &Pusher, image: &Image) -> Told {
-        let mut told = PartitionStates::default();
+    fn partition_states(&self, pusher: &Pusher, image: &Image) -> SharedPartitionStates {
+        let mut states = PartitionStates::default();
         for topic in &self.deleted {
             for (partition_id, partition) in &topic.partitions {
-                told.mark_deleted(topic, *partition_id, partition, pusher);
+                states.mark_deleted(topic, *partition_id, partition, pusher);
             }
         }
         for changed in &self.partitions {
-            told.tell(image, changed.topic, changed.at.partition_id, changed.after, pusher);
+            states.add(image, changed.topic, changed.at.partition_id, changed.after, pusher);
         }
         // Keys and groups are hashed by the number of partitions, so those that still wait for a leader are listed
         // together with the first that has one.
@@ -221,10 +221,10 @@ impl<'a> Changes<'a> {
         let topics: BTreeMap<TopicId, &TopicImage> = first_elections.map(|it| (it.at.topic_id, it.topic)).collect();
         for topic in topics.values() {
             for (partition_id, partition) in topic.partitions.iter().filter(|(_, it)| it.is_new()) {
-                told.tell(image, topic, *partition_id, partition, pusher);
+                states.add(image, topic, *partition_id, partition, pusher);
             }
         }
-        told.into_topics()
+        states.into_topics()
     }
 
     fn for_broker(
@@ -232,7 +232,7 @@ impl<'a> Changes<'a> {
         pusher: &Pusher,
         image: &Image,
         broker: &BrokerRegistration,
-        told: Option<Told>,
+        states: Option<SharedPartitionStates>,
     ) -> Vec<PushRequest> {
         let mut roles = RoleStates::default();
         let mut stops = Stops::default();
@@ -259,7 +259,7 @@ impl<'a> Changes<'a> {
         }
         let mut requests = Vec::new();
         requests.extend(roles.request(pusher, image, broker));
-        requests.extend(told.map(|told| update_metadata(pusher, image, broker, told, TYPE_UNKNOWN)));
+        requests.extend(states.map(|states| update_metadata(pusher, image, broker, states, TYPE_UNKNOWN)));
         if pusher.is_kraft_controller {
             // A quorum can unfence a broker and elect it in one change, and nobody follows a leader that is not known to be alive.
             requests.reverse();
@@ -406,7 +406,7 @@ struct PartitionStates {
 }
 
 impl PartitionStates {
-    fn tell(
+    fn add(
         &mut self,
         image: &Image,
         topic: &TopicImage,
@@ -451,31 +451,31 @@ impl PartitionStates {
         self.topics.entry((topic.name.clone(), topic.topic_id)).or_default()
     }
 
-    fn into_topics(self) -> Told {
+    fn into_topics(self) -> SharedPartitionStates {
         let topic = |((topic_name, topic_id), partition_states): (_, Vec<_>)| UpdateMetadataTopicState {
             topic_name,
             topic_id,
             partition_states: partition_states.into(),
         };
-        Told::shared(self.topics.into_iter().map(topic).collect())
+        SharedPartitionStates::shared(self.topics.into_iter().map(topic).collect())
     }
 }
 
 /// Every partition of an image, those of topics that are going away with their mark.
-fn all_partitions(pusher: &Pusher, image: &Image) -> Told {
-    let mut told = PartitionStates::default();
+fn all_partitions(pusher: &Pusher, image: &Image) -> SharedPartitionStates {
+    let mut states = PartitionStates::default();
     for topic in image.topics.by_id.values() {
         let is_deleted = image.sidecar.topic_deletions.contains(&topic.topic_id);
         let is_published = topic.partitions.values().any(|partition| !partition.is_new());
         for (partition_id, partition) in &topic.partitions {
             if is_deleted {
-                told.mark_deleted(topic, *partition_id, partition, pusher);
+                states.mark_deleted(topic, *partition_id, partition, pusher);
             } else if is_published {
-                told.tell(image, topic, *partition_id, partition, pusher);
+                states.add(image, topic, *partition_id, partition, pusher);
             }
         }
     }
-    told.into_topics()
+    states.into_topics()
 }
 
 /// The broker list, and these partitions.
@@ -483,7 +483,7 @@ fn update_metadata(
     pusher: &Pusher,
     image: &Image,
     broker: &BrokerRegistration,
-    topic_states: Told,
+    topic_states: SharedPartitionStates,
     r#type: i8,
 ) -> PushRequest {
     let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced);

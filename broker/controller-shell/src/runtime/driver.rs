@@ -23,7 +23,7 @@ impl FailedCommit {
 }
 
 impl Runtime {
-    /// Obeys, unless it is meant for another term. An error ends this one.
+    /// Carries out a request, unless it was made for another term. An error ends the term.
     pub(super) async fn on_control(&mut self, active_term: &mut ActiveTerm, control: Control) -> Result<(), String> {
         if control.controller_epoch() != active_term.term.controller_epoch {
             control.refuse();
@@ -67,7 +67,7 @@ impl Runtime {
             is_frozen, "[Controller] the migration paused or resumed metadata changes"
         );
         if !is_frozen {
-            // Nobody was fenced meanwhile, whether he was heard of or not: everybody begins a new session.
+            // No broker was fenced during the freeze, whether or not it sent heartbeats, so each one begins a new session.
             let session_timeout_ms = self.config.settings.broker_session_timeout_ms;
             let now = self.config.clock.monotonic_now();
             active_term.soft.liveness =
@@ -90,8 +90,8 @@ impl Runtime {
         let (is_copy, n_entries) = (crash_points::is_copy(&batches), batches.len());
         for (index, mut records) in batches.into_iter().enumerate() {
             records.retain(|record| !is_passed_producer_id(record, delta.image()));
-            // Of an entry that was refused nothing was applied; but a transaction may stand open then, which only the next
-            // term closes.
+            // Nothing of a refused entry is applied. But after the first entry, the earlier ones are in the metadata log, and may
+            // have left a transaction open that only the next term aborts. The caller must not conclude that nothing happened.
             let refused = if index == 0 { CommitReply::Refused } else { CommitReply::Unknown };
             let unit = Unit { records: records.clone(), at };
             let outcomes = self.config.store.commit(Fence::ControllerTerm(&active_term.term), vec![unit]).await;

@@ -1,7 +1,7 @@
 //! What the controller may decide now: everything, membership only (PRE_MIGRATION), or nothing (frozen).
 //!
-//! Before the copy the log may hold the content of an earlier migration that was rolled back. Nobody may move a leader epoch
-//! in it, and no request may be answered from it; so in PRE_MIGRATION the controller looks at an image without topics.
+//! Before the copy, the metadata log may hold the topics of an earlier migration that was rolled back. No leader epoch of those may be
+//! raised, and no request may be answered from them. So in PRE_MIGRATION, the controller decides on an image without topics.
 //! A freeze (Fwd2 to Fwd3, Back2 to Back7) stops everything but the driver's own commits.
 
 use kedge_metadata_state::{Image, Record, image::ZkMigrationState};

@@ -1,14 +1,64 @@
-//! The controller's event loop, which is the same in every mode. While this node is the active controller, the loop
-//! passes each event to `kedge_controller`, commits the resulting records and applies them to the metadata image.
+//! The controller's event loop, which is the same in every mode. While this node is the active controller, the loop passes each event to
+//! `kedge_controller`, commits the resulting records to the metadata store, and applies them to the metadata image.
 //!
-//! One task owns the image, the soft state (state that is never committed) and the current term. It processes the
-//! queued requests in order, each against a scratch image that includes the results of the previous ones, and commits
-//! them as one batch. Only one batch is in flight at a time, and a request is answered only after its records are
-//! durable.
+//! # What it guarantees
 //!
-//! Losing the metadata store for any reason ends the term. The soft state and the scratch image are then discarded, and
-//! the next term rebuilds them from the committed metadata.
+//! No client and no broker learns of a change before the store has made it durable. A controller that has been replaced commits nothing.
+//! Each change is decided on an image that has all earlier commits, of this controller and of its predecessors. A commit whose outcome is
+//! unknown is never repeated.
+//!
+//! # Why that holds
+//!
+//! **One writer.** One task owns the term, the image and the soft state, which is the state that is never committed. It decides the queued
+//! requests in order, each on a scratch image with the results of those before it, and commits their records as one batch
+//! (`decide_and_commit` in `commit.rs`). It decides nothing while a commit is in flight. The migration's commits go through the same task
+//! (`driver.rs`), between two batches.
+//!
+//! **Campaign, then load.** `run_term` loads the image only after `campaign` has won the term, which fences the predecessor. In the other
+//! order, the predecessor could commit an election between the load and the campaign. The new controller would not see it, and could give
+//! the same leader epoch to another broker.
+//!
+//! **Every commit is fenced.** The task cannot know that it is still the active controller, because its process may be paused at any moment.
+//! So it does not check that before a write. Each commit carries the [`ControllerTerm`], and the store checks it where the write is applied:
+//! ZooKeeper checks the version of `/controller_epoch` in the same transaction, and a quorum accepts entries only from its leader.
+//!
+//! **Commit, then apply and answer.** Records reach the image, the [`CommitListener`] and the caller only after the store has returned their
+//! outcome. Suppose that the listener came first, and sent a broker its new leadership. If the controller then crashed before the commit,
+//! its successor could elect another broker in the same leader epoch. Both would accept records, and a follower could not tell from the
+//! epoch where their logs diverge.
+//!
+//! **A failed commit ends the term.** If the store's response is lost, the records may have been applied or not. To continue with the old
+//! image would be wrong in the first case, and with the scratch image in the second. A retry is not safe either, because a record such as a
+//! partition change is relative to the state before it. So after any [`CommitError`](kedge_metadata_store::CommitError), the task answers
+//! every request of the batch with an error, discards both images and the soft state, and resigns. The next term, on any node, fences the
+//! lost write and then loads whatever the store holds.
+//!
+//! **External writes are applied before a decision is repeated.** In ZooKeeper mode, tools and brokers also write znodes. Each commit says up
+//! to which position the image has their writes (`ActiveTerm::observed`), and the store reports a conflict for a unit that would overwrite
+//! a later one. `observe_before_deciding_again` applies the waiting writes before the request is decided again. Applied after the second
+//! commit, such a write would undo that commit in the image but not in ZooKeeper. For the same reason, the term ends if the store reloads
+//! an image that is older than the last commit (`on_observed`).
+//!
+//! # What it assumes, and what it does not guarantee
+//!
+//! It relies on the contract of [`MetadataStore`]: a unit is applied entirely or not at all, no write of a term is applied after that term
+//! has ended, and a doubtful result is reported as unknown.
+//!
+//! An error does not mean that nothing was changed. A batch is not atomic, and neither is a request of several units: the store may commit
+//! some units and refuse others, or the term may end between two of them. A client gets NOT_CONTROLLER for an unknown outcome, and its
+//! retry may find the change already made. If the store refuses one unit, the later requests of the batch are not decided again unless
+//! their own units conflict, although their scratch image had that unit.
+//!
+//! A decision without records is not fenced, so a replaced controller may answer it from an old image. Where that would acknowledge a
+//! change, [`ControllerHandle::change`] makes a quorum commit a NoOpRecord first.
+//!
+//! # Tests
+//!
+//! The contract suite of the stores has `a_deposed_term_writes_nothing` and `a_commit_with_a_lost_reply_is_settled_by_load`. In `tests.rs`,
+//! see `a_reload_that_a_commit_has_overtaken_does_not_undo_it`, `an_external_write_is_not_applied_after_the_commit_that_follows_its_conflict`
+//! and `a_change_without_records_is_acknowledged_only_if_the_quorum_still_commits`.
 
+mod commit;
 mod driver;
 mod gate;
 mod item;
@@ -27,7 +77,7 @@ use std::{
 };
 
 use kedge_controller::{
-    Context, DecisionUnit, Election, Settings, Subject,
+    Election, Settings,
     activation::{self, LogState},
     brokers::PresumedDead,
     deletion::{self, TopicDeletions},
@@ -38,39 +88,28 @@ use kedge_controller::{
 };
 use kedge_metadata_state::{Authority, BrokerId, Delta, Image, Record, Touched, records::MetadataRecord};
 use kedge_metadata_store::{
-    AdminNodeRequest, Candidate, CommitError, ControllerTerm, Fence, Held, MetadataStore, Observations, Observed,
-    Outcome, Position, Unit,
+    AdminNodeRequest, Candidate, ControllerTerm, MetadataStore, Observations, Observed, Position,
 };
-use tokio::{
-    sync::{mpsc, watch},
-    time::Instant,
-};
-use tracing::{debug, error, info, warn};
+use tokio::sync::{mpsc, watch};
+use tracing::{debug, info, warn};
 
 use crate::{mutation_quotas::MutationQuotas, origin::Origin, random::BoxedRandom};
-use gate::{Control, Gate, Kind};
+use commit::replay;
+use gate::{Control, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};
-use kedge_net::{
-    blocking::{may_take_long, may_take_long_over},
-    clock::SharedClock,
-};
+use kedge_net::clock::SharedClock;
 pub use metrics::ControllerMetrics;
-use metrics::{active_brokers, unclean_elections};
 use timers::Timers;
 
 /// Requests that may wait for the controller; callers beyond wait themselves.
 const QUEUE_MAX: usize = 4096;
-/// Orders of the move's driver that may wait; it gives one at a time.
+/// Requests of the migration's driver that may wait. It makes one at a time.
 const CONTROL_QUEUE_MAX: usize = 8;
-/// Records that one commit may hold (Kafka's limit of a batch).
-const COMMIT_RECORDS_MAX: usize = 10_000;
 /// Requests decided together at most.
 const COMMIT_REQUESTS_MAX: usize = 512;
 /// Pause after a term that could not begin or was lost to an unreachable store.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
-/// How often a request is decided anew after somebody else changed what it was decided upon.
-const CONFLICT_RETRIES_MAX: u8 = 3;
 
 /// Soft state of a term: never committed, rebuilt at activation.
 #[derive(Debug)]
@@ -102,19 +141,19 @@ impl SoftState {
     }
 }
 
-/// Hears of every image the controller committed, in order: what pushes to ZooKeeper-mode brokers, feeds the move and metrics.
-/// Called from the controller's own task; must not block.
+/// Is notified of every committed image, in order. The pushes to ZooKeeper-mode brokers and the migration are listeners. The calls come from
+/// the controller's own task, and must not block.
 pub trait CommitListener: Send + Sync {
     /// A term began with this image. Its first decision (a new log's first records) is not in it yet.
     fn activated(&self, controller_epoch: i32, image: &Arc<Image>, position: Position);
-    /// The image changed; a metadata transaction counts as one change. Told before whoever asked for it is answered.
-    /// Records that change nothing (NoOp) move the position without being told.
+    /// The image has changed. A metadata transaction counts as one change. Records that change nothing, such as a NoOpRecord, advance the
+    /// position without a call.
     fn committed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position);
     /// The same for a change that another client wrote to ZooKeeper.
     fn observed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position) {
         self.committed(before, after, touched, position);
     }
-    /// The term is over. Told before a commit of the move's driver that ended it is answered.
+    /// The term is over. This is called before a commit of the migration's driver that ended it is answered.
     fn resigned(&self);
     /// A broker in ZooKeeper mode has lost a log directory; which replicas went with it only the broker can tell.
     fn log_dir_failed(&self, _broker_id: BrokerId) {}
@@ -122,7 +161,7 @@ pub trait CommitListener: Send + Sync {
 
 /// What a controller runtime is made of.
 pub struct ControllerConfig {
-    /// The authority.
+    /// The store that is authoritative for the metadata.
     pub store: Arc<dyn MetadataStore>,
     /// The node that campaigns.
     pub node_id: BrokerId,
@@ -136,7 +175,7 @@ pub struct ControllerConfig {
     pub clock: SharedClock,
     /// The source of topic IDs, token IDs and replica placement.
     pub random: BoxedRandom,
-    /// Who hears of commits.
+    /// It is notified of every commit.
     pub listener: Arc<dyn CommitListener>,
     /// Where it records its measurements.
     pub metrics: Arc<ControllerMetrics>,
@@ -176,7 +215,7 @@ struct ActiveTerm {
     again: Vec<Box<dyn Item>>,
     /// Scans that have more to do. What waits in the queue comes first: it may be the heartbeat of a broker that looks silent.
     scans: Vec<Box<dyn Item>>,
-    /// A driver's commit that ended the term, answered when everybody has heard of the end.
+    /// A driver's commit that ended the term. It is answered only after the listener has been notified of that end.
     failed_commit: Option<driver::FailedCommit>,
 }
 
@@ -201,7 +240,7 @@ impl Runtime {
         loop {
             let Some(term) = self.campaign().await else { return };
             info!(node_id = self.config.node_id, controller_epoch = term.controller_epoch, "[Controller] active");
-            match self.rule(term).await {
+            match self.run_term(term).await {
                 End::NodeStops => return,
                 End::Lost(reason) => warn!(node_id = self.config.node_id, reason, "[Controller] no longer active"),
             }
@@ -209,7 +248,7 @@ impl Runtime {
         }
     }
 
-    /// Waits for the controllership; whoever asks meanwhile is told that we do not have it. None when the node stops.
+    /// Waits until this node is the active controller, and meanwhile answers every request with NotController. None if the node stops.
     async fn campaign(&mut self) -> Option<ControllerTerm> {
         loop {
             let candidate = Candidate { node_id: self.config.node_id, at: self.config.clock.now_ms() };
@@ -233,7 +272,8 @@ impl Runtime {
         }
     }
 
-    async fn rule(&mut self, term: ControllerTerm) -> End {
+    /// Loads the metadata, acts as the active controller until the term ends, and resigns.
+    async fn run_term(&mut self, term: ControllerTerm) -> End {
         let (image, position, observations) = match self.config.store.load().await {
             Ok(loaded) => loaded,
             Err(error) => {
@@ -245,7 +285,7 @@ impl Runtime {
         let liveness = Liveness::activate(&image, session_timeout_ms, self.config.clock.monotonic_now(), position.0)
             .without_former_self(&image, &self.config.settings);
         let soft = SoftState::new(liveness);
-        // A move may have arrived while nobody ruled, and an old tool may have asked for one.
+        // While no controller was active, a reassignment may have caught up, or an old tool may have requested one.
         let (again, scans) = (Vec::new(), catch_up_scans());
         let mut active_term = ActiveTerm {
             term,
@@ -260,7 +300,7 @@ impl Runtime {
         };
         active_term.soft.deletions.follow(&active_term.image);
         self.config.listener.activated(active_term.term.controller_epoch, &active_term.image, active_term.position);
-        let end = self.rule_until_the_end(&mut active_term).await;
+        let end = self.serve_until_term_ends(&mut active_term).await;
         self.active.send_replace(None);
         self.waiting_partitions.store(0, Ordering::Relaxed);
         self.config.listener.resigned();
@@ -272,7 +312,7 @@ impl Runtime {
         end
     }
 
-    async fn rule_until_the_end(&mut self, active_term: &mut ActiveTerm) -> End {
+    async fn serve_until_term_ends(&mut self, active_term: &mut ActiveTerm) -> End {
         let activate = item::internal(Kind::Membership, |context, _| {
             let users = context.settings.bootstrap_scram_users.iter().cloned().map(MetadataRecord::UserScramCredential);
             let log = LogState { bootstrap_records: users.collect(), ..LogState::default() };
@@ -341,7 +381,8 @@ impl Runtime {
         }
     }
 
-    /// The external write that caused a conflict waits in the stream. Applied after the next commit, it would undo that in the image.
+    /// Applies the external writes that wait in the stream, if a request is about to be decided again. One of them may have caused its
+    /// conflict. If that write were applied after the next commit, the image would lose the commit, while ZooKeeper would keep it.
     fn observe_before_deciding_again(&mut self, active_term: &mut ActiveTerm) -> Result<(), String> {
         while !active_term.again.is_empty()
             && let Some(event) = active_term.observations.try_next()
@@ -364,7 +405,7 @@ impl Runtime {
                 let mut delta = Delta::new(&active_term.image);
                 replay(&mut delta, &records);
                 self.apply(active_term, delta, at, Origin::External);
-                // A partition that an old tool wrote into the tree waits for its first election.
+                // A partition that an old tool wrote to ZooKeeper waits for its first election.
                 let is_partition = |it: &Record| matches!(it, Record::Metadata(MetadataRecord::Partition(_)));
                 let elect = || item::internal(Kind::Content, |context, _| election::elect_new_partitions(context));
                 Ok(records.iter().any(is_partition).then(elect))
@@ -400,246 +441,6 @@ impl Runtime {
                 Err(format!("its term has ended; the latest known controller epoch is {controller_epoch}"))
             }
         }
-    }
-
-    /// Decides items in turn, commits what they decided as one batch, and answers them. An error ends the term.
-    async fn decide_and_commit(
-        &mut self,
-        active_term: &mut ActiveTerm,
-        items: Vec<Box<dyn Item>>,
-    ) -> Result<(), String> {
-        let mut delta = Delta::new(&active_term.image);
-        let batch_began = Instant::now();
-        let brokers_before = active_brokers(&active_term.image);
-        let mut next_offset = active_term.position.0 + 1;
-        let mut records_count = 0;
-        let mut decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)> = Vec::with_capacity(items.len());
-        let gate = Gate::of(&active_term.image, active_term.soft.is_frozen);
-        let mut waiting = items.into_iter();
-        for mut item in waiting.by_ref() {
-            if !gate.admits(item.kind()) {
-                item.settle(Settled::NotController);
-                continue;
-            }
-            let began = Instant::now();
-            if let Some(queued_at) = item.take_queued_at() {
-                self.config.metrics.queue_time.record(began - queued_at);
-            }
-            // Borrowed, not cloned: a second holder would make the next replay copy every topic it touches.
-            let view = gate.view(delta.image());
-            let mut context = Context {
-                image: view.as_ref().unwrap_or_else(|| delta.image()),
-                settings: &self.config.settings,
-                now_ms: self.config.clock.now_ms(),
-                monotonic_now: self.config.clock.monotonic_now(),
-                next_offset,
-                random: &mut *self.config.random,
-            };
-            // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
-            let partitions = (!item.is_brief()).then(|| context.image.topics.partitions()).into_iter().flatten();
-            let units = may_take_long_over(partitions, || item.decide(&mut context, &mut active_term.soft));
-            may_take_long(units.len(), || {
-                for record in units.iter().flat_map(|unit| &unit.records) {
-                    replay(&mut delta, std::slice::from_ref(record));
-                    next_offset += i64::from(matches!(record, Record::Metadata(_)));
-                    records_count += 1;
-                }
-            });
-            self.config.metrics.processing_time.record(began.elapsed());
-            decided.push((item, units));
-            if records_count >= COMMIT_RECORDS_MAX / 2 {
-                break;
-            }
-        }
-        active_term.again.extend(waiting);
-        self.commit(active_term, delta, decided).await?;
-        if active_brokers(&active_term.image) != brokers_before {
-            self.config.metrics.broker_changes.record(batch_began.elapsed());
-        }
-        Ok(())
-    }
-
-    async fn commit(
-        &mut self,
-        active_term: &mut ActiveTerm,
-        scratch: Delta,
-        decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)>,
-    ) -> Result<(), String> {
-        let units: Vec<&DecisionUnit> = decided.iter().flat_map(|(_, units)| units).collect();
-        let mut outcomes = Vec::with_capacity(units.len());
-        let mut n_announced = 0;
-        let at_once = self.config.store.units_at_once();
-        while outcomes.len() < units.len() {
-            let some = &units[outcomes.len()..][..at_once.min(units.len() - outcomes.len())];
-            match self.commit_some(active_term, some).await {
-                Ok(more) => outcomes.extend(more),
-                Err(error) => {
-                    let settled = match &error {
-                        CommitError::Fenced => Settled::NotController,
-                        CommitError::Unavailable(_) | CommitError::Unknown { .. } => Settled::Unknown,
-                    };
-                    // A request whose decision changes nothing was still decided on a scratch image that may never be.
-                    decided.into_iter().for_each(|(item, _)| item.settle(settled));
-                    return Err(error.to_string());
-                }
-            }
-            // The last ones are announced with the answers.
-            if outcomes.len() < units.len() && outcomes.iter().all(is_committed) {
-                let mut delta = Delta::new(&active_term.image);
-                some.iter().for_each(|unit| replay(&mut delta, &unit.records));
-                self.advance(active_term, delta, active_term.position);
-                n_announced = outcomes.len();
-            }
-        }
-        if n_announced == 0 && outcomes.iter().all(is_committed) {
-            self.advance(active_term, scratch, active_term.position);
-            decided.into_iter().for_each(|(item, _)| active_term.committed(item));
-        } else {
-            self.settle_in_part(active_term, decided, outcomes, n_announced);
-        }
-        Ok(())
-    }
-
-    /// One outcome per unit; none for one that only the image takes.
-    async fn commit_some(
-        &self,
-        active_term: &mut ActiveTerm,
-        decided: &[&DecisionUnit],
-    ) -> Result<Vec<Option<Outcome>>, CommitError> {
-        let at = self.config.clock.now_ms();
-        let is_stored: Vec<bool> = decided.iter().map(|unit| !self.is_replayed_only(unit)).collect();
-        let stored = decided.iter().zip(&is_stored).filter(|(_, is_stored)| **is_stored);
-        let units: Vec<Unit> = stored.map(|(unit, _)| Unit { records: unit.records.clone(), at }).collect();
-        let mut outcomes = Vec::new();
-        if !units.is_empty() {
-            let began = self.config.clock.monotonic_now();
-            let fence = Fence::ControllerTerm(&active_term.term);
-            outcomes = self.config.store.commit_after(fence, active_term.observed, units).await?;
-            active_term.soft.liveness.excuse_silence(began, self.config.clock.monotonic_now());
-        }
-        let last = outcomes.iter().rev().find_map(|outcome| match outcome {
-            Outcome::Committed(position) => Some(*position),
-            _ => None,
-        });
-        active_term.position = last.unwrap_or(active_term.position);
-        let mut outcomes = outcomes.into_iter();
-        Ok(is_stored.into_iter().map(|is_stored| if is_stored { outcomes.next() } else { None }).collect())
-    }
-
-    /// Some units were not committed, or some were announced before the others: the image takes what was committed, and what
-    /// others wrote; conflicts are decided anew.
-    fn settle_in_part(
-        &mut self,
-        active_term: &mut ActiveTerm,
-        decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)>,
-        outcomes: Vec<Option<Outcome>>,
-        n_announced: usize,
-    ) {
-        let mut delta = Delta::new(&active_term.image);
-        let mut outcomes = outcomes.into_iter().enumerate();
-        let mut needs_revisit = false;
-        for (mut item, units) in decided {
-            let mut settled = Settled::Committed;
-            for (unit, (number, outcome)) in units.iter().zip(outcomes.by_ref()) {
-                match outcome {
-                    None | Some(Outcome::Committed(_)) if number < n_announced => {}
-                    None | Some(Outcome::Committed(_)) => replay(&mut delta, &unit.records),
-                    Some(Outcome::Conflict { now }) => {
-                        replay(&mut delta, &now);
-                        settled = Settled::Conflict;
-                    }
-                    Some(Outcome::NotHeld(record)) => {
-                        warn!(%record, "the metadata store does not support this record");
-                        settled = Settled::NotHeld;
-                    }
-                    Some(Outcome::TooLarge) => settled = Settled::TooLarge,
-                }
-            }
-            // The image has taken the broker's arrival or departure, so deciding that again would repeat none of its elections.
-            needs_revisit |= settled == Settled::Conflict && item.kind() == Kind::Membership;
-            if settled == Settled::Conflict && item.conflicts() < CONFLICT_RETRIES_MAX {
-                active_term.again.push(item);
-            } else if settled == Settled::Committed {
-                active_term.committed(item);
-            } else {
-                item.settle(settled);
-            }
-        }
-        if needs_revisit {
-            active_term.again.push(item::internal(Kind::Content, |context, _| activation::revisit(context)));
-        }
-        let position = active_term.position;
-        self.advance(active_term, delta, position);
-    }
-
-    /// A ZooKeeper tree has no place for registrations: the ephemeral is the registration, the image alone takes them.
-    fn is_replayed_only(&self, unit: &DecisionUnit) -> bool {
-        matches!(unit.subject, Subject::Broker(_) | Subject::Controller(_))
-            && unit.records.iter().all(|record| self.config.store.can_hold(record) == Held::No)
-    }
-
-    fn advance(&self, active_term: &mut ActiveTerm, delta: Delta, position: Position) {
-        self.apply(active_term, delta, position, Origin::Controller);
-    }
-
-    fn apply(&self, active_term: &mut ActiveTerm, delta: Delta, position: Position, origin: Origin) {
-        let (image, touched) = delta.apply();
-        active_term.position = active_term.position.max(position);
-        if touched.is_empty() {
-            return;
-        }
-        let before = std::mem::replace(&mut active_term.image, Arc::new(image));
-        log_fencing(&before, &active_term.image, &touched);
-        active_term.soft.deletions.follow(&active_term.image);
-        if election::calls_for_unclean_elections(&before, &active_term.image, &touched) {
-            active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
-        }
-        if eligibility::calls_for_a_look(&before, &active_term.image, &touched) {
-            active_term.scans.push(end_outdated_eligibility());
-        }
-        if reassignment::calls_for_a_look(&active_term.image, &touched) {
-            active_term.scans.push(look_after_moves());
-        }
-        self.config.metrics.unclean_elections.add(unclean_elections(&before, &active_term.image, &touched));
-        match origin {
-            Origin::Controller => {
-                self.config.listener.committed(&before, &active_term.image, &touched, active_term.position)
-            }
-            Origin::External => {
-                self.config.listener.observed(&before, &active_term.image, &touched, active_term.position)
-            }
-        }
-        // Last, so that the brokers do not wait for these lines.
-        state_changes::log(&before, &active_term.image, &touched);
-    }
-}
-
-/// Logs the brokers that a change has fenced or unfenced, whatever its reason was.
-fn log_fencing(before: &Image, after: &Image, touched: &Touched) {
-    for &broker_id in &touched.brokers {
-        let is_fenced = |image: &Image| image.cluster.brokers.get(&broker_id).map(|broker| broker.fenced);
-        match (is_fenced(before), is_fenced(after)) {
-            (Some(false), Some(true)) => info!(broker_id, "[Controller] fenced a broker"),
-            (Some(true) | None, Some(false)) => info!(broker_id, "[Controller] unfenced a broker"),
-            (Some(_), None) => info!(broker_id, "[Controller] removed the registration of a broker"),
-            _ => {}
-        }
-    }
-}
-
-/// Replays what was decided or committed. Transaction marks are for readers of the log: a decision that writes them
-/// opens and closes its transaction in one unit, which is all or nothing here anyway.
-///
-/// # Panics
-/// If a record does not fit the image: a wrong image must not be decided upon, nor outlive the process.
-fn replay(delta: &mut Delta, records: &[Record]) {
-    let is_mark = |record: &&Record| {
-        use MetadataRecord::{AbortTransaction, BeginTransaction, EndTransaction};
-        matches!(record, Record::Metadata(BeginTransaction(_) | EndTransaction(_) | AbortTransaction(_)))
-    };
-    if let Err(error) = delta.replay_all(records.iter().filter(|record| !is_mark(record))) {
-        error!(%error, "[Controller] a record generated by the controller cannot be applied to the metadata");
-        panic!("a record generated by the controller cannot be applied to the metadata: {error}");
     }
 }
 
@@ -683,10 +484,6 @@ fn item_of_admin_node(request: AdminNodeRequest) -> Option<Box<dyn Item>> {
         // listener's.
         AdminNodeRequest::IsrChanged(_) | AdminNodeRequest::LogDirFailed(_) => None,
     }
-}
-
-fn is_committed(outcome: &Option<Outcome>) -> bool {
-    matches!(outcome, None | Some(Outcome::Committed(_)))
 }
 
 /// Whether heartbeats decide who lives.

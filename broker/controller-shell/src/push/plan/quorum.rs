@@ -8,8 +8,8 @@ use kedge_metadata_state::{Image, TopicId, TopicIdPartition, Touched, image::Bro
 use kedge_protocol::messages::{LeaderAndIsrRequest, update_metadata_request::UpdateMetadataTopicState};
 
 use super::{
-    Changes, PushRequest, Pusher, Pushes, RoleStates, TYPE_FULL, TYPE_UNKNOWN, Told, brokers_differ, partitions,
-    update_metadata,
+    Changes, PushRequest, Pusher, Pushes, RoleStates, SharedPartitionStates, TYPE_FULL, TYPE_UNKNOWN, brokers_differ,
+    partitions, update_metadata,
 };
 use crate::origin::Origin;
 
@@ -102,20 +102,25 @@ fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched) -> 
     let gone = touched.topics_deleted.keys().filter(|topic_id| !after.topics.by_id.contains_key(*topic_id));
     let deleted = gone.filter_map(|topic_id| before.topics.by_id.get(topic_id)).map(AsRef::as_ref).collect();
     let deletions = Changes { partitions: Vec::new(), deleted, origin: Origin::Controller };
-    let marks = Some(deletions.told(pusher, after)).filter(|marks| !marks.is_empty());
+    let marks = Some(deletions.partition_states(pusher, after)).filter(|marks| !marks.is_empty());
     let changes = Changes::between(before, after, touched, Origin::Controller);
-    let told = Some(changes.told(pusher, after));
-    let told = told.filter(|told| !told.is_empty() || brokers_differ(before, after, touched));
+    let states = Some(changes.partition_states(pusher, after));
+    let states = states.filter(|states| !states.is_empty() || brokers_differ(before, after, touched));
     let pushes = pusher.targets(after).filter(|broker| pusher.has_pushed_to(before, broker)).map(|broker| {
         let mut requests = deletions.for_broker(pusher, after, broker, marks.clone());
-        requests.extend(changes.for_broker(pusher, after, broker, told.clone()));
+        requests.extend(changes.for_broker(pusher, after, broker, states.clone()));
         (broker.broker_id, requests)
     });
     pushes.filter(|(_, requests)| !requests.is_empty()).collect()
 }
 
 /// The whole metadata, for a broker that may have missed anything, deletions included.
-pub(super) fn everything(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, all: Told) -> Vec<PushRequest> {
+pub(super) fn everything(
+    pusher: &Pusher,
+    image: &Image,
+    broker: &BrokerRegistration,
+    all: SharedPartitionStates,
+) -> Vec<PushRequest> {
     // When a full update replaces a topic by a new one of the same name, the broker forgets the new topic's ID too
     // (`ZkMetadataCache.updateMetadata`). So the IDs follow once more.
     let topic_ids = image.topics.by_id.values().map(|topic| UpdateMetadataTopicState {

@@ -14,7 +14,7 @@ use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use parking_lot::{Mutex, MutexGuard};
 
 pub use all_topics::AllTopics;
-pub(crate) use all_topics::Asked;
+pub(crate) use all_topics::ResponseKey;
 
 /// Topics that the controller was asked to create and has not answered for. Clients ask again all the time.
 #[derive(Debug, Default)]

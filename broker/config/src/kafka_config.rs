@@ -155,7 +155,7 @@ kafka_config! {
         zookeeper_session_timeout_ms: i32 = "zookeeper.session.timeout.ms", "18000", at_least(1), ReadOnly;
         /// How long a start waits for ZooKeeper; the session timeout if not set.
         zookeeper_connection_timeout_ms: Option<i32> = "zookeeper.connection.timeout.ms", "", at_least(1), ReadOnly;
-        /// Arms the move: a broker in ZooKeeper mode may join a quorum, a new quorum starts in PRE_MIGRATION.
+        /// Enables the migration: a broker in ZooKeeper mode may join a quorum, and a new quorum starts in PRE_MIGRATION.
         zookeeper_metadata_migration_enable: bool = "zookeeper.metadata.migration.enable", "false", ANY, ReadOnly;
 
         /// How long a voter waits for a majority before it stands for election again, give or take a fifth.
@@ -194,9 +194,9 @@ kafka_config! {
 
         /// A connection without requests is closed after this; negative is never.
         connections_max_idle_ms: i64 = "connections.max.idle.ms", "600000", ANY, ReadOnly;
-        /// How long whoever fails to log in waits for the answer.
+        /// How long the response to a failed authentication is delayed.
         connection_failed_authentication_delay_ms: i32 = "connection.failed.authentication.delay.ms", "100", at_least(0), ReadOnly;
-        /// Largest frame of a client that has not logged in.
+        /// Largest frame of a client that has not authenticated.
         sasl_server_max_receive_size: i32 = "sasl.server.max.receive.size", "524288", at_least(0), ReadOnly;
         /// Connections to this broker.
         max_connections: i32 = "max.connections", "2147483647", at_least(0), ClusterWide;
@@ -402,15 +402,15 @@ kafka_config! {
         /// The dashboard shows topic names and principals, and `/v1/migration` shows who gave each command.
         kedge_dashboard_show_names: bool = "kedge.dashboard.show.names", "false", ANY, ReadOnly;
 
-        /// The active controller spreads partitions over the brokers by itself.
+        /// The active controller rebalances partitions automatically.
         kedge_balance_enable: bool = "kedge.balance.enable", "false", ANY, ClusterWide;
         /// How far a broker may be from its fair share before anything moves.
         kedge_balance_margin_percent: i32 = "kedge.balance.margin.percent", "10", at_least(1), ClusterWide;
-        /// How full a move may make a disk; one that is fuller is relieved.
+        /// How full a reassignment may make a disk; one that is fuller is relieved.
         kedge_balance_disk_max_percent: i32 = "kedge.balance.disk.max.percent", "80", at_least(1), ClusterWide;
         /// Partitions that one broker may copy, to or from it, at a time.
         kedge_balance_moves_per_broker: i32 = "kedge.balance.moves.per.broker", "5", at_least(1), ClusterWide;
-        /// How long a move may make no progress before it is cancelled. Progress is looked at once a minute.
+        /// How long a reassignment may make no progress before it is cancelled. Progress is looked at once a minute.
         kedge_balance_stuck_after_ms: i64 = "kedge.balance.stuck.after.ms", "600000", at_least(60_000), ClusterWide;
         /// How long a broker is away before its replicas are made anew elsewhere.
         kedge_balance_lost_after_ms: i64 = "kedge.balance.lost.after.ms", "1800000", at_least(0), ClusterWide;

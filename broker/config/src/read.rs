@@ -373,11 +373,11 @@ fn bootstrap_servers(values: &Values) -> Result<Vec<String>, ConfigError> {
     list(values.get(KEY).unwrap_or_default()).into_iter().map(read).collect()
 }
 
-/// A quorum that is not armed for the move has no use for `zookeeper.connect`: what cannot be read is none there.
+/// A KRaft node without the migration settings does not use `zookeeper.connect`, so an invalid value counts as absent there.
 fn zookeeper(values: &Values, is_kraft: bool) -> Result<Option<String>, ConfigError> {
     let connect = values.non_empty("zookeeper.connect").map(zookeeper_connect).transpose();
-    let is_armed = values.read("zookeeper.metadata.migration.enable", ANY)?.unwrap_or(false);
-    if is_kraft && !is_armed { Ok(connect.unwrap_or_default()) } else { connect }
+    let is_migration_enabled = values.read("zookeeper.metadata.migration.enable", ANY)?.unwrap_or(false);
+    if is_kraft && !is_migration_enabled { Ok(connect.unwrap_or_default()) } else { connect }
 }
 
 fn per_ip_overrides(values: &Values) -> Result<BTreeMap<String, i32>, ConfigError> {

@@ -141,7 +141,7 @@ impl Watched {
 
     /// Removes the broker from the cluster if this node is or becomes the active controller within `time_limit`, and
     /// the broker still refuses connections then.
-    /// `meanwhile` is done after each refusal while it does not rule.
+    /// `meanwhile` is done after each refusal while it is not the active controller.
     pub async fn report<F: Future<Output = ()>>(
         &self,
         controller: &ControllerHandle,

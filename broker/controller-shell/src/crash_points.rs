@@ -1,12 +1,12 @@
-//! Named places where a test lets a process die, or stop for a while: only in a build with the feature `crash-points`, and only where the
-//! environment names a folder (`KEDGE_CRASH_DIR`); elsewhere every call does nothing.
+//! Crash points: named places at which a test aborts or pauses the process. They work only in a build with the feature `crash-points`, and
+//! only if `KEDGE_CRASH_DIR` names a directory. Otherwise every call does nothing.
 //!
-//! The file `armed` in that folder holds the name of a place and what is to happen there: `abort`, or `pause` until the file `go` is there
-//! (so that a test can kill another process at that very moment). Whoever passes the place first renames `armed` to `hit-<name>`: one
-//! process, once, and the test can assert that the place was reached.
+//! The file `armed` in that directory holds the name of a crash point and an action: `abort`, or `pause` until the file `go` exists, so that
+//! the test can kill another process at that moment. The first process to reach the point renames `armed` to `hit-<name>`. So the action
+//! happens once, and the test can assert that the point was reached.
 //!
-//! The places of the move's driver are listed in `kedge_migration::runtime::crash_points`; those here are the controller runtime's and the
-//! brokers'.
+//! `kedge_migration::runtime::crash_points` lists those of the migration's driver. The ones here belong to the controller's runtime and to
+//! the brokers.
 
 use kedge_metadata_state::{Record, records::MetadataRecord};
 
@@ -14,19 +14,19 @@ use kedge_metadata_state::{Record, records::MetadataRecord};
 pub const AFTER_BEGIN: &str = "fwd3-after-begin";
 /// Inside it: a later entry with a part of the content is committed, and not yet the last one.
 pub const MID_COPY: &str = "fwd3-mid-copy";
-/// A broker is registered with the quorum while ZooKeeper rules.
+/// A broker is registered with the quorum while ZooKeeper is authoritative.
 pub const BROKER_REGISTERED: &str = "fwd1-broker-registered";
-/// A broker may follow the log, and has not begun to.
+/// A broker may follow the metadata log, and has not begun to.
 pub const BROKER_BEFORE_LOG: &str = "fwd5-broker-before-log";
-/// It follows the log; its registration is not amended yet.
+/// It follows the metadata log; its registration is not amended yet.
 pub const BROKER_ON_LOG: &str = "fwd5-broker-on-log";
 /// Its registration is amended.
 pub const BROKER_AMENDED: &str = "fwd6-broker-amended";
-/// The successor was asked to take the tree over.
+/// The successor was asked to take the controller role in ZooKeeper.
 pub const BROKER_BEFORE_TAKE_OVER: &str = "back5-broker-before-take-over";
-/// It has; it does not rule yet.
+/// The successor has taken that role, and its controller is not active yet.
 pub const BROKER_TOOK_OVER: &str = "back5-broker-took-over";
-/// A broker sees the successor rule, and has not begun to follow it.
+/// A broker sees that the successor is the controller, and has not begun to follow it.
 pub const BROKER_BEFORE_TREE: &str = "back6-broker-before-tree";
 /// It takes pushes again.
 pub const BROKER_ON_TREE: &str = "back6-broker-on-tree";
@@ -67,7 +67,7 @@ fn folder() -> Option<&'static std::path::Path> {
     FOLDER.get_or_init(|| std::env::var_os("KEDGE_CRASH_DIR").map(PathBuf::from)).as_deref()
 }
 
-/// What is to happen at a place, if it is the armed one.
+/// The action for a crash point, if the file `armed` names it.
 #[cfg(feature = "crash-points")]
 fn armed(folder: &std::path::Path, name: &str) -> Option<String> {
     let text = std::fs::read_to_string(folder.join("armed")).ok()?;
@@ -76,7 +76,7 @@ fn armed(folder: &std::path::Path, name: &str) -> Option<String> {
 }
 
 /// A small copy is one entry; to die between Begin and End it is cut after Begin and once more in the middle, if one of those
-/// places is armed.
+/// crash points is set.
 #[cfg(feature = "crash-points")]
 pub fn cut_copy(mut batches: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
     let is_armed = |place| folder().and_then(|folder| armed(folder, place)).is_some();
@@ -94,7 +94,7 @@ pub fn cut_copy(batches: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
     batches
 }
 
-/// These entries are the copy of a tree.
+/// These entries are the copy of the metadata from ZooKeeper.
 pub fn is_copy(entries: &[Vec<Record>]) -> bool {
     let first = entries.first().and_then(|entry| entry.first());
     matches!(first, Some(Record::Metadata(MetadataRecord::BeginTransaction(_))))

@@ -10,16 +10,16 @@ use parking_lot::Mutex;
 #[derive(Debug)]
 pub struct IndexedTokenKey {
     key: kedge_security::TokenKey,
-    known: Mutex<Known>,
+    known: Mutex<TokenIndex>,
 }
 
 #[derive(Default)]
-struct Known {
+struct TokenIndex {
     token_ids: HashSet<String>,
     by_hmac: HashMap<Vec<u8>, String>,
 }
 
-impl std::fmt::Debug for Known {
+impl std::fmt::Debug for TokenIndex {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} tokens", self.token_ids.len())
     }
@@ -41,7 +41,7 @@ impl TokenKey for IndexedTokenKey {
         let tokens = &image.security.delegation_tokens;
         let mut known = self.known.lock();
         if !known.by_hmac.contains_key(hmac) {
-            let Known { token_ids, by_hmac } = &mut *known;
+            let TokenIndex { token_ids, by_hmac } = &mut *known;
             by_hmac.retain(|_, token_id| tokens.contains_key(token_id));
             token_ids.retain(|token_id| tokens.contains_key(token_id));
             for token_id in tokens.keys() {

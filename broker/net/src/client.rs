@@ -73,7 +73,7 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// The log-in was refused, or TLS by either end: it will be at the next try too.
+    /// Authentication has failed, or one end has refused the TLS handshake. A retry would fail too.
     pub fn is_refusal(&self) -> bool {
         matches!(self, ClientError::Io(error) if is_refusal(error))
     }
@@ -107,7 +107,7 @@ pub struct NodeConnection {
     connector: SharedConnector,
     address: String,
     stream: Stream,
-    /// When the peer wants another log-in.
+    /// When the peer requires reauthentication.
     until: Option<Instant>,
     last_used: Instant,
     client_id: String,
@@ -356,7 +356,7 @@ fn frame(header: &RequestHeader, body: Bytes) -> Result<Chain<BytesMut, Bytes>, 
     Ok(Buf::chain(out, body))
 }
 
-/// A request of whoever logs in, before the connection is anybody's.
+/// A request of the SASL exchange, before the connection has a principal.
 pub(crate) async fn call_on<R: Request>(
     stream: &mut Stream,
     api_version: i16,

@@ -3,9 +3,9 @@
 //! As in Kafka, a request is normally read only after the one before has been answered. The exception is a Produce
 //! request behind others that wait for replication: see [`pipeline`].
 
+mod authentication;
 mod cluster_lane;
 mod frames;
-mod log_in;
 mod pipeline;
 mod send;
 mod waits;
@@ -31,8 +31,8 @@ use tokio::{
 
 #[cfg(test)]
 pub(crate) use self::send::{Patience, send_bytes};
-pub use self::{cluster_lane::ClusterLane, frames::FrameBudget, log_in::SaslListener};
-use self::{frames::FrameBounds, log_in::Session, waits::IdleLimit};
+pub use self::{authentication::SaslListener, cluster_lane::ClusterLane, frames::FrameBudget};
+use self::{authentication::Session, frames::FrameBounds, waits::IdleLimit};
 pub(crate) use self::{pipeline::Pipeline, send::write_reply};
 use super::{
     listener::ListenerShared,
@@ -70,7 +70,7 @@ pub(super) enum Ended {
     /// The TLS handshake or the first SASL authentication failed.
     #[error("{0}")]
     FailedAuthentication(String),
-    /// What its log-in was good for has passed.
+    /// Its SASL session has expired.
     #[error("the SASL session expired")]
     SessionOver,
     /// The kernel has encrypted as much as one key is good for.
@@ -122,7 +122,7 @@ fn reply_to_send(handled: Handled, mut timer: RequestTimer) -> Result<Option<(Re
 pub(super) struct Connection {
     stream: Stream,
     peer: SocketAddr,
-    /// As whom the peer has logged in.
+    /// The peer's authenticated identity.
     principal: Principal,
     /// What it has by that, on a listener with SASL.
     session: Option<Session>,
@@ -233,11 +233,11 @@ impl Connection {
         ended
     }
 
-    /// Lets the peer log in, where the listener requires that.
+    /// Lets the peer authenticate, where the listener requires that.
     async fn admit(&mut self) -> Result<(), Ended> {
         let shared = self.shared.clone();
         if let Some(sasl) = &shared.sasl
-            && let Err(ended) = self.log_in(sasl, None).await
+            && let Err(ended) = self.authenticate(sasl, None).await
         {
             let Ended::Refused(reason) = ended else { return Err(ended) };
             self.counted.listener.handshakes_failed.fetch_add(1, Ordering::Relaxed);
@@ -270,7 +270,7 @@ impl Connection {
             }
             if let (Some(sasl), Some(session)) = (&shared.sasl, &self.session) {
                 if api_key == ApiKey::SASL_HANDSHAKE && session.may_be_renewed() {
-                    self.log_in(sasl, Some(frame)).await?;
+                    self.authenticate(sasl, Some(frame)).await?;
                     continue;
                 }
                 if session.is_over() {

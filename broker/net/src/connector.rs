@@ -1,12 +1,12 @@
-//! The one way to another node: a [`Connector`] opens a connection and logs in. Whoever talks to a node is given one by what puts the
+//! The one way to another node: a [`Connector`] opens a connection and authenticates. Whoever talks to a node is given one by what puts the
 //! node, or the command, together. Here are the plain form and what connections are made of; [`memory`] has a network for tests.
 
 mod counted;
-pub mod log_in;
 pub mod memory;
 mod mismatch;
 mod observed;
 mod of_client;
+pub mod sasl;
 mod secured;
 
 use std::{
@@ -36,7 +36,7 @@ pub use self::{
     counted::{ChannelMetrics, counted},
     observed::observed,
     of_client::of_client,
-    secured::{ConnectorError, logging_in, to_provider},
+    secured::{ConnectorError, to_provider, with_sasl},
 };
 use crate::kernel_tls::{KernelTls, Records};
 
@@ -47,12 +47,12 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// The pause before a silent peer is asked for a sign of life, and the one between two such questions.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// A connection that has logged in.
+/// A connection that has authenticated.
 #[derive(Debug)]
 pub struct Opened {
     /// The connection.
     pub stream: Stream,
-    /// When the peer will want another log-in, if ever.
+    /// When the peer will require reauthentication, if ever.
     pub until: Option<Instant>,
 }
 
@@ -62,10 +62,10 @@ impl From<Stream> for Opened {
     }
 }
 
-/// Opens connections to one kind of listener: brokers', or controllers'. Each kind may ask for another log-in.
+/// Opens connections to one kind of listener: brokers', or controllers'. Each kind may need other credentials.
 #[async_trait]
 pub trait Connector: Debug + Send + Sync {
-    /// A connection to `host:port` that has logged in. It may be tried for ever: callers have a deadline.
+    /// A connection to `host:port` that has authenticated. It may be tried for ever: callers have a deadline.
     async fn connect(&self, address: &str) -> io::Result<Opened>;
 
     /// Replaces the error of a request to `address` with a more exact one, if this connector can find the cause.

@@ -8,10 +8,10 @@ use kedge_protocol::ApiKey;
 use tokio::sync::watch;
 
 use crate::{
+    permissions::permissions_of,
     quotas::{Bill, Client, Payer},
     refusals::Refusals,
     response_budget::Turn,
-    rights::rights_of,
 };
 
 /// Kafka's principal: `User:alice`, `User:ANONYMOUS` on a plain listener.
@@ -21,7 +21,7 @@ pub struct Principal {
     pub principal_type: Arc<str>,
     /// Its name.
     pub name: Arc<str>,
-    /// It has logged in by a delegation token.
+    /// It has authenticated with a delegation token.
     pub token_authenticated: bool,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// The name that rules know it by.
+    /// Its name in ACLs.
     pub fn name(&self) -> &'a str {
         match self {
             Resource::Topic(name)
@@ -222,11 +222,11 @@ impl RequestContext {
         self.authorizer.authorize_on_any_topic(self, operation)
     }
 
-    /// The table of rights is what is asked.
+    /// Checks that the table of permissions lists what a handler asks for.
     fn assert_in_table(&self, operation: Operation, resource_type: ResourceType) {
         debug_assert!(
-            rights_of(self.api_key).is_none_or(|rights| rights.contains(&(operation, resource_type))),
-            "{} asks for {operation:?} on {resource_type:?}, which RIGHTS does not say",
+            permissions_of(self.api_key).is_none_or(|permissions| permissions.contains(&(operation, resource_type))),
+            "{} asks for {operation:?} on {resource_type:?}, which PERMISSIONS does not list",
             self.api_key
         );
     }

@@ -135,8 +135,8 @@ impl std::fmt::Debug for ApiTable {
 }
 
 impl ApiTable {
-    /// A table without APIs but those by which a client finds its way in: ApiVersions, and what logs it in. A listener hears the latter
-    /// before anything comes here; whoever asks here has no reason to.
+    /// A table with only ApiVersions and the SASL APIs. A connection handles the SASL exchange itself, so a SASL request that gets here is
+    /// out of place, and is answered with an error.
     pub fn new() -> ApiTable {
         let mut table = ApiTable::default();
         let error_code = ErrorCode::ILLEGAL_SASL_STATE.0;

@@ -29,7 +29,7 @@ pub const FRAME_BUDGET_WAIT: Duration = Duration::from_secs(10);
 pub const FRAME_STALL_MAX: Duration = Duration::from_secs(4);
 /// Largest request of the node API. Parsing JSON takes many times its size.
 pub const NODE_REQUEST_BYTES_MAX: usize = 256 * 1024;
-/// The same for a sender without any right on the cluster, whose request is parsed only to name the missing right.
+/// The same for a sender without any permission on the cluster, whose request is parsed only to name the missing permission.
 pub const UNAUTHORIZED_NODE_REQUEST_BYTES_MAX: usize = 4096;
 /// How long a client may take to hear that its TLS connection ends.
 pub const FAREWELL_MAX: Duration = Duration::from_secs(1);
@@ -39,9 +39,9 @@ pub const SENDFILE_STEP_BYTES: usize = 512 * 1024;
 pub const COPY_STEP_BYTES: usize = 64 * 1024;
 /// A TLS connection goes to the kernel when as many bytes of a file are to be sent at once: for fewer `sendfile` saves nothing.
 pub const KERNEL_TLS_FROM_BYTES: u32 = 64 * 1024;
-/// Bytes of frames that all who have not logged in may hold together, in KiB: clients must not wait for them.
+/// Bytes of frames that all unauthenticated connections may hold together, in KiB: clients must not wait for them.
 pub const LOGIN_BUDGET_KIB: usize = 64 * 1024;
-/// How long a client may take for its TLS handshake, and then to log in; until then it is nobody.
+/// How long a client may take for its TLS handshake, and then to authenticate.
 pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 const _: () = assert!(FREE_FRAME_BYTES < TRUSTED_FRAME_BYTES);

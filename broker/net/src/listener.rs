@@ -128,7 +128,7 @@ pub struct ListenerShared {
     pub listener_name: Arc<str>,
     /// How it is encrypted, if it is.
     pub tls: Option<ServerTls>,
-    /// How clients log in; None lets them in as who they are to the socket.
+    /// How clients authenticate with SASL. With None, a client's principal comes from its connection.
     pub sasl: Option<Arc<SaslListener>>,
     /// What it serves.
     pub apis: ApiTable,
@@ -136,7 +136,7 @@ pub struct ListenerShared {
     pub limits: ConnectionLimits,
     /// Who is connected, over all listeners that share the bounds.
     pub census: Arc<Census>,
-    /// Brokers come by this listener and clients by others: `max.connections` is not held against it.
+    /// Brokers use this listener and clients use others, so `max.connections` does not apply to it.
     pub is_protected: bool,
     /// Memory for requests, shared by the listeners of a role.
     pub budget: FrameBudget,

@@ -83,15 +83,15 @@ where
     table.serve_private_checked_by_handler(ApiKey::KEDGE_NODE, handler);
 }
 
-/// Which right a request needs is known only after parsing, so the size is checked first.
+/// Which permission a request needs is known only after parsing, so the size is checked first.
 fn parse<Q: DeserializeOwned>(context: &RequestContext, body: &[u8]) -> Result<Q, String> {
     let size = body.len();
     if size > NODE_REQUEST_BYTES_MAX {
         return Err(format!("node API request of {size} bytes; the limit is {NODE_REQUEST_BYTES_MAX}"));
     }
-    let rights = [Operation::ClusterAction, Operation::Alter, Operation::Describe];
+    let permissions = [Operation::ClusterAction, Operation::Alter, Operation::Describe];
     if size > UNAUTHORIZED_NODE_REQUEST_BYTES_MAX
-        && !rights.iter().any(|right| context.would_authorize(*right, Resource::Cluster))
+        && !permissions.iter().any(|permission| context.would_authorize(*permission, Resource::Cluster))
     {
         return Err(format!(
             "node API request of {size} bytes from {}, who has no permission on the cluster",
@@ -110,7 +110,8 @@ pub(crate) fn own_identity() -> ApiVersionsRequest {
     }
 }
 
-/// What a node of any age serves. A Kedge lists [`ApiKey::KEDGE_NODE`] only to one that says who it is, which [`NodeConnection::agree`] does not.
+/// The APIs that a node of any version serves. A Kedge node lists its private APIs only to a caller that identifies itself, which
+/// [`NodeConnection::agree`] does only when it needs one.
 pub async fn served(connection: &mut NodeConnection, timeout: Duration) -> Result<Vec<ApiVersion>, ClientError> {
     let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, timeout).await?;
     let response = match api_version {

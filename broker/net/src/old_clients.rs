@@ -41,7 +41,7 @@ pub(crate) fn is_deprecated(context: &RequestContext) -> bool {
 
 /// What is known of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Heard {
+pub struct ClientUsage {
     /// What it called itself, from Kafka 2.4 on.
     pub software: Option<String>,
     /// The lowest version of each such API.
@@ -52,7 +52,7 @@ pub struct Heard {
 
 /// By client id and address. When there are too many, the one goes that has been silent for longest.
 #[derive(Debug, Default)]
-pub struct OldClients(Mutex<BTreeMap<(String, IpAddr), Heard>>);
+pub struct OldClients(Mutex<BTreeMap<(String, IpAddr), ClientUsage>>);
 
 impl OldClients {
     pub(crate) fn note(&self, context: &RequestContext, now_ms: impl FnOnce() -> TimestampMs) {
@@ -73,11 +73,11 @@ impl OldClients {
     }
 
     /// All of them.
-    pub fn list(&self) -> BTreeMap<(String, IpAddr), Heard> {
+    pub fn list(&self) -> BTreeMap<(String, IpAddr), ClientUsage> {
         self.lock().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, IpAddr), Heard>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, IpAddr), ClientUsage>> {
         self.0.lock()
     }
 }
@@ -95,7 +95,7 @@ mod tests {
         };
         note("new", ApiKey::FETCH, 4, 0);
         [2, 1, 3].into_iter().for_each(|api_version| note("old", ApiKey::FETCH, api_version, 9));
-        let old = Heard { software: None, lowest: [(ApiKey::FETCH, 1)].into(), last_ms: 9 };
+        let old = ClientUsage { software: None, lowest: [(ApiKey::FETCH, 1)].into(), last_ms: 9 };
         assert_eq!(clients.list().into_values().collect::<Vec<_>>(), std::slice::from_ref(&old));
         (0..2 * KNOWN_MAX).for_each(|number| note(&number.to_string(), ApiKey::PRODUCE, 0, 5));
         assert!(clients.list().len() == KNOWN_MAX && clients.list().into_values().any(|heard| heard == old));

@@ -62,7 +62,7 @@ pub struct Admin {
     pub health: Box<dyn Fn() -> Health + Send + Sync>,
     /// `/readyz`: stricter, for whoever stops nodes one after the other.
     pub serving: Box<dyn Fn() -> Health + Send + Sync>,
-    /// `/v1/migration`: the state of the move as JSON; none unless the node is a controller now.
+    /// `/v1/migration`: the state of the migration as JSON; none unless the node is a controller now.
     pub migration: Box<dyn Fn() -> Option<String> + Send + Sync>,
     /// `/ui`.
     pub dashboard: LivePage,

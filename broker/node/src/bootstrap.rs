@@ -53,7 +53,7 @@ pub enum BootstrapError {
 pub struct Bootstrap {
     /// The level of its metadata.
     pub metadata_version: MetadataVersion,
-    /// Users that can log in before anybody could add them.
+    /// Users that can authenticate before anybody could add them.
     pub scram_users: Vec<UserScramCredentialRecord>,
 }
 

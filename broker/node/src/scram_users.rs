@@ -20,7 +20,7 @@ const DERIVED_SLACK: usize = 100;
 
 type CurrentImage = Box<dyn Fn() -> Option<Arc<Image>> + Send + Sync>;
 
-/// Asks the image of a role at each log-in; nobody is known before the role has one.
+/// Asks the image of a role at each authentication; nobody is known before the role has one.
 pub struct ImageUsers {
     image: OnceLock<CurrentImage>,
     token_key: Option<TokenKey>,
@@ -70,7 +70,7 @@ impl ScramUsers for ImageUsers {
     fn token(&self, hash: ScramHash, token_id: &str) -> Option<TokenCredential> {
         let image = self.image()?;
         let (token, key) = (image.security.delegation_tokens.get(token_id)?, self.token_key.as_ref()?);
-        // A log-in is of a `User`, whoever else Apache Kafka may have given a token.
+        // Only a `User` can authenticate, although Apache Kafka may have issued a token to another type of principal.
         if !token.owner.starts_with("User:") {
             return None;
         }

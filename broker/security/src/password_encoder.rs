@@ -20,7 +20,7 @@ use crate::{ListenerKeys, Secret};
 const SALT_BYTES: usize = 256;
 const BLOCK_BYTES: usize = 16;
 const GCM_NONCE_BYTES: usize = 12;
-/// Decoded values that are remembered: making a key takes some milliseconds, and the tree is read again and again.
+/// Decoded values that are remembered: making a key takes some milliseconds, and the znodes are read again and again.
 const REMEMBERED_MAX: usize = 10_000;
 
 /// Dynamic configs that are passwords; a listener's prefix may stand before them.

@@ -20,7 +20,7 @@ impl TokenKey {
         TokenKey(hmac::Key::new(hmac::HMAC_SHA512, key.reveal().as_bytes()))
     }
 
-    /// The HMAC of a token: what its owner is given, and in base64 the password to log in with.
+    /// The HMAC of a token: what its owner is given, and in base64 the password to authenticate with.
     pub fn hmac(&self, token_id: &str) -> Vec<u8> {
         hmac::sign(&self.0, token_id.as_bytes()).as_ref().to_vec()
     }

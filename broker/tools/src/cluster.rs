@@ -24,12 +24,12 @@ const CLIENT_ID: &str = "kedge-cluster";
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Shows the cluster ID.
-    ClusterId(Way),
+    ClusterId(Bootstrap),
     /// Unregisters a broker that has been removed permanently. Requires KRaft mode.
     Unregister {
         /// How to reach the cluster.
         #[command(flatten)]
-        way: Way,
+        way: Bootstrap,
         /// ID of the broker to unregister.
         #[arg(long, short, value_name = "ID")]
         id: i32,
@@ -42,7 +42,7 @@ pub enum ClusterCommand {
 /// How to reach the cluster.
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("way").required(true)))]
-pub struct Way {
+pub struct Bootstrap {
     /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, short, group = "way", value_name = "SERVERS")]
     bootstrap_server: Option<String>,

@@ -1,7 +1,7 @@
 //! `kedge reassign`: Kafka 3.9's `kafka-reassign-partitions.sh`, with the two flags that Kafka 4 added.
 //!
 //! Unlike there, brokers and topics stand in the order of their ids and names, not in that of a Java hash table; `--cancel` also
-//! takes back a move that only adds replicas; throttles of a broker that is away do not keep those of the others; and no stack trace
+//! cancels a reassignment that only adds replicas; throttles of a broker that is away do not keep those of the others; and no stack trace
 //! follows an error.
 
 use std::{
@@ -220,7 +220,7 @@ impl ReassignArgs {
             }
             None => self.connection.client(CLIENT_ID)?.expect("there is a server: the flags were checked"),
         };
-        let mut work = Work { args: self, client, out };
+        let mut work = ActionContext { args: self, client, out };
         block_on(async {
             Ok(match action {
                 Action::Generate => work.generate().await,
@@ -243,13 +243,13 @@ impl ReassignArgs {
 }
 
 /// What every action has at hand.
-struct Work<'a, O> {
+struct ActionContext<'a, O> {
     args: &'a ReassignArgs,
     client: AdminClient,
     out: &'a mut O,
 }
 
-impl<O: Write> Work<'_, O> {
+impl<O: Write> ActionContext<'_, O> {
     async fn list(&mut self) -> Result<(), Failure> {
         let moving = reassignments(&mut self.client).await?;
         if moving.is_empty() {
@@ -326,7 +326,7 @@ impl<O: Write> Work<'_, O> {
         let json = plan::to_json(&present);
         writeln!(self.out, "Current partition replica assignment\n\n{json}\n")?;
         writeln!(self.out, "Save this to use as the --reassignment-json-file option during rollback")?;
-        // Whatever happens next, the way back is on the screen.
+        // Whatever happens next, the user has the assignment with which to roll back.
         self.out.flush()?;
         self.throttle(&plan, &throttles::moves(&ongoing, &targets, &present)).await?;
         let orders = targets.iter().map(|(partition, replicas)| (partition.clone(), Some(replicas.clone())));
@@ -374,7 +374,7 @@ impl<O: Write> Work<'_, O> {
 
     /// Moves replicas between directories of their brokers.
     async fn move_to_log_dirs(&mut self, replicas: BTreeMap<plan::Replica, String>) -> Result<(), Failure> {
-        let Work { args, client, out } = self;
+        let ActionContext { args, client, out } = self;
         cluster::move_to_log_dirs(client, replicas, args.time_limit(), |(broker, partition), directory| {
             let partition = names([partition]);
             // Kafka's tool has the blank at the end.

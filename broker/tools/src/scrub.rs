@@ -23,7 +23,7 @@ use kedge_protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use self::report::{Outcome, Work};
+use self::report::{Outcome, RepairCounts};
 use super::{Connection, ToolError, block_on, check};
 
 const TOOL: &str = "scrub";
@@ -248,7 +248,7 @@ impl Broker {
         *replicas = response.replicas;
         if action == Action::Start {
             self.scrubbing = Some(response.process_id);
-            *before = replicas.iter().map(|it| ((it.topic.clone(), it.partition), Work::of(it))).collect();
+            *before = replicas.iter().map(|it| ((it.topic.clone(), it.partition), RepairCounts::of(it))).collect();
         }
     }
 

@@ -72,10 +72,10 @@ pub(crate) async fn handle(
     .into()
 }
 
-/// Node id, host and port of a coordinator, on the listener the client came by.
-type Found = (i32, String, i32);
+/// Node id, host and port of a coordinator, on the listener that the client used.
+type CoordinatorAddress = (i32, String, i32);
 
-fn find_group(broker: &Arc<Broker>, context: &RequestContext, group_id: &str) -> Result<Found, ErrorCode> {
+fn find_group(broker: &Arc<Broker>, context: &RequestContext, group_id: &str) -> Result<CoordinatorAddress, ErrorCode> {
     if !context.authorize(Operation::Describe, Resource::Group(group_id)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
@@ -86,7 +86,7 @@ fn find_transaction(
     broker: &Arc<Broker>,
     context: &RequestContext,
     transactional_id: &str,
-) -> Result<Found, ErrorCode> {
+) -> Result<CoordinatorAddress, ErrorCode> {
     if !context.authorize(Operation::Describe, Resource::TransactionalId(transactional_id)) {
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
@@ -94,7 +94,12 @@ fn find_transaction(
 }
 
 /// The leader of the internal topic's partition that holds a key.
-fn leader_for(broker: &Arc<Broker>, context: &RequestContext, topic_name: &str, key: &str) -> Result<Found, ErrorCode> {
+fn leader_for(
+    broker: &Arc<Broker>,
+    context: &RequestContext,
+    topic_name: &str,
+    key: &str,
+) -> Result<CoordinatorAddress, ErrorCode> {
     let image = broker.image.load().image;
     let Some(topic) = image.topics.get(topic_name) else {
         auto_creation::create_internal(broker, context, topic_name);

@@ -37,7 +37,7 @@ use kedge_protocol::{
 };
 
 use super::auto_creation;
-use crate::services::{Asked, Broker};
+use crate::services::{Broker, ResponseKey};
 
 /// Kafka's MetadataResponse.NO_CONTROLLER_ID.
 const UNKNOWN_CONTROLLER: BrokerId = -1;
@@ -151,7 +151,7 @@ fn shared(
     mut response: MetadataResponse,
 ) -> Result<SharedResponse, EncodeError> {
     let RequestContext { listener_name, api_version, turn, .. } = view.context;
-    let asked = Asked {
+    let asked = ResponseKey {
         listener_name: listener_name.clone(),
         api_version: *api_version,
         controller_id: response.controller_id,

@@ -34,7 +34,7 @@ mod of_leaders;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
-mod offsets_in_tree;
+mod offsets_in_zookeeper;
 mod produce;
 mod security;
 mod sync_group;

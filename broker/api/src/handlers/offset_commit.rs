@@ -1,6 +1,6 @@
 //! OffsetCommit (key 8), versions 0–9.
 //!
-//! - v0 keeps offsets in ZooKeeper: [`super::offsets_in_tree`].
+//! - v0 keeps offsets in ZooKeeper: [`super::offsets_in_zookeeper`].
 //! - v1: a timestamp for each partition. v2–4: one retention time, honoured for each commit. v6: leader epochs.
 //! - v9: the generation may be a member's epoch in the consumer protocol.
 
@@ -21,7 +21,7 @@ use kedge_protocol::{
     },
 };
 
-use super::offsets_in_tree;
+use super::offsets_in_zookeeper;
 use crate::services::Broker;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=9;
@@ -37,7 +37,7 @@ pub(crate) async fn handle(
     request: OffsetCommitRequest,
 ) -> Answer<OffsetCommitResponse> {
     if context.api_version == 0 {
-        return offsets_in_tree::commit(&broker, &context, request).await.into();
+        return offsets_in_zookeeper::commit(&broker, &context, request).await.into();
     }
     let now_ms = broker.clock.now_ms();
     let is_group_allowed = context.authorize(Operation::Read, Resource::Group(&request.group_id));

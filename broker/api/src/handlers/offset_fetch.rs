@@ -1,6 +1,6 @@
 //! OffsetFetch (key 9), versions 0–9.
 //!
-//! - v0 reads offsets from ZooKeeper: [`super::offsets_in_tree`].
+//! - v0 reads offsets from ZooKeeper: [`super::offsets_in_zookeeper`].
 //! - v2: null topics mean all, and a top-level error; v1 has the error in each partition. v8: several groups at once.
 //! - v7: RequireStable. While a commit has no outcome, what was committed before would have records processed twice: 88.
 //! - v9: member id and epoch count in a group of the consumer protocol; a classic group ignores them, as in Kafka.
@@ -29,13 +29,13 @@ use kedge_protocol::{
     },
 };
 
-use super::offsets_in_tree;
+use super::offsets_in_zookeeper;
 use crate::services::Broker;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=9;
 
 /// Topics with their partitions; none for all that have an offset.
-type Asked = Option<Vec<(String, Vec<i32>)>>;
+type RequestedTopics = Option<Vec<(String, Vec<i32>)>>;
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -43,7 +43,7 @@ pub(crate) async fn handle(
     request: OffsetFetchRequest,
 ) -> Answer<OffsetFetchResponse> {
     if context.api_version == 0 {
-        return offsets_in_tree::fetch(&broker, &context, request).await.into();
+        return offsets_in_zookeeper::fetch(&broker, &context, request).await.into();
     }
     if context.api_version >= 8 {
         let groups = request.groups.into_iter().map(|group| {
@@ -57,7 +57,7 @@ pub(crate) async fn handle(
         });
         return OffsetFetchResponse { groups: groups.collect(), ..Default::default() }.into();
     }
-    let asked: Asked =
+    let asked: RequestedTopics =
         request.topics.map(|topics| topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect());
     let (error, topics) = match fetch(&broker, &context, &request.group_id, None, &asked, request.require_stable) {
         Ok(topics) => (ErrorCode::NONE, topics),
@@ -74,7 +74,7 @@ fn fetch(
     context: &RequestContext,
     group_id: &str,
     member: Option<(&str, i32)>,
-    asked: &Asked,
+    asked: &RequestedTopics,
     require_stable: bool,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     if !context.authorize(Operation::Describe, Resource::Group(group_id)) {

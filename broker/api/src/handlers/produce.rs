@@ -58,7 +58,7 @@ pub(crate) async fn handle(
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
     let refused = refusal(&context, &request);
     let mut topic_names: Vec<String> = Vec::with_capacity(request.topic_data.len());
-    let mut partitions: Vec<Asked> = Vec::new();
+    let mut partitions: Vec<RequestedPartition> = Vec::new();
     let mut entries: Vec<(TopicIdPartition, Bytes)> = Vec::new();
     for topic in request.topic_data {
         let refused = refused.or_else(|| {
@@ -86,7 +86,7 @@ pub(crate) async fn handle(
                 entries.push((id, batch));
                 Ok(id)
             });
-            partitions.push(Asked { topic: topic_names.len(), index: data.index, admitted });
+            partitions.push(RequestedPartition { topic: topic_names.len(), index: data.index, admitted });
         }
         topic_names.push(topic.name);
     }
@@ -153,7 +153,7 @@ struct Outline {
     context: RequestContext,
     acks: i16,
     topic_names: Vec<String>,
-    partitions: Vec<Asked>,
+    partitions: Vec<RequestedPartition>,
 }
 
 impl Outline {
@@ -230,14 +230,14 @@ fn unverified(error: ErrorCode, api_version: i16) -> ProduceFailure {
 }
 
 /// A partition of the request.
-struct Asked {
+struct RequestedPartition {
     /// Its topic's place in the request.
     topic: usize,
     index: i32,
     admitted: Result<TopicIdPartition, ErrorCode>,
 }
 
-/// Why nothing of a request is written. Who writes in a transaction needs the right to its id, and what the batches say counts, not the
+/// Why nothing of a request is written. A transactional producer needs permission for its ID, and what the batches say counts, not the
 /// request's word alone (CVE-2018-17196).
 fn refusal(context: &RequestContext, request: &ProduceRequest) -> Option<ErrorCode> {
     let mut partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
@@ -293,7 +293,7 @@ fn admit(
 
 fn acks_zero(
     topic_names: &[String],
-    results: impl Iterator<Item = (Asked, Result<Appended, ProduceFailure>)>,
+    results: impl Iterator<Item = (RequestedPartition, Result<Appended, ProduceFailure>)>,
 ) -> Answer<ProduceResponse> {
     let mut errors = ErrorCounts::default();
     let mut reason = None;
@@ -312,7 +312,7 @@ fn respond(
     broker: &Broker,
     context: &RequestContext,
     topic_names: Vec<String>,
-    results: impl Iterator<Item = (Asked, Result<Appended, ProduceFailure>)>,
+    results: impl Iterator<Item = (RequestedPartition, Result<Appended, ProduceFailure>)>,
 ) -> ProduceResponse {
     // Loaded again: the hint must be the newest there is.
     let image = broker.image.load().image;

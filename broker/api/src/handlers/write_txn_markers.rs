@@ -27,7 +27,7 @@ pub(crate) async fn handle(
     context: RequestContext,
     request: WriteTxnMarkersRequest,
 ) -> Answer<WriteTxnMarkersResponse> {
-    // A broker need not have the first right, and is not charged for what it does by the second.
+    // A broker need not have the first permission, and is not charged for what it does by the second.
     let may_alter = context.would_authorize(Operation::Alter, Resource::Cluster);
     let may_act = context.would_authorize(Operation::ClusterAction, Resource::Cluster);
     let needed = if may_alter && !may_act { Operation::Alter } else { Operation::ClusterAction };

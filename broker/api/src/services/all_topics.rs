@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 /// What a response depends on besides the image.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Asked {
+pub(crate) struct ResponseKey {
     pub(crate) listener_name: Arc<str>,
     pub(crate) api_version: i16,
     pub(crate) controller_id: BrokerId,
@@ -22,12 +22,12 @@ pub(crate) struct Asked {
 
 /// The responses that belong to the present image.
 #[derive(Debug, Default)]
-pub struct AllTopics(Mutex<Kept>);
+pub struct AllTopics(Mutex<Cache>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct Cache {
     image: Weak<Image>,
-    responses: BTreeMap<Asked, SharedResponse>,
+    responses: BTreeMap<ResponseKey, SharedResponse>,
     size_bytes: usize,
 }
 
@@ -36,13 +36,13 @@ impl AllTopics {
     pub(crate) fn answer<E>(
         &self,
         image: &Arc<Image>,
-        asked: Asked,
+        asked: ResponseKey,
         size_bytes_max: usize,
-        encode: impl FnOnce(&Asked) -> Result<SharedResponse, E>,
+        encode: impl FnOnce(&ResponseKey) -> Result<SharedResponse, E>,
     ) -> Result<SharedResponse, E> {
         let mut kept = self.0.lock();
         if kept.image.as_ptr() != Arc::as_ptr(image) {
-            *kept = Kept { image: Arc::downgrade(image), ..Kept::default() };
+            *kept = Cache { image: Arc::downgrade(image), ..Cache::default() };
         }
         if let Some(response) = kept.responses.get(&asked) {
             return Ok(response.clone());

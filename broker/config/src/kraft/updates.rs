@@ -188,7 +188,7 @@ impl Converted {
     }
 
     /// Kedge always verifies OAUTHBEARER tokens. Apache Kafka accepts unsigned ones, unless the listener's own key names the validator.
-    /// The operator's own callback handler decides who can log in, so it stays.
+    /// The operator's own callback handler decides who can authenticate, so it stays.
     fn keep_token_validation(&mut self, prefix: &str, is_apache_kafka: bool) {
         let mechanisms = self.resolved(&format!("{prefix}{MECHANISMS}")).or_else(|| self.resolved(MECHANISMS));
         let is_enabled = list(&mechanisms.unwrap_or_default()).iter().any(|it| it.eq_ignore_ascii_case("OAUTHBEARER"));

@@ -18,7 +18,7 @@ use kedge_protocol::{
 
 use super::{admin::Refusable, decider::Decider, flatten};
 
-/// Whoever has logged in by a token, or not at all, may not ask for tokens: on a plain listener everybody is anonymous.
+/// A client that has authenticated with a token, or not at all, may not make token requests. On a plaintext listener, all are anonymous.
 fn may_ask(context: &RequestContext) -> bool {
     !context.principal.token_authenticated && context.principal != Principal::anonymous()
 }
@@ -57,7 +57,7 @@ pub(super) async fn create_token<D: Decider>(
     if !may_ask(&context) {
         return refused(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
-    // Whoever logs in by the token is a `User` of that name.
+    // Whoever authenticates with the token is a `User` of that name.
     if response.principal_type != "User" {
         return refused(ErrorCode::INVALID_PRINCIPAL_TYPE);
     }

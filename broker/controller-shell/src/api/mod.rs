@@ -1,7 +1,7 @@
 //! What a controller serves: requests of nodes and forwarded requests of clients, turned into decisions.
 //!
-//! The same handlers serve the controller listener of a quorum and, in ZooKeeper mode, the broker that rules. A node that
-//! does not rule answers NOT_CONTROLLER in every item, so that the asker looks for the one that does.
+//! The same handlers serve the controller listener of a quorum and, in ZooKeeper mode, the broker that is the active controller.
+//! Any other node answers NOT_CONTROLLER in every item, so that the client looks for the active one.
 
 pub mod acls;
 pub mod admin;
@@ -96,7 +96,7 @@ fn serve_security<D: Decider>(table: &mut ApiTable, decider: &D) {
     serve(table, decider, 0..=2, delegation_tokens::expire_token);
 }
 
-/// What any broker of a ZooKeeper cluster decides for clients, whoever rules.
+/// What any broker of a ZooKeeper cluster decides for clients, whichever broker is the active controller.
 pub fn member_apis<D: Decider>(decider: &D) -> ApiTable {
     let mut table = ApiTable::new();
     serve_security(&mut table, decider);
@@ -117,7 +117,7 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
     serve_quorum(table, quorum, 0..=0, voter_changes::remove_raft_voter);
 }
 
-/// What the ruling broker of a ZooKeeper cluster decides for clients.
+/// The APIs that the active controller of a ZooKeeper cluster serves for clients.
 pub fn zookeeper_admin_apis(controller: &ControllerHandle) -> ApiTable {
     let mut table = ApiTable::new();
     serve_forwardable(&mut table, controller);

@@ -1,5 +1,5 @@
-//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51). A client sends a salted password; what is kept of it can check a
-//! log-in and not make one.
+//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51). A client sends a salted password; what is stored is enough to
+//! verify an authentication, but not to authenticate.
 
 use kedge_controller::scram_users::{self, ScramChange};
 use kedge_metadata_state::{Image, records::UserScramCredentialRecord};

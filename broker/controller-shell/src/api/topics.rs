@@ -148,7 +148,7 @@ pub(crate) async fn delete_topics(
     let mutator = Mutator::new(context.client(), context.api_version >= 5);
     let decided = controller.decide(move |context, soft| {
         let may_delete_any = asker.would_authorize(Operation::Delete, Resource::Cluster);
-        // Rights are given by name; of a topic that does not exist there is nothing to protect.
+        // Permissions are given by name; of a topic that does not exist there is nothing to protect.
         let name_of = |selector: &deletion::TopicSelector| match selector {
             deletion::TopicSelector::Name(name) => Some(name.clone()),
             deletion::TopicSelector::Id(topic_id) => {
@@ -164,7 +164,7 @@ pub(crate) async fn delete_topics(
         let refused = refused.into_iter().map(|selector| {
             let name = name_of(&selector);
             let shown = name.filter(|name| asker.would_authorize(Operation::Describe, Resource::Topic(name)));
-            // Only Kafka's quorum controller checks that the topic exists before it checks the right to delete it.
+            // Only Kafka's quorum controller checks that the topic exists before it checks the permission to delete it.
             let is_missing = context.image.dialect.authority == Authority::KRaft
                 && shown.as_ref().is_some_and(|name| context.image.topics.get(name).is_none());
             let error =

@@ -33,8 +33,8 @@ pub(super) enum Node<T> {
     Balance(T),
 }
 
-/// What a broker said.
-struct Said {
+/// What a broker has reported about its load.
+struct BrokerReport {
     broker_id: BrokerId,
     load: BrokerLoad,
     /// When it counted what; nothing if it is no Kedge.
@@ -45,7 +45,7 @@ struct Said {
 pub(super) struct Gathering {
     connector: SharedConnector,
     listener_name: String,
-    asked: JoinSet<Option<Said>>,
+    asked: JoinSet<Option<BrokerReport>>,
     /// What each broker counted last.
     counted: BTreeMap<BrokerId, (Instant, Counted)>,
     /// What came of it since it was taken.
@@ -102,7 +102,7 @@ impl Gathering {
                             Ok(Node::Balance(Told::Traffic(counted))) => Some((Instant::now(), counted)),
                             _ => None,
                         };
-                        Some(Said { broker_id, load: load(said, &topics), counted })
+                        Some(BrokerReport { broker_id, load: load(said, &topics), counted })
                     }
                     Err(problem) => {
                         debug!(broker_id, address, %problem, "[Balance] cannot get the replica sizes from a broker");
@@ -117,7 +117,7 @@ impl Gathering {
     pub(super) async fn next(&mut self) -> Option<(BrokerId, BrokerLoad)> {
         let Some(answer) = self.asked.join_next().await else { return std::future::pending().await };
         self.has_been_complete |= self.asked.is_empty();
-        let Said { broker_id, load, counted } = answer.ok().flatten()?;
+        let BrokerReport { broker_id, load, counted } = answer.ok().flatten()?;
         if let Some(now) = counted {
             if let Some(before) = self.counted.get(&broker_id) {
                 self.traffic.extend(rates(before, &now));

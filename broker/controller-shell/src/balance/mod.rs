@@ -1,4 +1,4 @@
-//! Spreads the cluster's partitions while this node is the active controller, a few at a time (`kedge_balance` decides what and when).
+//! Rebalances the cluster's partitions while this node is the active controller, a few at a time (`kedge_balance` decides what and when).
 //!
 //! One task owns the [`Balancer`]. Each beat it looks at the image and the load, and gives what it decides to the controller's runtime
 //! as the reassignments and elections that a client would ask for. Nothing is kept: what operators ordered stands in dynamic broker
@@ -78,7 +78,7 @@ impl BalanceHandle {
     }
 }
 
-/// Starts the balancer of a node, which rests while its controller does not rule.
+/// Starts the balancer of a node, which is idle while the node is not the active controller.
 pub fn start(config: BalanceConfig) -> BalanceHandle {
     let (asks, queue) = mpsc::channel(ASKS_MAX);
     tokio::spawn(run(Arc::new(config), queue));
@@ -103,7 +103,7 @@ async fn run(config: Arc<BalanceConfig>, mut queue: mpsc::Receiver<(Ask, oneshot
     }
 }
 
-/// A partition and its replicas to be; none to take a move back.
+/// A partition and its target replicas, or None to cancel its reassignment.
 type Change = (TopicIdPartition, Option<Vec<BrokerId>>);
 
 /// A term of this node's controller.

@@ -17,7 +17,7 @@ use tracing::warn;
 
 use crate::runtime::ControllerHandle;
 
-/// Spreading by itself.
+/// Automatic rebalancing.
 const ENABLE: &str = "kedge.balance.enable";
 /// How far from its share a broker may be.
 const MARGIN_PERCENT: &str = "kedge.balance.margin.percent";
@@ -25,7 +25,7 @@ const MARGIN_PERCENT: &str = "kedge.balance.margin.percent";
 const DISK_MAX_PERCENT: &str = "kedge.balance.disk.max.percent";
 /// Copies that one broker may give or take at a time.
 const MOVES_PER_BROKER: &str = "kedge.balance.moves.per.broker";
-/// How long a move may make no progress.
+/// How long a reassignment may make no progress.
 const STUCK_AFTER_MS: &str = "kedge.balance.stuck.after.ms";
 /// How long a broker is away before it is replaced.
 const LOST_AFTER_MS: &str = "kedge.balance.lost.after.ms";
@@ -95,7 +95,7 @@ pub(super) fn of(image: &Image, in_file: &Orders) -> Orders {
     }
 }
 
-/// Turns spreading on; or has brokers emptied, which goes on even if it is off.
+/// Turns rebalancing on, or drains brokers. A drain continues even if rebalancing is off.
 pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: Vec<BrokerId>) -> Told {
     if drain.is_empty() {
         let on = change("", ENABLE, Some("true"));

@@ -73,9 +73,9 @@ impl QuorumPush {
     }
 
     /// ZooKeeper holds the topics of this image, so the brokers may learn of them.
-    pub fn mirrored(&self, tree: &Image) {
+    pub fn mirrored(&self, stored: &Image) {
         if let Some(Term { pushes: Pushes::Running(plan, active), .. }) = self.term.lock().as_mut() {
-            let pushes = plan.mirrored(tree);
+            let pushes = plan.mirrored(stored);
             active.post(pushes, plan.image());
         }
     }

@@ -11,10 +11,9 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 
 use super::{
-    ActiveTerm, Runtime, end_outdated_eligibility,
+    ActiveTerm, Runtime, advance_reassignments, end_outdated_eligibility,
     gate::{Gate, Kind},
     item::{self, Item, Settled},
-    look_after_moves,
     metrics::{active_brokers, unclean_elections},
     state_changes,
 };
@@ -226,7 +225,7 @@ impl Runtime {
             active_term.scans.push(end_outdated_eligibility());
         }
         if reassignment::calls_for_a_look(&active_term.image, &touched) {
-            active_term.scans.push(look_after_moves());
+            active_term.scans.push(advance_reassignments());
         }
         self.config.metrics.unclean_elections.add(unclean_elections(&before, &active_term.image, &touched));
         match origin {

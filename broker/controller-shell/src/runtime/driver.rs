@@ -1,4 +1,4 @@
-//! What the move's driver asks of a term: freeze, thaw, and commits of its own. The quorum asks for its VotersRecord in the same way.
+//! What the migration's driver asks of a term: freeze, thaw, and commits of its own. The quorum asks for its VotersRecord in the same way.
 
 use kedge_controller::liveness::Liveness;
 use kedge_metadata_state::{Delta, Image, Record, records::MetadataRecord};

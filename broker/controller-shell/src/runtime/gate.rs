@@ -53,7 +53,7 @@ impl Gate {
     }
 }
 
-/// What the move's driver asks of the term it belongs to.
+/// What the migration's driver asks of the term it belongs to.
 pub(super) enum Control {
     /// Freeze or thaw.
     Freeze { controller_epoch: i32, is_frozen: bool, done: oneshot::Sender<bool> },

@@ -26,7 +26,7 @@ use crate::refused_registrations::RefusedRegistrations;
 /// Why a request was not decided, or its decision not committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ControllerError {
-    /// This node does not rule.
+    /// This node is not the active controller.
     #[error("this node is not the active controller")]
     NotController,
     /// It was sent to the store and the answer lost.
@@ -235,17 +235,17 @@ impl ControllerHandle {
         self.queue.max_capacity() - self.queue.capacity()
     }
 
-    /// How many partitions are not served because their comparison of logs waits for a replica. Zero unless this node rules.
+    /// How many partitions are not served because their comparison of logs waits for a replica. Zero unless this node is the active controller.
     pub fn waiting_partitions(&self) -> usize {
         self.waiting_partitions.load(Ordering::Relaxed)
     }
 
-    /// The controller epoch while this node rules.
+    /// The controller epoch while this node is the active controller.
     pub fn active_epoch(&self) -> Option<i32> {
         *self.active.borrow()
     }
 
-    /// Waits until this node rules.
+    /// Waits until this node is the active controller.
     pub async fn until_active(&self) {
         // The runtime lives as long as the node.
         let _ = self.active.clone().wait_for(Option::is_some).await;
@@ -339,7 +339,7 @@ impl ControllerHandle {
         self.control.send(control).await.is_ok() && answered.await.unwrap_or(false)
     }
 
-    /// Commits what the move's driver decided, one entry per batch, frozen or not. A metadata transaction may span several
+    /// Commits what the migration's driver decided, one entry per batch, frozen or not. A metadata transaction may span several
     /// of them; listeners see it as a whole. If anything fails the term is over when this returns.
     pub async fn commit_batches(&self, controller_epoch: i32, batches: Vec<Vec<Record>>) -> CommitReply {
         let (done, answered) = oneshot::channel();

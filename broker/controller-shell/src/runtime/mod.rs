@@ -124,7 +124,7 @@ pub struct SoftState {
     pub waits: Waits,
     /// What clients have left of their quotas.
     pub mutations: MutationQuotas,
-    /// The move's driver has frozen the controller: heartbeats are acknowledged and change nothing.
+    /// The migration's driver has frozen the controller: heartbeats are acknowledged and change nothing.
     pub is_frozen: bool,
 }
 
@@ -196,7 +196,7 @@ struct Runtime {
     config: ControllerConfig,
     queue: mpsc::Receiver<Box<dyn Item>>,
     control: mpsc::Receiver<Control>,
-    /// The controller epoch while this node rules.
+    /// The controller epoch while this node is the active controller.
     active: watch::Sender<Option<i32>>,
     /// See [`ControllerHandle::waiting_partitions`].
     waiting_partitions: Arc<AtomicUsize>,
@@ -448,7 +448,7 @@ impl Runtime {
 fn catch_up_scans() -> Vec<Box<dyn Item>> {
     vec![
         item::scan(Kind::Content, |context, _| activation::remove_fenced_broker_from_copy(context)),
-        look_after_moves(),
+        advance_reassignments(),
         end_outdated_eligibility(),
     ]
 }
@@ -457,7 +457,7 @@ fn end_outdated_eligibility() -> Box<dyn Item> {
     item::scan(Kind::Content, |context, _| eligibility::end_outdated(context))
 }
 
-fn look_after_moves() -> Box<dyn Item> {
+fn advance_reassignments() -> Box<dyn Item> {
     item::scan(Kind::Content, |context, _| {
         reassignment::look_after(context).map(|look| {
             for (request, error) in look.refused {

@@ -129,9 +129,9 @@ impl MetadataStore for FakeLog {
 
 /// What a listener heard.
 #[derive(Default)]
-struct Heard(Mutex<Vec<String>>);
+struct RecordingListener(Mutex<Vec<String>>);
 
-impl CommitListener for Heard {
+impl CommitListener for RecordingListener {
     fn activated(&self, controller_epoch: i32, _: &Arc<Image>, position: Position) {
         self.0.lock().push(format!("activated {controller_epoch} at {}", position.0));
     }
@@ -146,7 +146,7 @@ impl CommitListener for Heard {
 
 struct World {
     log: Arc<FakeLog>,
-    heard: Arc<Heard>,
+    heard: Arc<RecordingListener>,
     clock: Arc<ManualClock>,
     handle: ControllerHandle,
 }
@@ -179,7 +179,7 @@ async fn world_of(dialect: Dialect, state: ZkMigrationState, records: Vec<Metada
     let mut image = Image::from_records(dialect, batch(records)).expect("the records fit");
     image.features.zk_migration_state = state;
     image.features.metadata_version = Some(MetadataVersion::LATEST);
-    let (log, heard) = (FakeLog::new(image), Arc::new(Heard::default()));
+    let (log, heard) = (FakeLog::new(image), Arc::new(RecordingListener::default()));
     let clock = Arc::new(ManualClock::new(1_000_000));
     let mut settings = Settings::for_cluster("c", 100);
     settings.zookeeper_metadata_migration_enable = true;
@@ -520,9 +520,10 @@ async fn a_copy_that_breaks_off_ends_the_term_before_it_is_answered() {
     assert!(!world.handle.freeze(1).await);
 }
 
-/// With the whole target in the ISR no leader asks for anything any more: whoever begins to rule, or rules again after a freeze, ends it.
+/// Once all target replicas are in the ISR, the leader sends no more requests. So a controller that becomes active, or resumes after a freeze,
+/// has to complete the reassignment by itself.
 #[tokio::test(start_paused = true)]
-async fn a_move_of_partitions_does_not_hang_at_its_end() {
+async fn a_reassignment_does_not_hang_at_its_end() {
     for dialect in [Dialect::kraft(MetadataVersion::LATEST), Dialect::ZOOKEEPER] {
         let moving = |removed: i32| {
             MetadataRecord::PartitionChange(PartitionChangeRecord {
@@ -540,7 +541,7 @@ async fn a_move_of_partitions_does_not_hang_at_its_end() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(replicas(), [3, 2], "{dialect:?}");
 
-        let epoch = world.handle.active_epoch().expect("it rules");
+        let epoch = world.handle.active_epoch().expect("it is active");
         assert!(world.handle.freeze(epoch).await);
         assert_eq!(world.handle.commit_batches(epoch, vec![batch(vec![moving(2)])]).await, CommitReply::Committed);
         tokio::time::sleep(Duration::from_secs(1)).await;

@@ -57,7 +57,7 @@ enum Outcome {
 }
 
 #[derive(Clone, Default)]
-struct Remembered {
+struct CachedOutcome {
     /// Equal for equal values.
     value_key: u64,
     outcome: Outcome,
@@ -66,7 +66,7 @@ struct Remembered {
 pub(super) struct Scraper {
     rules: Rules,
     /// The attributes of each series in the last page, by [`Family::bean`] and labels.
-    remembered: BTreeMap<&'static str, HashMap<Labels, Vec<Remembered>>>,
+    remembered: BTreeMap<&'static str, HashMap<Labels, Vec<CachedOutcome>>>,
     /// Consecutive series mostly belong to the same metric, and then share it.
     last_metric: Option<Arc<Metric>>,
     has_logged_error: bool,
@@ -89,14 +89,14 @@ impl Scraper {
                 let labels = &series.labels;
                 let attributes = beans.attributes(&series.reading);
                 let mut remembered =
-                    before.remove(labels).unwrap_or_else(|| vec![Remembered::default(); attributes.len()]);
+                    before.remove(labels).unwrap_or_else(|| vec![CachedOutcome::default(); attributes.len()]);
                 for ((name, value), known) in attributes.into_iter().zip(&mut remembered) {
                     let value_key = key_of(value);
                     if value_key != known.value_key || matches!(known.outcome, Outcome::New) {
                         let attribute = Attribute { bean: &beans.name(labels), name, value: value.to_string() };
                         let outcome = self.decide(&attribute, &known.outcome);
                         *known =
-                            Remembered { value_key, outcome: outcome.unwrap_or_else(|it| self.failed(family, &it)) };
+                            CachedOutcome { value_key, outcome: outcome.unwrap_or_else(|it| self.failed(family, &it)) };
                     }
                     scraped.has_errors |= matches!(known.outcome, Outcome::Failed);
                     if let Outcome::Matched { target: Some(target), .. } = &known.outcome

@@ -1,10 +1,10 @@
 //! Keeps the requests between a ZooKeeper-mode controller and the brokers from waiting among those of clients.
 //!
-//! They arrive on the same listeners. A connection that has sent one of them, with the right to do so, is a broker's own. From its next
+//! They arrive on the same listeners. A connection that has sent one of them, with the permission to do so, is a broker's own. From its next
 //! request on, it runs on other threads and has its own memory. Its socket is still watched by the clients' threads. Those look at their
 //! sockets after a fixed number of tasks, however many tasks are waiting.
 //!
-//! Without an authorizer, anyone has that right. No client library sends these requests.
+//! Without an authorizer, anyone has that permission. No client library sends these requests.
 
 use kedge_protocol::ApiKey;
 use tokio::{runtime::Handle, task::JoinSet};

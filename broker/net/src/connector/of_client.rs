@@ -11,8 +11,7 @@ use kedge_security::{
 use tokio::sync::{OnceCell, watch};
 
 use super::{
-    Connector, ConnectorError, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, secured::provider_keys,
-    tls,
+    Connector, ConnectorError, Opened, SharedConnector, mismatch::Diagnosing, plain, sasl, secured::provider_keys, tls,
 };
 use crate::{clock::SystemClock, identity_provider};
 
@@ -47,7 +46,7 @@ fn with_sasl(
     let mechanism = chosen_mechanism(keys, "sasl.mechanism")?;
     let modules = client_modules(keys, &jaas_sections(jvm_options)?)?;
     Ok(match login_source(mechanism, &modules, keys)? {
-        LoginSource::Known(login) => log_in::over(below, watch::channel(login).1),
+        LoginSource::Known(login) => sasl::over(below, watch::channel(login).1),
         LoginSource::Provider(request) => {
             let provider = with_tls(&provider_keys(&modules), jvm_options)?;
             Arc::new(WithToken { below, provider, request, ready: OnceCell::new() })
@@ -71,7 +70,7 @@ impl Connector for WithToken {
             let token =
                 identity_provider::own_token(self.provider.clone(), self.request.clone(), Arc::new(SystemClock)).await;
             let token = token.map_err(|problem| io::Error::new(io::ErrorKind::PermissionDenied, problem))?;
-            Ok::<_, io::Error>(log_in::over(self.below.clone(), token))
+            Ok::<_, io::Error>(sasl::over(self.below.clone(), token))
         });
         ready.await?.connect(address).await
     }

@@ -12,7 +12,7 @@ use kedge_security::{
 };
 use tokio::sync::watch;
 
-use super::{SharedConnector, log_in, plain, tls};
+use super::{SharedConnector, plain, sasl, tls};
 use crate::{
     blocking::may_block,
     clock::SharedClock,
@@ -40,7 +40,7 @@ pub enum ConnectorError {
 }
 
 /// Authenticates each connection that `below` opens, with this mechanism and its login modules.
-pub async fn logging_in(
+pub async fn with_sasl(
     below: SharedConnector,
     mechanism: Mechanism,
     modules: &[LoginModule],
@@ -58,7 +58,7 @@ pub async fn logging_in(
             identity_provider::own_token(to_provider(modules)?, request, clock.clone()).await?
         }
     };
-    Ok(log_in::over(below, login))
+    Ok(sasl::over(below, login))
 }
 
 /// Connects to an identity provider. As in Kafka, its `ssl.*` keys are options of the login module.

@@ -72,7 +72,7 @@ fn a_controller_gets_other_threads_and_memory_until_the_listener_stops() {
 }
 
 #[test]
-fn a_client_without_the_right_stays_among_clients() {
+fn a_client_without_the_permission_stays_among_clients() {
     with_lane(async |lane| {
         let (_listener, mut socket) = listen(lane, Arc::new(DenyAll)).await;
         for _ in 0..2 {

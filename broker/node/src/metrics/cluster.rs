@@ -48,14 +48,14 @@ impl ClusterView {
     }
 }
 
-/// Prints what the controller would say of the cluster. In ZooKeeper mode only the one that rules knows it, and the others say 0, as
+/// Prints what the controller would say of the cluster. In ZooKeeper mode only the active controller knows it, and the others say 0, as
 /// Kafka's; under a quorum each node says what it sees.
 ///
 /// `waiting_partitions` have a leader in the image, but this node knows that it serves nobody.
 pub fn collect_cluster(image: &Image, is_active: bool, waiting_partitions: usize, page: &mut Page) {
-    let in_tree = image.dialect.authority == Authority::ZooKeeper;
-    let mut view = if in_tree && !is_active { ClusterView::default() } else { ClusterView::of(image) };
-    if in_tree {
+    let is_on_zookeeper = image.dialect.authority == Authority::ZooKeeper;
+    let mut view = if is_on_zookeeper && !is_active { ClusterView::default() } else { ClusterView::of(image) };
+    if is_on_zookeeper {
         view.zk_migration_state = ZkMigrationState::Zk as i8;
     }
     page.count(&ACTIVE_CONTROLLER, &[], u64::from(is_active));
@@ -66,7 +66,7 @@ pub fn collect_cluster(image: &Image, is_active: bool, waiting_partitions: usize
     gauge(&PREFERRED_IMBALANCE, view.preferred_replica_imbalance);
     gauge(&ACTIVE_BROKERS, view.active_brokers);
     gauge(&FENCED_BROKERS, view.fenced_brokers);
-    page.with_mbeans_if(!in_tree, |page| page.put(&MIGRATING_BROKERS, &[], view.migrating_zk_brokers as f64));
+    page.with_mbeans_if(!is_on_zookeeper, |page| page.put(&MIGRATING_BROKERS, &[], view.migrating_zk_brokers as f64));
     page.put(&ZK_MIGRATION_STATE, &[], f64::from(view.zk_migration_state));
 }
 

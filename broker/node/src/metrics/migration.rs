@@ -1,27 +1,27 @@
-//! The move, from one controller. The state's name is the one word that CLI, log and report use.
+//! The migration's metrics, as one controller sees them. A state has the same name here as in the commands, the log and the report.
 
 use kedge_metadata_state::{TimestampMs, history::CanaryTotals};
 
 use super::{Page, families::*};
 
-/// What `/metrics` says of a move.
+/// What `/metrics` says about a migration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MigrationView {
     /// The word, without what stands in brackets behind it.
     pub state: String,
     /// Which attempt, 0 before the first.
     pub generation: u32,
-    /// Offsets that the tree is behind the log; none while that is not known, or there is no mirror.
+    /// By how many offsets ZooKeeper is behind the metadata log. None if that is not known, or if there is no dual-write.
     pub mirror_lag: Option<i64>,
     /// Brokers that take part.
     pub brokers: usize,
     /// Those whose metadata comes from the log.
     pub brokers_on_log: usize,
-    /// Writes to the tree that were not the mirror's: all that were found, and those that nobody has acknowledged.
+    /// External writes to ZooKeeper: all that were found, and those that nobody has acknowledged.
     pub foreign_writes: (u64, u64),
     /// How long the controller was frozen for the last copy, ms.
     pub copy_frozen_ms: Option<i64>,
-    /// Works of the move that failed: on ZooKeeper, and on the quorum's log.
+    /// Failed actions of the migration: on ZooKeeper, and on the metadata log.
     pub faults: (u64, u64),
     /// This is the active controller. The remaining fields are shown only then.
     pub is_active: bool,
@@ -48,7 +48,7 @@ pub struct CanaryFigures {
     pub recent: CanaryTotals,
 }
 
-/// Prints the move's gauges. What is not known has no series.
+/// Prints the migration's gauges. What is not known has no series.
 pub fn collect_migration(view: &MigrationView, page: &mut Page) {
     page.put(&MOVE_STATE, &[&view.state], 1.0);
     page.put(&MOVE_GENERATION, &[], f64::from(view.generation));

@@ -68,8 +68,8 @@ impl PushPort for MigrationCommits {
         self.pushes.stop();
     }
 
-    fn mirrored(&self, tree: &Image) {
-        self.pushes.mirrored(tree);
+    fn mirrored(&self, stored: &Image) {
+        self.pushes.mirrored(stored);
     }
 
     fn progress(&self) -> BTreeMap<BrokerId, PushProgress> {

@@ -36,8 +36,8 @@ impl ZkConnector for CurrentEnsemble {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         let keys = (self.keys)().map_err(ZkError::Refused)?;
         match self.missing_chroot {
-            MissingChroot::Create => keys.tree().connect().await,
-            MissingChroot::Leave => keys.existing_tree().connect().await,
+            MissingChroot::Create => keys.ensemble().connect().await,
+            MissingChroot::Leave => keys.existing_ensemble().connect().await,
         }
     }
 }
@@ -45,6 +45,6 @@ impl ZkConnector for CurrentEnsemble {
 #[async_trait]
 impl Follow for CurrentEnsemble {
     async fn follow(&self) -> Option<Box<dyn Changes>> {
-        (self.keys)().ok()?.tree().follow().await
+        (self.keys)().ok()?.ensemble().follow().await
     }
 }

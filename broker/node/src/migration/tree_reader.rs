@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use super::{Nodes, current_ensemble::KeySource};
 
 /// How long the second reader keeps retrying after a failed read.
-const TREE_TIMEOUT: Duration = Duration::from_secs(20);
+const ZOOKEEPER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reads the same ensemble as dual-write, but with its own client and decoding.
 pub(crate) struct TreeReader {
@@ -61,7 +61,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, NoAnswer> {
-        let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
+        let summary = self.followed.lock().await.inspect(&self.place()?, ZOOKEEPER_TIMEOUT).await;
         let summary = summary.map_err(NoAnswer::new)?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         for (entity, config) in &summary.configs {
@@ -75,12 +75,12 @@ impl SecondReader for TreeReader {
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
-        let summary = tree::read_tree(&self.agreed_place()?, TREE_TIMEOUT).await;
+        let summary = tree::read_tree(&self.agreed_place()?, ZOOKEEPER_TIMEOUT).await;
         Ok(self.decoded(tree::tree_summary(&summary.map_err(NoAnswer::new)?)))
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
-        let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, TREE_TIMEOUT).await;
+        let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, ZOOKEEPER_TIMEOUT).await;
         Ok(self.decoded(summary.map_err(NoAnswer::new)?))
     }
 

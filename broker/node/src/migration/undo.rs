@@ -109,8 +109,8 @@ impl Ensembles {
     }
 
     fn mirror(&self, keys: KeySource, missing_chroot: MissingChroot) -> Arc<dyn Mirror> {
-        let tree = self.nodes.environment.followed_zookeeper_or(CurrentEnsemble::new(missing_chroot, keys));
-        let sessions = self.nodes.zookeeper.configured.place.sessions(tree);
+        let ensemble = self.nodes.environment.followed_zookeeper_or(CurrentEnsemble::new(missing_chroot, keys));
+        let sessions = self.nodes.zookeeper.configured.place.sessions(ensemble);
         Arc::new(ZooKeeperMirror::of_cluster(Arc::new(sessions), &self.nodes.cluster_id, self.log_since.clone()))
     }
 }

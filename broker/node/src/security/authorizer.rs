@@ -64,11 +64,12 @@ impl RoleAuthorizer {
             loop {
                 let seen = security.log.high_watermark();
                 if let Some(image) = security.image() {
-                    let is_ruling = is_log_authoritative(image.features.zk_migration_state);
+                    let is_authoritative = is_log_authoritative(image.features.zk_migration_state);
                     // Load the ACLs first, so that `allow.everyone.if.no.acl.found` never applies to ACLs that are merely not loaded yet.
                     authorizer.update(&image.security);
-                    authorizer
-                        .set_acls_elsewhere((may_migrate && !is_ruling) || controller_security::is_rolled_back(&image));
+                    authorizer.set_acls_elsewhere(
+                        (may_migrate && !is_authoritative) || controller_security::is_rolled_back(&image),
+                    );
                     authorizer.loaded();
                 }
                 security.log.wait_for_growth(seen, IDLE).await;
@@ -84,20 +85,20 @@ where
     Fut: Future<Output = NodeReply> + Send + 'static,
 {
     node_api::serve(table, move |context: RequestContext, request: NodeRequest| {
-        let rights = request.rights();
+        let permissions = request.rights();
         // Password digests are returned only to principals that may compare the settings of nodes.
         let may_compare = [Operation::ClusterAction, Operation::Alter];
-        let may_compare = may_compare.iter().any(|right| context.would_authorize(*right, Resource::Cluster));
+        let may_compare = may_compare.iter().any(|permission| context.would_authorize(*permission, Resource::Cluster));
         // One permission is enough. Only the last is checked with `authorize`, so that at most one denial is logged.
-        let is_allowed = rights.split_last().is_some_and(|(last, others)| {
-            others.iter().any(|right| context.would_authorize(*right, Resource::Cluster))
+        let is_allowed = permissions.split_last().is_some_and(|(last, others)| {
+            others.iter().any(|permission| context.would_authorize(*permission, Resource::Cluster))
                 || context.authorize(*last, Resource::Cluster)
         });
         let answer = match is_allowed {
             true => Ok(answer(request, &context)),
             false => Err(Problem::new(
                 codes::NOT_AUTHORIZED,
-                [format!("{} needs one of the permissions {rights:?} on the cluster", context.principal)],
+                [format!("{} needs one of the permissions {permissions:?} on the cluster", context.principal)],
             )),
         };
         async move {

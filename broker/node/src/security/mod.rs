@@ -1,7 +1,7 @@
 //! The security of a node. This file has what each listener requires of its clients, and how the node authenticates to other nodes.
 //!
 //! - [`authorizer`] gives each role an authorizer that follows the ACLs.
-//! - [`own_logins`] says who may make a broker log in somewhere.
+//! - [`own_logins`] says who may make a broker authenticate somewhere.
 //! - [`renewal`] loads new certificates without a restart.
 //! - [`node_keys`] has the settings for ZooKeeper and for encrypted passwords.
 //! - [`settings_check`] reads all of these for `--check-config`.
@@ -72,8 +72,8 @@ pub async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security,
     Ok(Security {
         listeners,
         own_logins,
-        to_brokers: log_in(settings.to_brokers, clock).await?,
-        to_controllers: log_in(settings.to_controllers, clock).await?,
+        to_brokers: connector_of(settings.to_brokers, clock).await?,
+        to_controllers: connector_of(settings.to_controllers, clock).await?,
         clients,
         broker_users,
         controller_users,
@@ -86,9 +86,9 @@ pub(crate) fn check(config: &KafkaConfig) -> Result<(), ConfigError> {
     Reader::new(config).node(&users, &users).map(drop).map_err(|refusal| refusal.with_key(config))
 }
 
-async fn log_in(outgoing: Option<OutgoingSettings>, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
+async fn connector_of(outgoing: Option<OutgoingSettings>, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
     match outgoing {
-        Some(outgoing) => outgoing.log_in(clock).await,
+        Some(outgoing) => outgoing.into_connector(clock).await,
         None => Ok(connector::plain()),
     }
 }

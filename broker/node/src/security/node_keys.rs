@@ -100,12 +100,12 @@ impl ZooKeeperKeys {
     }
 
     /// A connector to ZooKeeper that decodes passwords, and creates the chroot if it is missing.
-    pub(crate) fn tree(&self) -> Sealed<Ensemble> {
+    pub(crate) fn ensemble(&self) -> Sealed<Ensemble> {
         Sealed { connector: self.place.tree.clone(), encoder: self.encoder.clone() }
     }
 
-    /// Like [`Self::tree`], but does not create a missing chroot.
-    pub(crate) fn existing_tree(&self) -> Sealed<ExistingTree> {
+    /// Like [`Self::ensemble`], but does not create a missing chroot.
+    pub(crate) fn existing_ensemble(&self) -> Sealed<ExistingTree> {
         Sealed { connector: ExistingTree(self.place.tree.clone()), encoder: self.encoder.clone() }
     }
 }

@@ -1,4 +1,4 @@
-//! Who may make a ZooKeeper-mode broker log in somewhere, and learn the digests of its secrets.
+//! Who may make a ZooKeeper-mode broker authenticate somewhere, and learn the digests of its secrets.
 //!
 //! `kedge migrate` tells a running broker where the voters are, and the broker then sends its credentials there. An authorizer decides
 //! who may do that. Without one, Kafka allows every client everything, but gives none of them a node's password. So the caller has to
@@ -7,7 +7,7 @@
 use kedge_migration::files::FileSecurity;
 use kedge_net::context::Principal;
 
-/// The SASL users as which a node logs in to others. A mechanism without a user name has an empty one.
+/// The SASL users as which a node authenticates to others. A mechanism without a user name has an empty one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OwnLogins {
     pub(crate) at_brokers: Option<String>,
@@ -22,7 +22,7 @@ pub(crate) struct Caller<'a> {
 }
 
 impl OwnLogins {
-    /// Whether a caller whom the authorizer has let through may name addresses at which this node logs in.
+    /// Whether a caller whom the authorizer has let through may name addresses at which this node authenticates.
     pub(crate) fn may_direct(&self, files: &FileSecurity, caller: Caller<'_>) -> bool {
         (self.at_brokers.is_none() && self.at_controllers.is_none()) || self.is_trusted(files, caller)
     }

@@ -145,10 +145,10 @@ impl OutgoingSettings {
         Some(name.map_or_else(String::new, |name| name.reveal().to_owned()))
     }
 
-    pub(crate) async fn log_in(self, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
+    pub(crate) async fn into_connector(self, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
         let below = self.tls.map_or_else(connector::plain, |client| connector::tls(connector::plain(), client));
         let Some((mechanism, modules)) = self.login else { return Ok(below) };
-        let connector = connector::logging_in(below, mechanism, &modules, &self.keys, clock).await;
+        let connector = connector::with_sasl(below, mechanism, &modules, &self.keys, clock).await;
         connector.map_err(|problem| Problem::Connector(problem).of(&self.listener))
     }
 }

@@ -21,7 +21,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{SILENCE, TREE_BACKOFF};
+use super::{SILENCE, ZOOKEEPER_BACKOFF};
 
 /// Pause between two reads of the ISRs. It is also how long the controller gets before the first warning.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -138,6 +138,6 @@ pub(super) async fn create_znode_when_needed(
             }
             Err(error) => warn!(%error, "cannot register this broker in ZooKeeper yet"),
         }
-        sleep(TREE_BACKOFF).await;
+        sleep(ZOOKEEPER_BACKOFF).await;
     }
 }

@@ -233,7 +233,7 @@ pub(super) async fn decide(
             }
         }
         // Read in every round, because following an undo clears it.
-        let saw_finalization = discovery.arming.files.is_final();
+        let saw_finalization = discovery.migration.files.is_final();
         let evidence = BootEvidence { is_armed, followed_log, saw_finalization, tree, log };
         match switch::boot(evidence) {
             Boot::ZooKeeper => {
@@ -277,17 +277,19 @@ async fn controller_znode(
     disk: &OnDisk,
     told_of_loss: &mut bool,
 ) -> Result<Option<ControllerZnode>, ConfigError> {
-    let refusal = |in_tree| disk.refusal(connect, in_tree, None);
+    let refusal = |in_zookeeper| disk.refusal(connect, in_zookeeper, None);
     let asked = async { Some((member.cluster_id(None).await.ok()?, member.controller().await.ok()?)) };
-    let Some((in_tree, controller)) = timeout(WITNESS_TIMEOUT, asked).await.ok().flatten() else { return Ok(None) };
-    let Some(in_tree) = in_tree else {
+    let Some((in_zookeeper, controller)) = timeout(WITNESS_TIMEOUT, asked).await.ok().flatten() else {
+        return Ok(None);
+    };
+    let Some(in_zookeeper) = in_zookeeper else {
         if !std::mem::replace(told_of_loss, true) {
             warn!("{}", refusal(None));
         }
         return Ok(None);
     };
-    if disk.cluster_id().is_some_and(|stored| stored != in_tree) {
-        return Err(refusal(Some(&in_tree)));
+    if disk.cluster_id().is_some_and(|stored| stored != in_zookeeper) {
+        return Err(refusal(Some(&in_zookeeper)));
     }
     Ok(Some(controller))
 }
@@ -315,7 +317,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_tree_is_a_witness_only_of_its_own_cluster() {
+    async fn zookeeper_is_a_witness_only_of_its_own_cluster() {
         let dir = tempfile::tempdir().unwrap();
         let properties = MetaProperties { cluster_id: Some("ours".to_owned()), node_id: Some(1), ..Default::default() };
         properties.write(&OsFileSystem, dir.path()).unwrap();

@@ -80,11 +80,11 @@ impl OnDisk {
     }
 
     /// The error for a ZooKeeper that does not hold this node's cluster. `elsewhere` is the chroot at which that cluster was found.
-    pub(super) fn refusal(&self, connect: &str, in_tree: Option<&str>, elsewhere: Option<String>) -> ConfigError {
+    pub(super) fn refusal(&self, connect: &str, in_zookeeper: Option<&str>, elsewhere: Option<String>) -> ConfigError {
         let hosts = hosts_of(connect);
-        let whose = match (in_tree, self.cluster_id(), &self.nobodys) {
-            (Some(in_tree), Some(stored), _) => format!(
-                "The Cluster ID {in_tree} doesn't match stored clusterId {stored} in meta.properties. The broker is trying to join \
+        let whose = match (in_zookeeper, self.cluster_id(), &self.nobodys) {
+            (Some(in_zookeeper), Some(stored), _) => format!(
+                "The Cluster ID {in_zookeeper} doesn't match stored clusterId {stored} in meta.properties. The broker is trying to join \
                  the wrong cluster"
             ),
             (_, Some(stored), _) => {
@@ -133,7 +133,7 @@ pub(super) async fn cluster_id(
     let proposed = disk.may_begin_a_cluster().then(|| (environment.new_id)().to_string());
     let ask = || member.cluster_id(proposed.as_deref());
     let answer = wait_for_zookeeper(connect, connection_timeout(config), environment, ask).await;
-    let in_tree = answer.map_err(|problem| {
+    let in_zookeeper = answer.map_err(|problem| {
         let hint = match disk.cluster_id() {
             Some(_) => "",
             None => {
@@ -143,9 +143,9 @@ pub(super) async fn cluster_id(
         };
         ConfigError::new("zookeeper.connect", problem + hint)
     })?;
-    match in_tree {
-        Some(in_tree) if disk.cluster_id().is_none_or(|stored| stored == in_tree) => Ok(in_tree),
-        in_tree => {
+    match in_zookeeper {
+        Some(in_zookeeper) if disk.cluster_id().is_none_or(|stored| stored == in_zookeeper) => Ok(in_zookeeper),
+        in_zookeeper => {
             let search = async {
                 let (session, _events) = root.connect().await.ok()?;
                 let found = path_of(&*session, disk.cluster_id()?).await;
@@ -153,7 +153,7 @@ pub(super) async fn cluster_id(
                 found
             };
             let elsewhere = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
-            Err(disk.refusal(connect, in_tree.as_deref(), elsewhere))
+            Err(disk.refusal(connect, in_zookeeper.as_deref(), elsewhere))
         }
     }
 }
@@ -202,16 +202,16 @@ mod tests {
         (root, KafkaConfig { node_id: 1, log_dirs, zookeeper_connect, ..KafkaConfig::for_test() })
     }
 
-    /// What the start of such a node makes of a tree.
-    async fn joins(config: &KafkaConfig, tree: &ModelCluster) -> Result<String, String> {
-        let member = ZooKeeperMember::open(Arc::new(tree.connector(1)));
+    /// What the start of such a node concludes from these znodes.
+    async fn joins(config: &KafkaConfig, zookeeper: &ModelCluster) -> Result<String, String> {
+        let member = ZooKeeperMember::open(Arc::new(zookeeper.connector(1)));
         let disk = OnDisk::read(config).map_err(|problem| problem.to_string())?;
         cluster_id(
             config,
             config.zookeeper_connect.as_deref().unwrap(),
             &member,
             &disk,
-            &tree.connector(9),
+            &zookeeper.connector(9),
             &Environment::of_process(),
         )
         .await
@@ -238,49 +238,49 @@ mod tests {
         // One of two directories is new: it was added, or its disk replaced.
         for dirs in [&[("a", Some(OURS))][..], &[("a", None), ("b", Some(OURS))]] {
             let (_root, config) = node(dirs);
-            let tree = empty();
-            let refused = joins(&config, &tree).await.unwrap_err();
+            let zookeeper = empty();
+            let refused = joins(&config, &zookeeper).await.unwrap_err();
             assert!(refused.contains("contains no cluster") && refused.contains("127.0.0.1:1/kafka)"), "{refused}");
-            assert_eq!(tree.tree().nodes().count(), 0, "nothing was written");
+            assert_eq!(zookeeper.tree().nodes().count(), 0, "nothing was written");
         }
         // meta.properties is gone, the records are not.
         let (_root, config) = node(&[("a", None)]);
         std::fs::create_dir(config.log_dirs[0].join("orders-0")).unwrap();
-        let tree = empty();
-        let refused = joins(&config, &tree).await.unwrap_err();
+        let zookeeper = empty();
+        let refused = joins(&config, &zookeeper).await.unwrap_err();
         assert!(refused.contains("contains partitions (its meta.properties is missing)"), "{refused}");
-        assert_eq!(tree.tree().nodes().count(), 0, "nothing was written");
+        assert_eq!(zookeeper.tree().nodes().count(), 0, "nothing was written");
         // A new broker, and one of Kafka before 0.10.1.
         for dirs in [[("a", None)], [("a", Some(""))]] {
             let (_root, config) = node(&dirs);
-            let tree = empty();
-            let begun = joins(&config, &tree).await.unwrap();
-            assert_eq!(joins(&config, &tree).await, Ok(begun));
+            let zookeeper = empty();
+            let begun = joins(&config, &zookeeper).await.unwrap();
+            assert_eq!(joins(&config, &zookeeper).await, Ok(begun));
         }
     }
 
     #[tokio::test]
     async fn a_broker_of_another_cluster_is_refused_in_kafkas_words() {
-        let tree = ModelCluster::new(true);
-        let member = ZooKeeperMember::open(Arc::new(tree.connector(2)));
+        let zookeeper = ModelCluster::new(true);
+        let member = ZooKeeperMember::open(Arc::new(zookeeper.connector(2)));
         member.cluster_id(Some("another")).await.unwrap();
         let (_root, config) = node(&[("a", Some(OURS))]);
-        let refused = joins(&config, &tree).await.unwrap_err();
+        let refused = joins(&config, &zookeeper).await.unwrap_err();
         let words = format!("The Cluster ID another doesn't match stored clusterId {OURS} in meta.properties.");
         assert!(refused.contains(&words), "{refused}");
         let (_root, config) = node(&[("a", Some("another"))]);
-        assert_eq!(joins(&config, &tree).await.as_deref(), Ok("another"));
+        assert_eq!(joins(&config, &zookeeper).await.as_deref(), Ok("another"));
     }
 
     #[tokio::test]
     async fn the_path_of_a_cluster_is_found() {
-        let tree = ModelCluster::new(true);
-        let (session, _events) = tree.connector(1).connect().await.unwrap();
+        let zookeeper = ModelCluster::new(true);
+        let (session, _events) = zookeeper.connector(1).connect().await.unwrap();
         for path in ["/brokers", "/teams", "/teams/blue", "/teams/blue/cluster"] {
-            tree.outside_write(&[Op::create(path, "")]).unwrap();
+            zookeeper.outside_write(&[Op::create(path, "")]).unwrap();
         }
         assert_eq!(path_of(&*session, OURS).await, None);
-        tree.outside_write(&[Op::create("/teams/blue/cluster/id", znodes::encode_cluster_id(OURS))]).unwrap();
+        zookeeper.outside_write(&[Op::create("/teams/blue/cluster/id", znodes::encode_cluster_id(OURS))]).unwrap();
         assert_eq!(path_of(&*session, OURS).await.as_deref(), Some("/teams/blue"));
     }
 }

@@ -18,7 +18,7 @@ use kedge_zookeeper::{read_as_it_is, zk::ZkConnector, znodes};
 use tokio::time::timeout;
 use tracing::info;
 
-use super::{added_controller::AddedController, arming::Arming};
+use super::{added_controller::AddedController, migration_settings::MigrationSettings};
 use crate::startup_error::StartupError;
 
 /// How long one attempt may take.
@@ -27,7 +27,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Discovery<'a> {
     pub(super) ensemble: Arc<dyn ZkConnector>,
     pub(super) logs: &'a LogManager,
-    pub(super) arming: &'a Arming,
+    pub(super) migration: &'a MigrationSettings,
     pub(super) controller: &'a AddedController,
 }
 
@@ -40,28 +40,28 @@ impl Discovery<'_> {
         };
         let Some(voters) = voters else { return Ok(None) };
         info!(?voters, "the quorum runs on the brokers; this broker has learned its voters");
-        let Arming { config, cluster_id, .. } = self.arming;
+        let MigrationSettings { config, cluster_id, .. } = self.migration;
         if voters.contains_key(&config.node_id) {
             self.controller.check(&voters).await?;
         }
-        self.arming.store_voters(self.logs, &voters, true)?;
+        self.migration.store_voters(self.logs, &voters, true)?;
         self.controller.start_if_voter(cluster_id).await?;
-        self.arming.connect(voters);
-        Ok(self.arming.witness())
+        self.migration.connect(voters);
+        Ok(self.migration.witness())
     }
 
     async fn ask_broker(&self, broker_id: BrokerId) -> Option<Addresses> {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
-        let tree = read_as_it_is(&*self.ensemble, std::slice::from_ref(&path), false).await.ok()?;
-        let znode = tree.get(&path)?;
+        let read = read_as_it_is(&*self.ensemble, std::slice::from_ref(&path), false).await.ok()?;
+        let znode = read.get(&path)?;
         let registration = znodes::decode_broker(broker_id, znode.stat.czxid, &znode.data).ok()?;
-        let address = registration.broker.listener(&self.arming.config.inter_broker_listener_name)?.address();
-        let node = describe(&self.arming.security.to_brokers, broker_id, &address, ATTEMPT_TIMEOUT).await.ok()?;
+        let address = registration.broker.listener(&self.migration.config.inter_broker_listener_name)?.address();
+        let node = describe(&self.migration.security.to_brokers, broker_id, &address, ATTEMPT_TIMEOUT).await.ok()?;
         self.voters_of(*node)
     }
 
     async fn ask_bootstrap_servers(&self) -> Option<Addresses> {
-        let Arming { config, security, .. } = self.arming;
+        let MigrationSettings { config, security, .. } = self.migration;
         for address in &config.controller_quorum_bootstrap_servers {
             let reply =
                 call(security.to_voters_on_brokers(config), address, &NodeRequest::Describe, ATTEMPT_TIMEOUT).await;
@@ -75,7 +75,7 @@ impl Discovery<'_> {
     }
 
     fn voters_of(&self, node: NodeDescription) -> Option<Addresses> {
-        let is_own_voter = node.is_controller && node.cluster_id == self.arming.cluster_id;
+        let is_own_voter = node.is_controller && node.cluster_id == self.migration.cluster_id;
         Some(node.voters_on_brokers).filter(|voters| is_own_voter && !voters.is_empty())
     }
 }

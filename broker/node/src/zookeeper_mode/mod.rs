@@ -2,7 +2,7 @@
 //! Begin with [`start`].
 //!
 //! - `boot` chooses its metadata source, and `source_file` stores that choice. `switch_rules` checks a change of source.
-//! - `address` knows which ZooKeeper it uses, and `tree` opens and closes that connection.
+//! - `address` knows which ZooKeeper it uses, and `connection` opens and closes that connection.
 //! - `admission` performs its first registration. `session` manages its ZooKeeper sessions, and decides when it may campaign.
 //! - `first_topics` keeps clients waiting until the controller has listed the topics.
 //! - `node` answers the node API: it describes the node, accepts the migration settings and takes the controller role in a rollback.
@@ -13,21 +13,21 @@
 mod added_controller;
 mod address;
 mod admission;
-mod arming;
 mod boot;
 mod cluster;
+mod connection;
 mod discovery;
 mod finalized_log;
 mod first_topics;
 mod former;
 pub mod leaving;
+mod migration_settings;
 mod node;
 mod role_commands;
 mod session;
 mod source_file;
 mod stored_roles;
 mod switch_rules;
-mod tree;
 mod voter_directory;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -77,16 +77,16 @@ use self::{
     added_controller::AddedController,
     address::ZooKeeperAddress,
     admission::{Admission, create_znode_when_needed},
-    arming::Arming,
     boot::ZooKeeperWitness,
     cluster::OnDisk,
+    connection::ZooKeeperConnection,
     discovery::Discovery,
     former::NotedSessions,
+    migration_settings::MigrationSettings,
     node::NodeServices,
     session::{CandidateStore, Sessions},
     source_file::SourceFiles,
     switch_rules::Rules,
-    tree::Tree,
 };
 pub use self::{added_controller::adopt_added_controller, stored_roles::stored_roles};
 use crate::{
@@ -113,7 +113,7 @@ use crate::{
 };
 
 /// The pause before a failed ZooKeeper operation is retried.
-const TREE_BACKOFF: Duration = Duration::from_secs(1);
+const ZOOKEEPER_BACKOFF: Duration = Duration::from_secs(1);
 /// How long a startup may wait before it logs a warning.
 const SILENCE: Duration = Duration::from_secs(15);
 
@@ -136,7 +136,7 @@ pub(crate) struct ZooKeeperParts {
     /// This broker's ZooKeeper-mode controller, whether or not it is the active one.
     pub(crate) controller: ControllerHandle,
     added_controller: Arc<AddedController>,
-    arming: Arc<Arming>,
+    migration: Arc<MigrationSettings>,
     sessions: Arc<Sessions>,
     tasks: Vec<JoinHandle<()>>,
 }
@@ -144,8 +144,10 @@ pub(crate) struct ZooKeeperParts {
 impl ZooKeeperParts {
     /// The voters of the broker's migration settings, which can arrive while it runs.
     pub(crate) fn known_controllers(&self) -> KnownControllers {
-        let arming = self.arming.clone();
-        Arc::new(move || (boot::voters(&arming.config, &arming.files).into_values().collect(), arming.connector()))
+        let migration = self.migration.clone();
+        Arc::new(move || {
+            (boot::voters(&migration.config, &migration.files).into_values().collect(), migration.connector())
+        })
     }
 
     /// Closes the sessions, so that the ephemeral registration is deleted now instead of at session expiry. The broker's voter stops last.
@@ -157,7 +159,7 @@ impl ZooKeeperParts {
 }
 
 /// What the startup has determined, and the shared state from which the rest of the broker is built.
-struct Found {
+struct BootState {
     sessions: Arc<Sessions>,
     address: Arc<ZooKeeperAddress>,
     member: Arc<ZooKeeperMember>,
@@ -165,7 +167,7 @@ struct Found {
     cluster_id: String,
     logs: Arc<LogManager>,
     predecessor: Option<Predecessor>,
-    arming: Arc<Arming>,
+    migration: Arc<MigrationSettings>,
     added_controller: Arc<AddedController>,
     /// The metadata source at boot.
     authority: Authority,
@@ -193,8 +195,8 @@ struct Following {
     loaded: watch::Receiver<bool>,
 }
 
-impl Found {
-    async fn gather(config: &Arc<KafkaConfig>, common: &Common) -> Result<Found, StartupError> {
+impl BootState {
+    async fn gather(config: &Arc<KafkaConfig>, common: &Common) -> Result<BootState, StartupError> {
         let connect = config.zookeeper_connect.clone().expect("checked when the configuration was read");
         let disk = OnDisk::read(config)?;
         let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id())?);
@@ -208,8 +210,8 @@ impl Found {
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
         let source_files = files.clone();
         let log_id_files = Arc::new(log_id_files(config).unless(move || !source_files.is_final()));
-        let new_arming = |cluster_id: &str, directory_id| {
-            let arming = Arming {
+        let new_settings = |cluster_id: &str, directory_id| {
+            let migration = MigrationSettings {
                 config: config.clone(),
                 security: common.security.clone(),
                 cluster_id: cluster_id.to_owned(),
@@ -221,20 +223,20 @@ impl Found {
                 quorum: watch::Sender::new(None),
             };
             if !voters.is_empty() {
-                arming.connect(voters.clone());
+                migration.connect(voters.clone());
             }
-            Arc::new(arming)
+            Arc::new(migration)
         };
         let known = disk.cluster_id().zip(disk.directory_id());
-        let known = known.map(|(cluster_id, directory_id)| new_arming(cluster_id, directory_id));
-        let mut log = known.as_deref().and_then(Arming::witness);
+        let known = known.map(|(cluster_id, directory_id)| new_settings(cluster_id, directory_id));
+        let mut log = known.as_deref().and_then(MigrationSettings::witness);
         let is_final = match &mut log {
             Some(log) => boot::is_final(log, followed_log).await,
             None => false,
         };
 
         let keys = &common.zookeeper;
-        let founding = || common.environment.zookeeper_or(keys.tree());
+        let founding = || common.environment.zookeeper_or(keys.ensemble());
         let founding = disk.may_begin_a_cluster().then(founding);
         let ensemble = common.environment.zookeeper_or(current_ensemble(common, &address));
         let sessions = Arc::new(Sessions::new(ensemble.clone(), founding));
@@ -260,9 +262,9 @@ impl Found {
         noted.own();
         files.repair();
         let first_directory_id = logs.online_directories().first().copied().unwrap_or(Uuid::ZERO);
-        let arming = known.unwrap_or_else(|| new_arming(&cluster_id, first_directory_id));
-        log = log.or_else(|| arming.witness());
-        let discovery = Discovery { ensemble, logs: &logs, arming: &arming, controller: &added_controller };
+        let migration = known.unwrap_or_else(|| new_settings(&cluster_id, first_directory_id));
+        log = log.or_else(|| migration.witness());
+        let discovery = Discovery { ensemble, logs: &logs, migration: &migration, controller: &added_controller };
         let zookeeper = ZooKeeperWitness { member: &*member, sessions: &sessions, address: &address };
         let authority = match is_final {
             true => Authority::KRaft,
@@ -273,14 +275,14 @@ impl Found {
             files.remember_authority(&cluster_id, authority);
         }
         sessions.belong_to(&cluster_id, !followed_log).await;
-        let (link, image) = first_link_and_image(config, authority, &arming.quorum, &*member).await;
+        let (link, image) = first_link_and_image(config, authority, &migration.quorum, &*member).await;
         let process = Process {
             broker_id: config.node_id,
             incarnation_id: common.incarnation_id,
             was_clean: logs.dirs().iter().all(|dir| dir.clean_shutdown),
             controller_grace_ms: 2 * i64::from(config.zookeeper_session_timeout_ms),
         };
-        Ok(Found {
+        Ok(BootState {
             sessions,
             address,
             member,
@@ -288,7 +290,7 @@ impl Found {
             cluster_id,
             logs,
             predecessor,
-            arming,
+            migration,
             added_controller,
             authority,
             membership: SharedMembership::new(Membership::new(process, authority)),
@@ -311,7 +313,7 @@ impl Found {
     }
 
     /// Starts this broker's ZooKeeper-mode controller, which becomes active when it wins the election.
-    fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
+    fn start_controller(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
         let feedback = Arc::new(DeletionFeedback::default());
         let push = BrokerPush::new(common.push_config(config), feedback.events());
         let image = self.image.clone();
@@ -345,7 +347,7 @@ impl Found {
             shutdown_backoff: settings::controlled_shutdown_backoff(config),
             clock: common.clock.clone(),
         }));
-        store.follow_tree(link.tree());
+        store.follow_controller_znode(link.tree());
         if self.authority == Authority::ZooKeeper {
             let broker_epoch = self.link.load().broker_epoch;
             self.link.store(Linked { link: link.clone(), broker_epoch });
@@ -363,7 +365,7 @@ impl Found {
             authorizer.begin_with(&base);
         }
         let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(topics));
-        let tree = Arc::new(Tree {
+        let connection = Arc::new(ZooKeeperConnection {
             link: embedded.link.clone(),
             member: self.member.clone(),
             cell: self.link.clone(),
@@ -383,8 +385,8 @@ impl Found {
             image: self.image.clone(),
             link: self.link.clone(),
             inlet: inlet.clone(),
-            tree: tree.clone(),
-            quorum: self.arming.quorum.subscribe(),
+            tree: connection.clone(),
+            quorum: self.migration.quorum.subscribe(),
             rules: Arc::new(Rules { broker_id, logs: self.logs.clone() }),
             remember: Arc::new(move |authority| files.remember_authority(&cluster_id, authority)),
             progress: progress.clone(),
@@ -398,7 +400,7 @@ impl Found {
         };
         self.log = None;
         let publisher = follow(services, common, Box::new(source), self.membership.clone(), is_loaded);
-        tree.follow_again().await;
+        connection.follow_again().await;
         let peers = Peers {
             broker_id,
             predecessor: self.predecessor.take(),
@@ -442,7 +444,7 @@ impl Found {
         let joiner = Joiner {
             membership: self.membership.clone(),
             link: self.link.clone(),
-            quorum: self.arming.quorum.subscribe(),
+            quorum: self.migration.quorum.subscribe(),
             registration: registration.clone(),
             progress,
             heartbeat_interval,
@@ -450,8 +452,8 @@ impl Found {
         let announcer = Announcer {
             cluster_id: self.cluster_id.clone(),
             registration: registration.clone(),
-            connector: self.arming.connector(),
-            voters: boot::voters(&self.arming.config, &self.files),
+            connector: self.migration.connector(),
+            voters: boot::voters(&self.migration.config, &self.files),
         };
         vec![
             tokio::spawn(self.sessions.clone().whenever_open(znode)),
@@ -500,17 +502,17 @@ fn current_ensemble(common: &Common, address: &Arc<ZooKeeperAddress>) -> Current
 
 /// Reads the ACLs and users, and retries until it succeeds. The broker needs them to authorize the controller's first request.
 async fn security(member: &dyn Member) -> Arc<SecurityImage> {
-    let mut told = None;
+    let mut reported = None;
     loop {
         match member.security().await {
             Ok(security) => return security,
-            Err(error) if told.as_ref() == Some(&error) => {}
+            Err(error) if reported.as_ref() == Some(&error) => {}
             Err(error) => {
                 warn!(%error, "ACLs and users cannot be read from ZooKeeper yet, trying again");
-                told = Some(error);
+                reported = Some(error);
             }
         }
-        tokio::time::sleep(TREE_BACKOFF).await;
+        tokio::time::sleep(ZOOKEEPER_BACKOFF).await;
     }
 }
 
@@ -519,13 +521,13 @@ pub(crate) async fn start(
     config: &Arc<KafkaConfig>,
     common: &Common,
 ) -> Result<(RunningBroker, ZooKeeperParts, CurrentController), StartupError> {
-    let mut found = Found::gather(config, common).await?;
-    let embedded = common.controller_threads.adopt(async { found.rule(config, common) }).await;
+    let mut booted = BootState::gather(config, common).await?;
+    let embedded = common.controller_threads.adopt(async { booted.start_controller(config, common) }).await;
     let sockets = bind_broker_listeners(config, common).await?;
-    let declared = registration(config, common, &sockets, &found.logs);
-    let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
-    let services = services(config, &found.cluster_id, common, logs, image, link);
-    let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
+    let declared = registration(config, common, &sockets, &booted.logs);
+    let (logs, image, link) = (booted.logs.clone(), booted.image.clone(), booted.link.clone());
+    let services = services(config, &booted.cluster_id, common, logs, image, link);
+    let Following { inlet, progress, publisher, peers, mut loaded } = booted.follow(&services, &embedded, common).await;
     let copy_writer = CopyWriter::start(services.clone(), common.lineage.clone());
     // The znode of a killed predecessor of this process remains until its session expires.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
@@ -533,42 +535,42 @@ pub(crate) async fn start(
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let node = Arc::new(NodeServices {
         config: config.clone(),
-        cluster_id: found.cluster_id.clone(),
+        cluster_id: booted.cluster_id.clone(),
         started_ms: common.clock.now_ms(),
         incarnation_id: common.incarnation_id,
-        link: found.link.clone(),
+        link: booted.link.clone(),
         zookeeper_link: embedded.link.clone(),
         inlet: inlet.clone(),
         progress: progress.clone(),
-        logs: found.logs.clone(),
-        files: found.files.clone(),
+        logs: booted.logs.clone(),
+        files: booted.files.clone(),
         security: node_keys::files(config, &common.zookeeper),
-        arming: found.arming.clone(),
-        controller: found.added_controller.clone(),
-        member: found.member.clone(),
-        address: found.address.clone(),
+        migration: booted.migration.clone(),
+        controller: booted.added_controller.clone(),
+        member: booted.member.clone(),
+        address: booted.address.clone(),
         store: embedded.store.clone(),
-        ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &found.address)),
-        tree: embedded.link.tree(),
-        image: found.image.clone(),
+        ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &booted.address)),
+        controller_view: embedded.link.tree(),
+        image: booted.image.clone(),
         balance: balance::start(config, &embedded.controller, common),
         replicas: services.replicas.clone(),
         census: common.broker_census.clone(),
     });
     let admission = Admission {
-        membership: &found.membership,
+        membership: &booted.membership,
         lifecycle: &lifecycle,
-        member: &found.member,
+        member: &booted.member,
         zookeeper: &embedded.link,
-        quorum: found.arming.quorum.subscribe(),
+        quorum: booted.migration.quorum.subscribe(),
         registration: &declared,
     };
-    if has_bug(PlantedBug::ListenersWaitForRegistration) && found.authority == Authority::KRaft {
+    if has_bug(PlantedBug::ListenersWaitForRegistration) && booted.authority == Authority::KRaft {
         admission.run().await?;
     }
     // Serve before registering: the controller's first requests follow at once, and a rollback may need this broker to take over.
     let mut listeners = Vec::new();
-    let is_listed = when_listed(&services, found.when_topics_are_known(&inlet, loaded.clone()));
+    let is_listed = when_listed(&services, booted.when_topics_are_known(&inlet, loaded.clone()));
     for (listener, socket) in sockets {
         let mut table = handlers::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
@@ -585,13 +587,13 @@ pub(crate) async fn start(
         table.hold_until(is_listed.clone(), SERVED_FIRST);
         listeners.push(serve_clients(socket, listener, table, config, common)?);
     }
-    let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
+    let mut tasks = booted.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);
-    tasks.push(found.resolve_doubtful_offsets(&services));
+    tasks.push(booted.resolve_doubtful_offsets(&services));
     admission.run().await?;
     let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
     let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };
-    complain_until(first_metadata, || match found.membership.get().source() {
+    complain_until(first_metadata, || match booted.membership.get().source() {
         Authority::ZooKeeper => {
             warn!(
                 "no metadata received yet: the active controller must be able to reach this broker at {}",
@@ -604,13 +606,13 @@ pub(crate) async fn start(
     services.replicas.start_background();
     lifecycle.unfence().await;
 
-    tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, embedded.controller.clone()));
+    tasks.extend(crash_detectors::of_member(config, common, booted.image, booted.member, embedded.controller.clone()));
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let controller = embedded.controller.clone();
-    let added_controller = found.added_controller;
+    let added_controller = booted.added_controller;
     let current_controller = added_controller.subscribe();
     let zookeeper =
-        ZooKeeperParts { controller, added_controller, arming: found.arming, sessions: found.sessions, tasks };
+        ZooKeeperParts { controller, added_controller, migration: booted.migration, sessions: booted.sessions, tasks };
     let connector = common.security.to_brokers.clone();
     let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, copy_writer };
     Ok((broker, zookeeper, current_controller))
@@ -630,9 +632,9 @@ fn write_meta_properties(
     logs: &LogManager,
     broker_id: BrokerId,
     cluster_id: &str,
-    is_armed: bool,
+    has_migration_settings: bool,
 ) -> Result<(), StartupError> {
-    let mut has_directory_ids = is_armed;
+    let mut has_directory_ids = has_migration_settings;
     for dir in logs.dirs().iter().filter(|dir| dir.online) {
         let present = MetaProperties::read(&OsFileSystem, &dir.path)?;
         has_directory_ids |= present.is_some_and(|present| present.directory_id.is_some());
@@ -663,15 +665,15 @@ mod tests {
 
     /// Apache Kafka before 3.7 refuses a version 1 file, and a directory ID that it did not write (KAFKA-15904).
     #[test]
-    fn meta_properties_has_no_directory_id_before_arming_and_stays_version_0_for_good() {
+    fn meta_properties_has_no_directory_id_before_the_migration_settings_and_stays_version_0_for_good() {
         let root = tempfile::tempdir().unwrap();
         let dirs = ["a", "b"].map(|name| root.path().join(name));
         let clock = Arc::new(kedge_log::SystemClock);
         let config = LogManagerConfig::new(dirs.to_vec());
         let (logs, _) =
             LogManager::open(config, Arc::new(OsFileSystem), clock, Box::new(kedge_net::random::random_uuid)).unwrap();
-        let written = |is_armed| {
-            write_meta_properties(&logs, 3, "the-cluster", is_armed).unwrap();
+        let written = |has_migration_settings| {
+            write_meta_properties(&logs, 3, "the-cluster", has_migration_settings).unwrap();
             dirs.each_ref().map(|dir| {
                 let text = std::fs::read_to_string(dir.join("meta.properties")).unwrap();
                 let mut lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect();
@@ -681,14 +683,14 @@ mod tests {
         };
         let zookeeper_mode = ["broker.id=3", "cluster.id=the-cluster", "version=0"].map(str::to_owned);
         assert_eq!(written(false), [zookeeper_mode.to_vec(), zookeeper_mode.to_vec()]);
-        let armed = written(true);
-        for (lines, dir) in armed.iter().zip(logs.dirs()) {
+        let with_settings = written(true);
+        for (lines, dir) in with_settings.iter().zip(logs.dirs()) {
             let mut expected = zookeeper_mode.to_vec();
             expected.insert(2, format!("directory.id={}", dir.directory_id));
             assert_eq!(*lines, expected);
         }
-        assert_ne!(armed[0], armed[1]);
+        assert_ne!(with_settings[0], with_settings[1]);
         // After a rollback and a restart without voters, the directory IDs stay.
-        assert_eq!(written(false), armed);
+        assert_eq!(written(false), with_settings);
     }
 }

@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::{
-    Arming, added_controller::AddedController, address::ZooKeeperAddress, boot, session::CandidateStore,
+    MigrationSettings, added_controller::AddedController, address::ZooKeeperAddress, boot, session::CandidateStore,
     source_file::SourceFiles,
 };
 use crate::{
@@ -54,13 +54,13 @@ pub(super) struct NodeServices {
     pub(super) logs: Arc<LogManager>,
     pub(super) files: Arc<SourceFiles>,
     pub(super) security: FileSecurity,
-    pub(super) arming: Arc<Arming>,
+    pub(super) migration: Arc<MigrationSettings>,
     pub(super) controller: Arc<AddedController>,
     pub(super) member: Arc<ZooKeeperMember>,
     pub(super) address: Arc<ZooKeeperAddress>,
     pub(super) store: Arc<CandidateStore>,
     pub(super) ensemble: Arc<dyn Follow>,
-    pub(super) tree: watch::Receiver<TreeView>,
+    pub(super) controller_view: watch::Receiver<TreeView>,
     pub(super) image: Arc<ImageCell>,
     pub(super) balance: BalanceHandle,
     pub(super) replicas: Arc<ReplicaManager>,
@@ -86,7 +86,7 @@ impl NodeServices {
         let caller = Caller { principal, is_on_inter_broker_listener };
         match request {
             NodeRequest::Try(_) | NodeRequest::Arm(_) | NodeRequest::ControllerRole(_)
-                if !self.arming.security.own_logins.may_direct(&self.security, caller) =>
+                if !self.migration.security.own_logins.may_direct(&self.security, caller) =>
             {
                 let place = format!(
                     "broker {} has no authorizer, so only its own SASL user or a principal in super.users may tell it where to log in, \
@@ -101,7 +101,7 @@ impl NodeServices {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
             }
             NodeRequest::Try(asked) => self.try_ways(&asked).await,
-            NodeRequest::Arm(command) => self.arm(command),
+            NodeRequest::Arm(command) => self.accept_migration_settings(command),
             NodeRequest::ControllerRole(command) => self.change_role(command).await,
             NodeRequest::ReadAhead => {
                 self.store.read_ahead(self.ensemble.clone()).await;
@@ -114,7 +114,7 @@ impl NodeServices {
             NodeRequest::Balance(Ask::Logs) => NodeReply::Balance(Told::Logs(self.replicas.count_logs())),
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
-                None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
+                None => NodeReply::NotActive { leader: self.active_controller(listener_name) },
             },
             NodeRequest::Status
             | NodeRequest::Command { .. }
@@ -129,7 +129,7 @@ impl NodeServices {
     async fn try_ways(&self, asked: &Ways) -> NodeReply {
         let voters = asked.controllers_among(&self.config.controller_quorum_voters);
         let on_brokers = self.voters_on_brokers(&voters);
-        let security = &self.arming.security;
+        let security = &self.migration.security;
         let closed = match on_brokers.is_empty() {
             true => ways::closed(&security.to_controllers, "controller", &voters).await,
             false => ways::closed(security.to_voters_on_brokers(&self.config), "controller", &on_brokers).await,
@@ -150,9 +150,9 @@ impl NodeServices {
     }
 
     /// The ID and address of the broker that is the active controller. None while a quorum has that role.
-    fn ruling_broker(&self, listener_name: &str) -> Option<(BrokerId, String)> {
-        let tree = self.tree.borrow().clone();
-        let id = tree.controller.controller_id.filter(|_| tree.is_ruled_by_broker())?;
+    fn active_controller(&self, listener_name: &str) -> Option<(BrokerId, String)> {
+        let view = self.controller_view.borrow().clone();
+        let id = view.controller.controller_id.filter(|_| view.is_ruled_by_broker())?;
         let listeners = self.image.load().image.cluster.brokers.get(&id)?.listeners.clone();
         Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
@@ -178,7 +178,7 @@ impl NodeServices {
         let mut advertised = self.config.advertised_listeners.iter();
         let inter_broker = advertised.find(|listener| listener.name == self.config.inter_broker_listener_name);
         let mut files = self.security.clone();
-        if !self.arming.security.own_logins.may_see_digests(&self.security, caller) {
+        if !self.migration.security.own_logins.may_see_digests(&self.security, caller) {
             files.hide_digests();
         }
         NodeDescription {
@@ -190,7 +190,7 @@ impl NodeServices {
                 Authority::ZooKeeper => MetadataAuthority::ZooKeeper,
                 Authority::KRaft => MetadataAuthority::KRaft,
             }),
-            is_armed: self.arming.is_armed(),
+            is_armed: self.migration.are_present(),
             meta_properties_v1: self.logs.dirs().iter().filter(|dir| dir.online).filter(is_version_1).count(),
             reserved_broker_max_id: self.config.reserved_broker_max_id(),
             old_listener_lines: self.config.old_listener_lines.clone(),
@@ -207,7 +207,7 @@ impl NodeServices {
 
     /// Accepts the migration settings. The same voters again change nothing. Different voters replace the known ones, but only while a
     /// ZooKeeper-mode broker is the active controller.
-    fn arm(&self, command: ArmCommand) -> NodeReply {
+    fn accept_migration_settings(&self, command: ArmCommand) -> NodeReply {
         if command.cluster_id != self.cluster_id {
             let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, command.cluster_id);
             return refused(codes::ARM_REFUSED, place);
@@ -237,12 +237,12 @@ impl NodeServices {
                 ),
             };
         }
-        if self.arming.is_armed() {
+        if self.migration.are_present() {
             if known == command.voters {
                 return done(ARMED_ALREADY);
             }
             let follows_log = self.link.load().broker_epoch.authority == Authority::KRaft;
-            if follows_log || !self.tree.borrow().is_ruled_by_broker() {
+            if follows_log || !self.controller_view.borrow().is_ruled_by_broker() {
                 let place = format!(
                     "this broker has migration settings with different voters, which can be replaced only while a \
                      ZooKeeper-mode broker is the active controller: {known:?}"
@@ -255,10 +255,10 @@ impl NodeServices {
         {
             return refused(codes::ARM_REFUSED, why);
         }
-        if let Err(problem) = self.arming.store_voters(&self.logs, &command.voters, command.is_on_brokers) {
+        if let Err(problem) = self.migration.store_voters(&self.logs, &command.voters, command.is_on_brokers) {
             return refused(codes::ARM_REFUSED, format!("meta.properties cannot be written: {problem}"));
         }
-        self.arming.connect(command.voters);
+        self.migration.connect(command.voters);
         info!(
             "received the migration settings; this broker will register with the quorum and take part in the migration"
         );

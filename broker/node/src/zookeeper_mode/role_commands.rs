@@ -109,7 +109,7 @@ impl NodeServices {
     async fn add_role(&self, voters: Addresses, may_form_quorum: bool) -> Result<(), String> {
         may_block(|| {
             self.controller.directory.format(may_form_quorum).map_err(text)?;
-            let Err(error) = self.arming.store_voters(&self.logs, &voters, true) else { return Ok(()) };
+            let Err(error) = self.migration.store_voters(&self.logs, &voters, true) else { return Ok(()) };
             // The new directory would keep Apache Kafka from starting.
             self.controller.directory.remove().map_err(text)?;
             Err(text(error))
@@ -119,7 +119,7 @@ impl NodeServices {
             self.forget_quorum();
             return Err(problem.to_string());
         }
-        self.arming.connect(voters);
+        self.migration.connect(voters);
         info!("this broker has taken the controller role, and is a voter of the quorum");
         Ok(())
     }
@@ -157,7 +157,7 @@ impl NodeServices {
     /// A quorum of separate controllers is not forgotten: the broker may only have files that an earlier role left.
     fn forget_quorum(&self) {
         if !self.files.voters_on_brokers().is_empty() {
-            may_block(|| self.arming.forget_voters());
+            may_block(|| self.migration.forget_voters());
         }
     }
 }

@@ -28,7 +28,7 @@ use tokio::{sync::watch, time::sleep};
 use tracing::{error, info};
 
 /// The pause before a ZooKeeper that does not hold this node's cluster is checked again.
-const FOREIGN_TREE_PAUSE: Duration = Duration::from_secs(1);
+const OTHER_CLUSTER_PAUSE: Duration = Duration::from_secs(1);
 
 /// Opens ZooKeeper sessions, and can close them all at once: when the node stops, when the migration is finalized, and when an undo names
 /// another ZooKeeper. Once the cluster ID is known, no session is returned for a ZooKeeper that has lost that cluster or holds another,
@@ -57,9 +57,9 @@ impl Sessions {
     }
 
     /// From now on, accepts only a ZooKeeper that holds this cluster. Closes the open sessions, unless theirs is known to hold it.
-    pub(super) async fn belong_to(&self, cluster_id: &str, is_tree_known: bool) {
+    pub(super) async fn belong_to(&self, cluster_id: &str, is_cluster_confirmed: bool) {
         self.cluster_id.get_or_init(|| cluster_id.to_owned());
-        if !is_tree_known {
+        if !is_cluster_confirmed {
             self.end_all().await;
         }
     }
@@ -113,20 +113,20 @@ impl Sessions {
         }
     }
 
-    async fn open_in_own_tree(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
+    async fn open_in_own_cluster(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         loop {
             let founding = self.founding.as_ref().filter(|_| self.cluster_id.get().is_none());
             let (session, events) = founding.unwrap_or(&self.ensemble).connect().await?;
-            if self.is_own_tree(&*session).await? {
+            if self.is_own_cluster(&*session).await? {
                 return Ok((session, events));
             }
             session.close().await;
-            sleep(FOREIGN_TREE_PAUSE).await;
+            sleep(OTHER_CLUSTER_PAUSE).await;
         }
     }
 
     /// Whether this session's ZooKeeper holds the node's cluster. Always true while the cluster ID is unknown.
-    async fn is_own_tree(&self, session: &dyn Zk) -> Result<bool, ZkError> {
+    async fn is_own_cluster(&self, session: &dyn Zk) -> Result<bool, ZkError> {
         let Some(own) = self.cluster_id.get() else { return Ok(true) };
         // The connected server may lag behind the ZooKeeper leader.
         session.sync().await?;
@@ -157,7 +157,7 @@ impl ZkConnector for Sessions {
                 biased;
                 // The attempt may be for an ensemble that no longer exists.
                 _ = is_closed.changed() => continue,
-                opened = self.open_in_own_tree() => opened?,
+                opened = self.open_in_own_cluster() => opened?,
             };
             {
                 let mut open = self.open.lock();
@@ -178,33 +178,33 @@ pub(super) struct CandidateStore {
     store: ZooKeeperStore,
     image: Arc<ImageCell>,
     membership: SharedMembership,
-    /// `/controller` as the broker's own session sees it. Set by [`CandidateStore::follow_tree`].
-    tree: OnceLock<watch::Receiver<TreeView>>,
+    /// `/controller` as the broker's own session sees it. Set by [`CandidateStore::follow_controller_znode`].
+    controller_view: OnceLock<watch::Receiver<TreeView>>,
     /// A term that [`CandidateStore::take_over`] has won. The next campaign returns it to the controller runtime.
     taken: watch::Sender<Option<Arc<Mutex<Option<ControllerTerm>>>>>,
 }
 
 impl CandidateStore {
     pub(super) fn new(store: ZooKeeperStore, image: Arc<ImageCell>, membership: SharedMembership) -> CandidateStore {
-        CandidateStore { store, image, membership, tree: OnceLock::new(), taken: watch::Sender::new(None) }
+        CandidateStore { store, image, membership, controller_view: OnceLock::new(), taken: watch::Sender::new(None) }
     }
 
     /// From now on, a campaign that finds the quorum's claim waits until `/controller` changes.
-    pub(super) fn follow_tree(&self, tree: watch::Receiver<TreeView>) {
+    pub(super) fn follow_controller_znode(&self, controller_view: watch::Receiver<TreeView>) {
         // The creator of the store calls this only once.
-        let _ = self.tree.set(tree);
+        let _ = self.controller_view.set(controller_view);
     }
 
     /// Campaigns for the controller role. While a quorum holds it, retries after each change of `/controller`.
     async fn campaign_without_quorum(&self, candidate: &Candidate) -> Result<ControllerTerm, CampaignError> {
         loop {
-            let mut tree = self.tree.get().cloned();
+            let mut controller_view = self.controller_view.get().cloned();
             // Do this before the campaign reads ZooKeeper, so that no later change is missed.
-            tree.as_mut().map(watch::Receiver::mark_unchanged);
+            controller_view.as_mut().map(watch::Receiver::mark_unchanged);
             let campaigned = self.store.campaign(candidate.clone()).await;
-            match (campaigned, tree) {
-                (Err(CampaignError::KRaftRules { .. }), Some(mut tree)) => {
-                    if tree.changed().await.is_err() {
+            match (campaigned, controller_view) {
+                (Err(CampaignError::KRaftRules { .. }), Some(mut controller_view)) => {
+                    if controller_view.changed().await.is_err() {
                         // The node is shutting down.
                         std::future::pending::<()>().await;
                     }
@@ -344,7 +344,7 @@ mod tests {
 
     /// If ZooKeeper comes back without its data, the brokers must not start a second cluster there.
     #[tokio::test(start_paused = true)]
-    async fn a_tree_without_the_cluster_is_not_written_to_and_may_come_back() {
+    async fn a_zookeeper_without_the_cluster_is_not_written_to_and_may_come_back() {
         let lines = LinesForTest::default();
         let _captured = lines.capture();
         let cluster = ModelCluster::new(true);
@@ -398,7 +398,7 @@ mod tests {
 
     /// A campaign that failed at once would be retried five times a second for as long as a quorum has the controller role.
     #[tokio::test(start_paused = true)]
-    async fn a_campaign_that_meets_a_quorum_waits_for_a_change_of_the_tree() {
+    async fn a_campaign_that_meets_a_quorum_waits_for_a_change_of_the_controller_znode() {
         let cluster = ModelCluster::new(true);
         let store = store_on(&cluster);
         store.membership.update(Membership::on_registered_in_zookeeper);
@@ -406,13 +406,13 @@ mod tests {
             Op::create(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(1)),
             Op::create(znodes::CONTROLLER, znodes::encode_controller(3000, 0, 4)),
         ];
-        cluster.outside_write(&claim).expect("the tree is new");
+        cluster.outside_write(&claim).expect("ZooKeeper is empty");
         let view = |controller_id, kraft_controller_epoch| TreeView {
             controller: ControllerZnode { controller_id, kraft_controller_epoch },
             is_current: true,
         };
-        let (telling, tree) = watch::channel(view(Some(3000), 4));
-        store.follow_tree(tree);
+        let (telling, controller_view) = watch::channel(view(Some(3000), 4));
+        store.follow_controller_znode(controller_view);
         let campaign = campaign(&store);
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert!(!campaign.is_finished());

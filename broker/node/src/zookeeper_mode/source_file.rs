@@ -15,7 +15,7 @@ const FILE: Copies = Copies { name: names::METADATA_SOURCE, checksum: Checksum::
 
 /// The file's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Remembered {
+pub(super) struct StoredSource {
     /// Incremented on each write. If the directories differ, the file with the highest revision is used.
     pub(super) revision: u64,
     pub(super) cluster_id: String,
@@ -48,7 +48,7 @@ pub(super) struct UndoZooKeeper {
 #[derive(Debug)]
 pub(super) struct SourceFiles {
     log_dirs: Vec<PathBuf>,
-    present: parking_lot::Mutex<Option<Remembered>>,
+    present: parking_lot::Mutex<Option<StoredSource>>,
 }
 
 impl SourceFiles {
@@ -58,9 +58,9 @@ impl SourceFiles {
     /// There are only damaged copies. To go on as if the file had never been written would be a guess: a broker whose migration was
     /// finalized could start on an outdated ZooKeeper, and one that is a voter would not start its controller.
     pub(super) fn read(log_dirs: &[PathBuf], cluster_id: Option<&str>) -> Result<SourceFiles, LogError> {
-        let found = FILE.read(log_dirs, |json| serde_json::from_str::<Remembered>(json).ok());
+        let found = FILE.read(log_dirs, |json| serde_json::from_str::<StoredSource>(json).ok());
         let only_damaged = found.damaged.into_iter().next().filter(|_| found.intact.is_empty());
-        let mut newest: Option<Remembered> = None;
+        let mut newest: Option<StoredSource> = None;
         for (dir, copy) in found.intact {
             if cluster_id != Some(copy.cluster_id.as_str()) {
                 warn!(
@@ -88,16 +88,16 @@ impl SourceFiles {
         }
     }
 
-    fn write(&self, content: &Remembered) {
+    fn write(&self, content: &StoredSource) {
         FILE.write(&self.log_dirs, &serde_json::to_string_pretty(content).expect("the document has string keys only"));
     }
 
-    pub(super) fn present(&self) -> Option<Remembered> {
+    pub(super) fn present(&self) -> Option<StoredSource> {
         self.present.lock().clone()
     }
 
     /// Applies `change`, and writes the result to every log directory. A failed write is only logged.
-    pub(super) fn remember(&self, cluster_id: &str, change: impl FnOnce(&mut Remembered)) {
+    pub(super) fn remember(&self, cluster_id: &str, change: impl FnOnce(&mut StoredSource)) {
         let mut present = self.present.lock();
         let mut next = present.clone().unwrap_or_default();
         change(&mut next);
@@ -219,13 +219,17 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let file = dir.path().join(FILE.name);
             std::fs::write(&file, released).unwrap();
-            let expected: Remembered = serde_json::from_str(released).unwrap();
+            let expected: StoredSource = serde_json::from_str(released).unwrap();
             let files = SourceFiles::read(&[dir.path().to_owned()], Some(&expected.cluster_id)).unwrap();
             assert_eq!(files.present().as_ref(), Some(&expected));
             files.repair();
             let written = std::fs::read_to_string(&file).unwrap();
             assert_eq!(written, FILE.checksum.add_to(released));
-            assert_eq!(serde_json::from_str::<Remembered>(&written).unwrap(), expected, "0.2.0 parses the whole file");
+            assert_eq!(
+                serde_json::from_str::<StoredSource>(&written).unwrap(),
+                expected,
+                "0.2.0 parses the whole file"
+            );
         }
     }
 }

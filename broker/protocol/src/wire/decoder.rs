@@ -7,7 +7,7 @@ use crate::uuid::Uuid;
 use bytes::Bytes;
 
 /// Part of the memory budget that does not depend on the frame's length.
-const BUDGET_FLOOR_BYTES: usize = 64 * 1024;
+const BUDGET_BASE_BYTES: usize = 64 * 1024;
 /// Bytes of memory that one byte of frame may cost.
 const BUDGET_FACTOR: usize = 4;
 /// The same for a response. Its smallest elements, such as the result for one topic, take about 20 times their size on the wire.
@@ -31,13 +31,13 @@ pub struct Decoder {
 impl Decoder {
     /// A decoder over the whole of `input`.
     pub fn new(input: Bytes) -> Self {
-        let budget_left_bytes = input.len().saturating_mul(BUDGET_FACTOR).saturating_add(BUDGET_FLOOR_BYTES);
+        let budget_left_bytes = input.len().saturating_mul(BUDGET_FACTOR).saturating_add(BUDGET_BASE_BYTES);
         Decoder { input, position: 0, budget_left_bytes, within: "", error: None }
     }
 
     /// A decoder over the response to a request that this node sent, with a budget for any number of results.
     pub fn for_response(input: Bytes) -> Self {
-        let budget_left_bytes = input.len().saturating_mul(RESPONSE_BUDGET_FACTOR).saturating_add(BUDGET_FLOOR_BYTES);
+        let budget_left_bytes = input.len().saturating_mul(RESPONSE_BUDGET_FACTOR).saturating_add(BUDGET_BASE_BYTES);
         Decoder { budget_left_bytes, ..Decoder::new(input) }
     }
 

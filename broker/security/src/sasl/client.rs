@@ -1,4 +1,4 @@
-//! The client's side of one log-in.
+//! The client's side of one authentication.
 
 use super::{
     Mechanism, SaslError,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::Secret;
 
-/// What a client logs in with.
+/// What a client authenticates with.
 #[derive(Clone, Debug)]
 pub enum ClientLogin {
     /// PLAIN.
@@ -37,7 +37,7 @@ impl ClientLogin {
     }
 }
 
-/// One log-in.
+/// One authentication.
 #[derive(Debug)]
 pub struct ClientExchange {
     login: ClientLogin,
@@ -57,7 +57,7 @@ enum State {
 }
 
 impl ClientExchange {
-    /// Begins a log-in at `host`; the nonce has no comma, and nobody can guess it. Returns the first token too. It may wait for a KDC.
+    /// Begins an authentication at `host`; the nonce has no comma, and nobody can guess it. Returns the first token too. It may wait for a KDC.
     pub fn begin(login: ClientLogin, host: &str, nonce: String) -> Result<(ClientExchange, Vec<u8>), SaslError> {
         let (state, token) = match &login {
             ClientLogin::Plain { name, password } => (State::Sent, format!("\0{name}\0{}", password.reveal())),

@@ -7,7 +7,7 @@ use crate::Secret;
 /// What the text of one login module says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoginModule {
-    /// Its class, which only names a way to log in.
+    /// Its class, which only names a way to authenticate.
     pub class: String,
     /// Its options.
     pub options: BTreeMap<String, Secret>,

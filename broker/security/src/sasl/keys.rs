@@ -1,4 +1,4 @@
-//! What Kafka's keys and JAAS text say of who may log in, and as whom this node does.
+//! What Kafka's keys and JAAS text say of who may authenticate, and as whom this node does.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -65,7 +65,7 @@ pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, Sas
     mechanism(key, keys.get(key).unwrap_or(KERBEROS).trim())
 }
 
-/// The mechanism with which a node logs in to other nodes. `must_be_enabled` is for a listener that all brokers configure alike.
+/// The mechanism with which a node authenticates to other nodes. `must_be_enabled` is for a listener that all brokers configure alike.
 ///
 /// # Errors
 /// It is not supported, is not enabled, or needs a Java class.
@@ -133,7 +133,7 @@ pub fn plain_module(modules: &[LoginModule]) -> Option<&LoginModule> {
     modules.iter().find(|module| module.class == PLAIN_MODULE)
 }
 
-/// How a client comes to what it logs in with.
+/// Where a client's credentials come from.
 #[derive(Clone, Debug)]
 pub enum LoginSource {
     /// It has it.
@@ -155,7 +155,7 @@ pub struct TokenRequest {
     pub scope: Option<String>,
 }
 
-/// As whom a client logs in. As in Kafka, the first name and password count if there are several modules.
+/// As whom a client authenticates. As in Kafka, the first name and password count if there are several modules.
 ///
 /// # Errors
 /// There is none; the sentence says what is missing.

@@ -17,7 +17,7 @@ use std::fmt;
 pub use error::SaslError;
 pub use scram::{ScramCredential, ScramHash, ScramUsers, TokenCredential};
 
-/// A way to log in that this program knows.
+/// A way to authenticate that this program knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mechanism {
     /// A name and a password, as they are.
@@ -61,7 +61,7 @@ impl fmt::Display for Mechanism {
     }
 }
 
-/// Who has logged in.
+/// Who has authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     /// The name of the principal.

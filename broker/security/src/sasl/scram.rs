@@ -17,7 +17,7 @@ const ITERATIONS_MAX: u32 = 1_000_000;
 const ATTRIBUTES_MAX: usize = 16;
 /// The server keeps the first message, its nonce three times, before the client has proven anything.
 const FIRST_MESSAGE_BYTES_MAX: usize = 4096;
-/// The extension of whoever logs in by a delegation token.
+/// The extension of whoever authenticates with a delegation token.
 const TOKEN_AUTH: &str = "tokenauth";
 
 /// The hash of a SCRAM mechanism, with its code in Kafka's records and requests.
@@ -72,7 +72,7 @@ impl ScramHash {
     }
 }
 
-/// What a server keeps of a password: enough to check it, too little to log in with.
+/// What a server keeps of a password: enough to check it, too little to authenticate with.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramCredential {
     /// The salt.
@@ -108,7 +108,7 @@ impl ScramCredential {
 /// A delegation token, as whoever checks it needs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenCredential {
-    /// Whose rights it gives.
+    /// The principal whose permissions it gives.
     pub owner: String,
     /// When it expires, ms since 1970.
     pub expires_at_ms: i64,
@@ -116,7 +116,7 @@ pub struct TokenCredential {
     pub credential: ScramCredential,
 }
 
-/// Who may log in by SCRAM.
+/// Who may authenticate with SCRAM.
 pub trait ScramUsers: Debug + Send + Sync {
     /// Whether they are known yet. Until then nobody is told that a password is wrong.
     fn are_known(&self) -> bool {
@@ -278,7 +278,7 @@ fn exclusive_or(a: &[u8], b: &[u8]) -> Option<Vec<u8>> {
     (a.len() == b.len()).then(|| a.iter().zip(b).map(|(a, b)| a ^ b).collect())
 }
 
-/// What a client logs in with.
+/// What a client authenticates with.
 #[derive(Clone, Debug)]
 pub struct ScramLogin {
     /// The hash.

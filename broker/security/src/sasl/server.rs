@@ -1,4 +1,4 @@
-//! The server's side of one log-in.
+//! The server's side of one authentication.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{
     scram::{self, ServerFirst},
 };
 
-/// How a listener checks who logs in by one mechanism.
+/// How a listener checks who authenticates with one mechanism.
 #[derive(Clone, Debug)]
 pub enum Verifier {
     /// PLAIN.
@@ -49,7 +49,7 @@ pub enum Answer {
     Done(Login, Vec<u8>),
 }
 
-/// One log-in.
+/// One authentication.
 #[derive(Debug)]
 pub struct ServerExchange {
     verifier: Verifier,
@@ -68,7 +68,7 @@ enum State {
 }
 
 impl ServerExchange {
-    /// A log-in that begins. The nonce has no comma, and nobody can guess it.
+    /// An authentication that begins. The nonce has no comma, and nobody can guess it.
     pub fn new(verifier: Verifier, nonce: String) -> ServerExchange {
         ServerExchange { verifier, nonce, state: State::Begun }
     }

@@ -242,7 +242,7 @@ enum ClientAuth {
 }
 
 impl ClientAuth {
-    /// Where clients log in by SASL, only the listener's own key counts.
+    /// Where clients authenticate with SASL, only the listener's own key counts.
     fn read(keys: &ListenerKeys, is_sasl: bool) -> Result<ClientAuth, TlsError> {
         const KEY: &str = "ssl.client.auth";
         let text = if is_sasl { keys.own(KEY).map(|own| own.reveal()) } else { keys.get(KEY) };
@@ -258,7 +258,7 @@ impl ClientAuth {
 /// A listener's end. Clones share it.
 #[derive(Clone, Debug)]
 pub struct ServerTls {
-    /// Its clients log in by SASL: their certificates name nobody.
+    /// Its clients authenticate with SASL: their certificates name nobody.
     is_sasl: bool,
     /// Nodes connect to others of their kind by it, with the same stores.
     is_between_nodes: bool,
@@ -354,8 +354,8 @@ fn take<D>(end: &mut ConnectionCommon<D>, mut bytes: &[u8]) -> Result<(), Error>
 }
 
 impl ServerTls {
-    /// What the keys of a listener say. `is_sasl` is one whose clients log in by SASL. By one that `is_between_nodes`, the node must be able to
-    /// connect to itself.
+    /// Reads the keys of a listener. `is_sasl` says that its clients authenticate with SASL. If it `is_between_nodes`, the node must be
+    /// able to connect to itself.
     ///
     /// # Errors
     /// A store cannot be read, is missing, or does not do.
@@ -406,7 +406,7 @@ impl ServerTls {
     }
 
     /// Shakes hands with whoever has connected: the connection, and the name that the rules give the client's certificate, if it shows one
-    /// and does not log in by SASL.
+    /// and does not authenticate with SASL.
     ///
     /// # Errors
     /// The handshake fails, or no rule applies. The text says what to look at.

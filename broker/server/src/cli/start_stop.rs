@@ -1,7 +1,7 @@
-//! What `kafka-server-start.sh` and `kafka-server-stop.sh` of the drop-in tree call.
+//! What `kafka-server-start.sh` and `kafka-server-stop.sh` of the drop-in directory call.
 //!
-//! A node is known by a file `logs/kedge-PID.pid` in its tree, which names its properties file. It lies outside `LOG_DIR`, since the shell
-//! that stops need not know that variable.
+//! A node is known by a file `logs/kedge-PID.pid` in its installation directory, which names its properties file. It lies outside
+//! `LOG_DIR`, since the shell that stops the node need not know that variable.
 
 use std::{
     ffi::OsString,
@@ -129,7 +129,7 @@ fn keep_earlier_log(tree: &Path, log_path: &Path) {
     }
 }
 
-/// Makes the node known to [`stop`]. In a tree that is read-only it runs all the same.
+/// Makes the node known to [`stop`]. In a read-only installation, it runs all the same.
 fn note(tree: &Path, pid: u32, file: &Path) {
     let logs = tree.join("logs");
     let path = logs.join(format!("kedge-{pid}.pid"));
@@ -140,7 +140,7 @@ fn note(tree: &Path, pid: u32, file: &Path) {
     }
 }
 
-/// Sends SIGTERM, or what the variable SIGNAL names, to the tree's nodes that are meant, and does not wait for their end.
+/// Sends SIGTERM, or what the variable SIGNAL names, to the selected nodes of this installation, and does not wait for their end.
 pub(super) fn stop(args: &StopNodeArgs, out: &mut impl Write) -> Result<(), ToolError> {
     if args.node_id.is_some() && args.process_role.is_some() {
         writeln!(out, "When both node-id and process-role are provided, the value for node-id will take precedence")?;
@@ -188,7 +188,7 @@ fn signal_named(name: &str) -> Result<Signal, ToolError> {
     }
 }
 
-/// The nodes that this tree's script started, with their properties files. Old notes are removed.
+/// The nodes that this installation's script started, with their properties files. Old notes are removed.
 fn running_nodes(tree: &Path) -> Result<Vec<(Pid, PathBuf)>, ToolError> {
     let binary = std::env::current_exe()?;
     let mut nodes = Vec::new();

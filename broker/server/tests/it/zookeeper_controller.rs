@@ -116,7 +116,7 @@ async fn brokers_come_and_go_under_the_store() {
     let _first = broker(&cluster, 1).await;
     create_topic(&cluster, "before", r#""0":[1,2],"1":[3]"#);
     let mut controller = Controller::start(&cluster, 1);
-    // What was written while nobody ruled is elected at once, from who is there.
+    // Partitions that were created while no controller was active get leaders at once, from the registered brokers.
     controller.until("1 leads", |image| leads(image, "before", 0) == Some(1)).await;
     assert_eq!(state(&cluster, "before", 0), Some((1, vec![1], 0)));
     assert_eq!(state(&cluster, "before", 1), None, "nobody of its replicas is there");
@@ -148,7 +148,7 @@ async fn a_deletion_survives_a_failover() {
     let cluster = ModelCluster::new(true);
     let _first = broker(&cluster, 1).await;
     let mut controller = Controller::start(&cluster, 1);
-    controller.until("it rules", |image| image.cluster.brokers.contains_key(&1)).await;
+    controller.until("it is active", |image| image.cluster.brokers.contains_key(&1)).await;
     create_topic(&cluster, "doomed", r#""0":[1]"#);
     controller.until("it is led", |image| leads(image, "doomed", 0) == Some(1)).await;
     cluster.outside_write(&[Op::create("/admin/delete_topics/doomed", "")]).expect("kafka-topics --delete");
@@ -158,7 +158,8 @@ async fn a_deletion_survives_a_failover() {
     cluster.expire(101);
     controller.image.wait_for(Option::is_none).await.expect("it runs");
     controller.until("it is still queued", |image| image.sidecar.topic_deletions.len() == 1).await;
-    let topic_id = controller.image.borrow().as_ref().expect("it rules").topics.get("doomed").expect("there").topic_id;
+    let topic_id =
+        controller.image.borrow().as_ref().expect("it is active").topics.get("doomed").expect("there").topic_id;
     let acknowledge = move |context: &mut kedge_controller::Context<'_>, soft: &mut runtime::SoftState| {
         soft.deletions.acknowledged(context, 1, &[TopicIdPartition { topic_id, partition_id: 0 }])
     };
@@ -172,5 +173,5 @@ async fn a_deletion_survives_a_failover() {
     assert!(left.is_empty(), "{left:?}");
     let again = [TopicSelector::Name("doomed".to_owned())];
     let decided = controller.handle.decide(move |context, _| deletion::delete_topics(context, &again)).await;
-    assert!(decided.expect("it rules")[0].result.is_err(), "there is no such topic any more");
+    assert!(decided.expect("it is active")[0].result.is_err(), "there is no such topic any more");
 }

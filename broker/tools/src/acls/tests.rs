@@ -12,7 +12,7 @@ fn plan(line: &str) -> Result<String, ToolError> {
 }
 
 #[test]
-fn roles_are_the_rights_that_their_clients_need() {
+fn roles_are_the_permissions_that_their_clients_need() {
     let lines = [
         "--add --allow-principal User:ann --producer --topic orders --transactional-id t --idempotent",
         "--add --allow-principal User:ann --consumer --topic orders --group g --resource-pattern-type prefixed",

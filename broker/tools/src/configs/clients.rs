@@ -111,7 +111,7 @@ async fn quotas_of(client: &mut AdminClient, entity: &ClientEntity) -> Result<Qu
 
 pub(super) async fn describe(client: &mut AdminClient, entity: &ClientEntity) -> Result<String, ToolError> {
     let mut text: String = quotas_of(client, entity).await?.iter().map(quota_line).collect();
-    // There is no default user who could log in.
+    // There is no default user who could authenticate.
     if entity.is_of_users_alone() && !entity.names().any(str::is_empty) {
         let users: Vec<UserName> = entity.names().map(|name| UserName { name: name.to_owned() }).collect();
         let make = |_| DescribeUserScramCredentialsRequest { users: Some(users.clone()) };

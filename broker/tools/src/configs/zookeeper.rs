@@ -1,6 +1,6 @@
 //! `--zookeeper`: SCRAM credentials, written where brokers find them at their first start.
 //!
-//! Unlike Apache's, a description shows no salt and no key, and a tree that a quorum rules is refused.
+//! Unlike Apache's, a description shows no salt and no key, and the command refuses a ZooKeeper in which a quorum holds the controller role.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Throttles of a move: which replicas, as configs of their topics, and how fast, as configs of the brokers.
+//! Throttles of a reassignment: which replicas, as configs of their topics, and how fast, as configs of the brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

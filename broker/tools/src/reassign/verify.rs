@@ -6,18 +6,18 @@ use kedge_protocol::ErrorCode;
 use tokio::time::sleep;
 
 use super::{
-    Failure, Work,
+    ActionContext, Failure,
     cluster::{self, Lies, Reassignments, reassignments},
     plan::{Assignment, Replica, joined, names, replica_name},
     replicas,
 };
 use crate::exception;
 
-/// A broker may hear of the end of a move a little later than the controller tells it: how often it is asked again, and when.
+/// A broker may hear of the end of a reassignment a little later than the controller tells it: how often it is asked again, and when.
 const LOOKS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(100);
 
-impl<O: Write> Work<'_, O> {
+impl<O: Write> ActionContext<'_, O> {
     pub(super) async fn verify(&mut self) -> Result<(), Failure> {
         let plan = self.args.plan()?;
         let targets = plan.targets();
@@ -58,7 +58,7 @@ impl<O: Write> Work<'_, O> {
     }
 }
 
-/// Whether a broker has not heard yet that a move has ended: those that leave stand behind those that stay.
+/// Whether a broker has not heard yet that a reassignment has ended: those that leave stand behind those that stay.
 fn is_behind(present: Option<&Vec<i32>>, target: &[i32]) -> bool {
     present.is_some_and(|present| present.len() > target.len() && present.starts_with(target))
 }

@@ -12,7 +12,7 @@ pub(super) enum Outcome {
     Answered {
         replicas: Vec<ReplicaStatus>,
         /// Each replica's counters when the scrub began, by topic and partition.
-        before: BTreeMap<(String, i32), Work>,
+        before: BTreeMap<(String, i32), RepairCounts>,
     },
     /// With the reason.
     NotChecked(String),
@@ -20,25 +20,25 @@ pub(super) enum Outcome {
 
 /// What a broker has done to a replica.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Work {
+pub(super) struct RepairCounts {
     pub(super) repairs: i64,
     corrections: i64,
 }
 
-impl Work {
+impl RepairCounts {
     /// Since the broker started.
-    pub(super) fn of(replica: &ReplicaStatus) -> Work {
-        Work { repairs: replica.repairs, corrections: replica.corrections }
+    pub(super) fn of(replica: &ReplicaStatus) -> RepairCounts {
+        RepairCounts { repairs: replica.repairs, corrections: replica.corrections }
     }
 }
 
 impl Outcome {
     /// Since the scrub began, or since the broker started if no scrub was asked for.
-    pub(super) fn work_on(&self, replica: &ReplicaStatus) -> Work {
-        let Outcome::Answered { before, .. } = self else { return Work::default() };
+    pub(super) fn work_on(&self, replica: &ReplicaStatus) -> RepairCounts {
+        let Outcome::Answered { before, .. } = self else { return RepairCounts::default() };
         let before = before.get(&(replica.topic.clone(), replica.partition)).copied().unwrap_or_default();
         // A replica that was stopped and started again counts from 0.
-        Work {
+        RepairCounts {
             repairs: (replica.repairs - before.repairs).max(0),
             corrections: (replica.corrections - before.corrections).max(0),
         }
@@ -120,7 +120,12 @@ fn write_table(outcomes: &BTreeMap<i32, Outcome>, out: &mut impl Write) -> std::
     Ok(())
 }
 
-fn write_replica(broker_id: i32, replica: &ReplicaStatus, work: Work, out: &mut impl Write) -> std::io::Result<()> {
+fn write_replica(
+    broker_id: i32,
+    replica: &ReplicaStatus,
+    work: RepairCounts,
+    out: &mut impl Write,
+) -> std::io::Result<()> {
     let name = format!("{}-{} on broker {broker_id}", replica.topic, replica.partition);
     if replica.is_offline {
         return writeln!(out, "{name} was not checked: the replica is offline.");
@@ -207,7 +212,7 @@ mod tests {
 
     fn answered(replica: ReplicaStatus) -> Outcome {
         let replica = ReplicaStatus { topic: "orders".to_owned(), size_bytes: 3 << 29, repairs: 3, ..replica };
-        let before = BTreeMap::from([(("orders".to_owned(), 0), Work { repairs: 1, corrections: 0 })]);
+        let before = BTreeMap::from([(("orders".to_owned(), 0), RepairCounts { repairs: 1, corrections: 0 })]);
         Outcome::Answered { replicas: vec![replica], before }
     }
 

@@ -1,6 +1,6 @@
 //! `--zookeeper`, as Kafka's tool had it up to 2.8: the connection string in the place of brokers, and the words of 2.0.
 //!
-//! ZooKeeper is only asked where the brokers are. They are told what to do, so it works the same once a quorum rules, as long as
+//! ZooKeeper is only asked where the brokers are. They are told what to do, so it works the same once a quorum is authoritative, as long as
 //! brokers register there. Unlike Apache's, a missing count is the cluster's default, and configs are altered by `kedge configs`.
 
 use std::time::Duration;

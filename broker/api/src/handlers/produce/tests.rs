@@ -73,7 +73,7 @@ fn what_was_appended_but_not_acknowledged_keeps_its_offset() {
 #[test]
 fn acks_zero_closes_the_connection_on_any_failure() {
     let topic_names = ["t".to_owned()];
-    let asked = || Asked { topic: 0, index: 1, admitted: Err(ErrorCode::NONE) };
+    let asked = || RequestedPartition { topic: 0, index: 1, admitted: Err(ErrorCode::NONE) };
     let appended = Appended { base_offset: 0, log_append_time_ms: -1, log_start_offset: 0 };
     let good = acks_zero(&topic_names, [(asked(), Ok(appended))].into_iter());
     assert!(matches!(good, Answer::Nothing), "{good:?}");

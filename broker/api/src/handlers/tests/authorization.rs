@@ -1,4 +1,4 @@
-//! Every handler asks the authorizer for what the table of rights says.
+//! Every handler asks the authorizer for what the table of permissions says.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use kedge_cluster::{
 };
 use kedge_net::{
     context::{Authorizer, Operation, Principal, Resource},
-    rights::{Right, authorization_error, rights_of},
+    permissions::{Permission, authorization_error, permissions_of},
 };
 use kedge_protocol::{ApiKey, Message, messages::*, wire::Records};
 use parking_lot::Mutex;
@@ -22,7 +22,7 @@ use super::{requests::all_configs, *};
 #[derive(Debug)]
 struct Judge {
     allows: fn(Resource<'_>) -> bool,
-    asked: Mutex<Vec<(ApiKey, Right, String)>>,
+    asked: Mutex<Vec<(ApiKey, Permission, String)>>,
 }
 
 impl Judge {
@@ -30,7 +30,7 @@ impl Judge {
         Arc::new(Judge { allows, asked: Mutex::default() })
     }
 
-    fn take_asked(&self) -> Vec<(ApiKey, Right, String)> {
+    fn take_asked(&self) -> Vec<(ApiKey, Permission, String)> {
         std::mem::take(&mut *self.asked.lock())
     }
 }
@@ -351,24 +351,24 @@ fn between_nodes() -> Vec<(ApiKey, Sample)> {
 }
 
 /// What a question asked by an API's sample is answered, and what the authorizer was asked for it.
-struct Asked {
+struct SampleOutcome {
     key: ApiKey,
     errors: BTreeSet<i16>,
-    rights: Vec<Right>,
+    permissions: Vec<Permission>,
     questions: Vec<String>,
 }
 
 /// Asks everything that a table lists.
-async fn ask_all(apis: &ApiTable, judge: &Arc<Judge>) -> Vec<Asked> {
+async fn ask_all(apis: &ApiTable, judge: &Arc<Judge>) -> Vec<SampleOutcome> {
     let samples = samples();
     let mut all = Vec::new();
     for (key, api_version) in listed(apis).await {
-        if rights_of(key) == Some(&[]) {
+        if permissions_of(key) == Some(&[]) {
             continue;
         }
         for sample in samples.get(&key).unwrap_or_else(|| panic!("{key} needs a sample here")) {
             let api_version = sample.api_version.unwrap_or(api_version);
-            // Who has not logged in has no tokens.
+            // An unauthenticated client has no tokens.
             let principal = Principal { name: "ann".into(), ..Principal::anonymous() };
             // This id must not make Produce ask for ClusterAction, which exempts a request from quotas.
             let client_id = Some(kedge_replica::RELAY_CLIENT_ID.into());
@@ -383,8 +383,8 @@ async fn ask_all(apis: &ApiTable, judge: &Arc<Judge>) -> Vec<Asked> {
             let errors = (sample.errors)(api_version, response_body(&context, reply).unwrap());
             // A topic that a client wants is asked for beside the answer.
             let own = judge.take_asked().into_iter().filter(|(by, ..)| *by == key);
-            let (rights, questions) = own.map(|(_, right, question)| (right, question)).unzip();
-            all.push(Asked { key, errors, rights, questions });
+            let (permissions, questions) = own.map(|(_, permission, question)| (permission, question)).unzip();
+            all.push(SampleOutcome { key, errors, permissions, questions });
         }
     }
     all
@@ -414,8 +414,8 @@ async fn who_may_nothing_is_refused_by_every_api_and_changes_nothing() {
     ];
     for (whose, apis) in tables {
         seen.push_str(&format!("# A {whose}\n"));
-        for Asked { key, errors, rights, questions } in ask_all(apis, &judge).await {
-            let mut expected: BTreeSet<i16> = rights.iter().map(|(_, of)| authorization_error(*of).0).collect();
+        for SampleOutcome { key, errors, permissions, questions } in ask_all(apis, &judge).await {
+            let mut expected: BTreeSet<i16> = permissions.iter().map(|(_, of)| authorization_error(*of).0).collect();
             if key == ApiKey::FETCH {
                 // Who claims to be a replica and is none is refused every topic.
                 expected.insert(ErrorCode::TOPIC_AUTHORIZATION_FAILED.0);
@@ -433,7 +433,7 @@ async fn who_may_nothing_is_refused_by_every_api_and_changes_nothing() {
 
 /// Each row of the table against what is really asked, whatever is allowed.
 #[tokio::test]
-async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
+async fn every_permission_of_the_table_is_asked_for_and_in_its_order() {
     let mut asked: BTreeMap<ApiKey, BTreeSet<String>> = BTreeMap::new();
     let judges: [fn(Resource<'_>) -> bool; 3] = [|_| false, |_| true, |resource| resource != Resource::Cluster];
     for allows in judges {
@@ -441,14 +441,14 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
         let node = TestNode::kraft().await;
         let mut answers = ask_all(&node.controller_apis, &judge).await;
         answers.extend(ask_all(&TestNode::kraft().await.apis, &judge).await);
-        for Asked { key, mut rights, .. } in answers {
+        for SampleOutcome { key, mut permissions, .. } in answers {
             if key == ApiKey::DESCRIBE_TOPIC_PARTITIONS {
                 // The others fill in the authorized operations, which it always tells.
-                rights.truncate(1);
+                permissions.truncate(1);
             }
-            let row = rights_of(key).unwrap_or_else(|| panic!("{key} has no row"));
-            let places = rights.iter().map(|right| {
-                row.iter().position(|it| it == right).unwrap_or_else(|| panic!("{key} asks for {right:?}"))
+            let row = permissions_of(key).unwrap_or_else(|| panic!("{key} has no row"));
+            let places = permissions.iter().map(|permission| {
+                row.iter().position(|it| it == permission).unwrap_or_else(|| panic!("{key} asks for {permission:?}"))
             });
             let mut first: Vec<usize> = Vec::new();
             places.for_each(|place| {
@@ -456,22 +456,22 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
                     first.push(place)
                 }
             });
-            assert!(first.is_sorted(), "{key} asks for {rights:?}, the table says {row:?}");
-            asked.entry(key).or_default().extend(rights.iter().map(|right| format!("{right:?}")));
+            assert!(first.is_sorted(), "{key} asks for {permissions:?}, the table says {row:?}");
+            asked.entry(key).or_default().extend(permissions.iter().map(|permission| format!("{permission:?}")));
         }
     }
     // These are asked for of groups and transactions that exist, and here are none.
-    for (key, right) in [
+    for (key, permission) in [
         (ApiKey::LIST_GROUPS, "(Describe, Group)"),
         (ApiKey::CONSUMER_GROUP_DESCRIBE, "(Describe, Topic)"),
         (ApiKey::LIST_TRANSACTIONS, "(Describe, TransactionalId)"),
         (ApiKey::DESCRIBE_TRANSACTIONS, "(Describe, Topic)"),
     ] {
-        asked.entry(key).or_default().insert(right.to_owned());
+        asked.entry(key).or_default().insert(permission.to_owned());
     }
     let rows = asked.keys().map(|key| {
-        let row = rights_of(*key).into_iter().flatten();
-        (*key, row.map(|right| format!("{right:?}")).collect())
+        let row = permissions_of(*key).into_iter().flatten();
+        (*key, row.map(|permission| format!("{permission:?}")).collect())
     });
     assert_eq!(asked, rows.collect::<BTreeMap<_, _>>());
 }
@@ -533,7 +533,7 @@ async fn only_a_broker_gets_uncommitted_records_with_the_debugging_replica_id() 
 
 /// CVE-2018-17196: a transactional batch passed behind one that was not.
 #[tokio::test]
-async fn every_transactional_batch_needs_the_right_to_an_id() {
+async fn every_transactional_batch_needs_permission_for_a_transactional_id() {
     let node = TestNode::kraft().await;
     for transactional_id in [None, Some("t".to_owned())] {
         let data = |index, records| produce_request::PartitionProduceData { index, records: Some(records) };

@@ -1,4 +1,4 @@
-//! What clients are told about configs and about their own rights.
+//! What clients are told about configs and about their own permissions.
 
 use kedge_metadata_state::image::{ConfigMap, ConfigResource, ConfigResourceType};
 use kedge_protocol::messages::{

@@ -23,11 +23,11 @@ const OLD_ID: Uuid = Uuid::from_bytes([8; 16]);
 const NEW_ID: Uuid = Uuid::from_bytes([9; 16]);
 
 /// A ZooKeeper without configs, and what it answers when asked for the topic's znode.
-struct Tree(parking_lot::Mutex<Result<StoredTopicId, MemberError>>);
+struct TopicZnode(parking_lot::Mutex<Result<StoredTopicId, MemberError>>);
 
-impl Tree {
-    fn with(znode: Result<StoredTopicId, MemberError>) -> Arc<Tree> {
-        Arc::new(Tree(znode.into()))
+impl TopicZnode {
+    fn with(znode: Result<StoredTopicId, MemberError>) -> Arc<TopicZnode> {
+        Arc::new(TopicZnode(znode.into()))
     }
 
     fn set(&self, znode: StoredTopicId) {
@@ -46,7 +46,7 @@ fn rewritten(topic_id: Uuid, czxid: i64) -> StoredTopicId {
 }
 
 #[async_trait::async_trait]
-impl TopicsInTree for Tree {
+impl TopicsInTree for TopicZnode {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         let without_overrides = |resource| EntityConfigs { resource, overrides: Default::default(), read_number: 0 };
         Ok(resources.into_iter().map(without_overrides).collect())
@@ -58,9 +58,9 @@ impl TopicsInTree for Tree {
 }
 
 /// The APIs of ZooKeeper mode, with a task that applies their records to the node's replicas.
-fn applying_apis(node: &TestNode, tree: Arc<Tree>) -> ApiTable {
+fn applying_apis(node: &TestNode, zookeeper: Arc<TopicZnode>) -> ApiTable {
     let mut image = Image::clone(&node.services.image.load().image);
-    let (mut source, inlet) = RpcSource::start(1, &image, node.services.link.clone(), Some(tree));
+    let (mut source, inlet) = RpcSource::start(1, &image, node.services.link.clone(), Some(zookeeper));
     let replicas = node.services.replicas.clone();
     let hosted: Arc<dyn HostedReplicas> = replicas.clone();
     tokio::spawn(async move {
@@ -87,7 +87,7 @@ async fn lead_under_new_id(
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
     let logs = node.services.replicas.logs();
     let old = logs.create_partition(&TopicPartition::new("x", 0), Some(OLD_ID), None, logs.defaults()).unwrap();
-    let error = lead(&applying_apis(&node, Tree::with(znode)), NEW_ID, is_new, leader_epoch).await;
+    let error = lead(&applying_apis(&node, TopicZnode::with(znode)), NEW_ID, is_new, leader_epoch).await;
     (error, !old.directory().ends_with("x-0"))
 }
 
@@ -152,7 +152,7 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
         ("created again and reassigned", rewritten(NEW_ID, 2), true),
         ("the topic ID is edited", rewritten(NEW_ID, 1), false),
         (
-            "the topic ID is edited, and the tree copied",
+            "the topic ID is edited, and the znodes are copied",
             StoredTopicId { tree_created_ms: 2, ..rewritten(NEW_ID, 2) },
             false,
         ),
@@ -161,10 +161,10 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
     for (case, znode, is_replaced) in cases {
         for is_new in [true, false] {
             let node = TestNode::start(Dialect::ZOOKEEPER).await;
-            let tree = Tree::with(Ok(original(OLD_ID, 1)));
-            let apis = applying_apis(&node, tree.clone());
+            let zookeeper = TopicZnode::with(Ok(original(OLD_ID, 1)));
+            let apis = applying_apis(&node, zookeeper.clone());
             assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
-            tree.set(znode);
+            zookeeper.set(znode);
             assert_replaces(&node, &apis, is_new, is_replaced, case).await;
         }
     }
@@ -173,7 +173,7 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
 #[tokio::test]
 async fn a_topic_whose_znode_this_broker_may_not_read_is_served_and_replaces_no_log() {
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
-    let apis = applying_apis(&node, Tree::with(Err(MemberError::Refused("NoAuth".to_owned()))));
+    let apis = applying_apis(&node, TopicZnode::with(Err(MemberError::Refused("NoAuth".to_owned()))));
     assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
     assert_replaces(&node, &apis, true, false, "NoAuth").await;
 }
@@ -181,7 +181,7 @@ async fn a_topic_whose_znode_this_broker_may_not_read_is_served_and_replaces_no_
 #[tokio::test]
 async fn a_recreated_topic_does_not_take_over_a_served_log_that_has_no_id() {
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
-    let apis = applying_apis(&node, Tree::with(Ok(original(NEW_ID, 1))));
+    let apis = applying_apis(&node, TopicZnode::with(Ok(original(NEW_ID, 1))));
     assert_eq!(lead(&apis, oldest_peer_version::provisional(OLD_ID), true, 0).await, Some(ErrorCode::NONE));
     assert_eq!(lead(&apis, NEW_ID, false, 1).await, Some(ErrorCode::INCONSISTENT_TOPIC_ID));
 }

@@ -96,7 +96,7 @@ async fn a_salted_password_is_kept_as_keys() {
 }
 
 #[tokio::test]
-async fn tokens_are_for_those_who_have_logged_in() {
+async fn tokens_are_only_for_authenticated_clients() {
     let node = TestNode::kraft().await;
     let create = CreateDelegationTokenRequest { max_lifetime_ms: -1, ..Default::default() };
     let not_allowed = ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED.0;

@@ -62,10 +62,10 @@ impl QuorumPlan {
     }
 
     /// ZooKeeper holds the topics of this image.
-    pub fn mirrored(&mut self, tree: &Image) -> Pushes {
+    pub fn mirrored(&mut self, stored: &Image) -> Pushes {
         let released: BTreeSet<TopicId>;
         (released, self.withheld) =
-            self.withheld.iter().partition(|topic_id| tree.topics.by_id.contains_key(*topic_id));
+            self.withheld.iter().partition(|topic_id| stored.topics.by_id.contains_key(*topic_id));
         let partitions = released.into_iter().flat_map(|topic_id| {
             let partition_ids = self.committed.topics.by_id[&topic_id].partitions.keys();
             partition_ids.map(move |partition_id| TopicIdPartition { topic_id, partition_id: *partition_id })

@@ -265,7 +265,7 @@ fn topic_deletion() {
     assert_eq!(planned(&before, &gone), "");
 }
 
-/// Whoever has the partition hears of the move, and the newcomer that the replica is new: it may choose any log directory.
+/// Every replica learns of the reassignment. The added one is told that it is new, so its broker may choose any log directory.
 #[test]
 fn a_replica_is_added() {
     let before = image(&[broker(1, 101), broker(2, 102), broker(3, 103), topic(), partition(0, &[1, 2], &[1, 2])]);

@@ -101,7 +101,7 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    /// What a listener's modules and keys say. The keytab is read at each log-in: new keys need no restart.
+    /// What a listener's modules and keys say. The keytab is read at each authentication: new keys need no restart.
     ///
     /// # Errors
     /// The keytab has no key of the principal, or a rule cannot be read.
@@ -118,7 +118,7 @@ impl Acceptor {
     }
 }
 
-/// The server's side of one log-in.
+/// The server's side of one authentication.
 #[derive(Debug)]
 pub(super) struct Accepting {
     acceptor: Arc<Acceptor>,
@@ -169,7 +169,7 @@ fn without_layer(layers: &[u8]) -> Result<(), SaslError> {
     }
 }
 
-/// What a client logs in with.
+/// What a client authenticates with.
 #[derive(Clone, Debug)]
 pub struct KerberosLogin {
     /// Who it is.
@@ -194,7 +194,7 @@ impl KerberosLogin {
     }
 }
 
-/// The client's side of one log-in.
+/// The client's side of one authentication.
 #[derive(Debug)]
 pub(super) struct Initiating(Box<dyn Context>);
 

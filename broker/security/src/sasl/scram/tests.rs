@@ -71,7 +71,7 @@ fn the_published_exchange() {
 }
 
 /// Both ends, whatever the names are.
-fn log_in(hash: ScramHash, users: One, login: ClientLogin, now_ms: i64) -> Result<Login, Denied> {
+fn authenticate(hash: ScramHash, users: One, login: ClientLogin, now_ms: i64) -> Result<Login, Denied> {
     assert_eq!(login.mechanism(), Mechanism::Scram(hash));
     let mut server = server(hash, users, "server");
     let (mut client, mut token) = ClientExchange::begin(login, "host", "client".to_owned()).unwrap();
@@ -90,9 +90,9 @@ fn log_in(hash: ScramHash, users: One, login: ClientLogin, now_ms: i64) -> Resul
 fn only_the_password_lets_in() {
     let hash = ScramHash::Sha512;
     let odd = || One { name: "a,b=c=2C", password: "gr\u{fc}n", salt: vec![1], iterations: 4096 };
-    let login = log_in(hash, odd(), client(hash, odd().name, odd().password, false), 0).unwrap();
+    let login = authenticate(hash, odd(), client(hash, odd().name, odd().password, false), 0).unwrap();
     assert_eq!(login.name, odd().name);
-    let reason = |login, now_ms| log_in(hash, odd(), login, now_ms).unwrap_err();
+    let reason = |login, now_ms| authenticate(hash, odd(), login, now_ms).unwrap_err();
     let denied = [
         reason(client(hash, odd().name, "green", false), 0),
         reason(client(hash, "nobody", "x", false), 0),
@@ -107,7 +107,7 @@ fn only_the_password_lets_in() {
 #[test]
 fn a_delegation_token_logs_its_owner_in() {
     let login = client(ScramHash::Sha256, "user", "pencil", true);
-    let login = log_in(ScramHash::Sha256, pencil(), login, 999).unwrap();
+    let login = authenticate(ScramHash::Sha256, pencil(), login, 999).unwrap();
     assert_eq!(login, Login { name: "owner".to_owned(), by_token: true, expires_at_ms: Some(1000) });
 }
 

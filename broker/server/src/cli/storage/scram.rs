@@ -1,4 +1,4 @@
-//! `--add-scram`: users that can log in before anybody could add them. The texts are those of Kafka's `ScramParser`; no error repeats a
+//! `--add-scram`: users that can authenticate before anybody could add them. The texts are those of Kafka's `ScramParser`; no error repeats a
 //! password.
 
 use std::{collections::BTreeMap, num::NonZeroU32};
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_comes_by_password_or_by_what_was_made_of_it() {
+    fn a_user_has_a_password_or_a_salted_password() {
         let salt = BASE64.encode([7; 20]);
         let by_password =
             user(&format!("SCRAM-SHA-256=[name=admin,password=\"x\",salt={salt},iterations=8192]")).unwrap();

@@ -56,10 +56,10 @@ fn remove_orders() -> Record {
 #[test]
 fn a_new_topic_is_pushed_in_its_newest_state_once_zookeeper_has_it() {
     let mut quorum = Quorum::with(&[]);
-    let tree_without_it = quorum.committed.clone();
+    let stored_without_it = quorum.committed.clone();
     assert_eq!(quorum.commit(&[topic(), partition(0, &[1, 2], &[1, 2])]), "");
     assert_eq!(quorum.commit(&[MetadataRecord::PartitionChange(change(Some(2), &[2])).into()]), "");
-    assert!(quorum.plan.mirrored(&tree_without_it).is_empty());
+    assert!(quorum.plan.mirrored(&stored_without_it).is_empty());
     let text = quorum.mirror();
     assert!(text.contains(&format!("orders-0 id {ORDERS} leader 2 epoch 5 isr [2]")), "{text}");
     assert!(text.contains("LeaderAndIsr controller 3000") && !text.contains("to broker 2"), "{text}");
@@ -70,9 +70,9 @@ fn a_new_topic_is_pushed_in_its_newest_state_once_zookeeper_has_it() {
 fn a_topic_that_is_deleted_before_zookeeper_has_it_is_never_pushed() {
     let mut quorum = Quorum::with(&[]);
     quorum.commit(&[topic(), partition(0, &[1, 2], &[1, 2])]);
-    let tree_with_it = quorum.committed.clone();
+    let stored_with_it = quorum.committed.clone();
     assert_eq!(quorum.commit(&[remove_orders()]), "");
-    assert!(quorum.plan.mirrored(&tree_with_it).is_empty());
+    assert!(quorum.plan.mirrored(&stored_with_it).is_empty());
 }
 
 #[test]

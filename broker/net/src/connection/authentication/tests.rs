@@ -1,4 +1,4 @@
-//! Log-ins over a network in memory, on tokio's clock.
+//! Authentication over a network in memory, on tokio's clock.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -18,7 +18,7 @@ use tokio::{
 use super::*;
 use crate::{
     client::{ClientError, NodeConnection, call_on},
-    connector::{SharedConnector, Stream, log_in, memory::MemoryNetwork},
+    connector::{SharedConnector, Stream, memory::MemoryNetwork, sasl},
     context::Operation,
     dispatch::ApiTable,
     listener::{ListenerShared, RunningListener, start},
@@ -70,7 +70,7 @@ fn plain(name: &str, password: &str) -> ClientLogin {
 }
 
 fn connector(network: &MemoryNetwork, login: ClientLogin) -> SharedConnector {
-    log_in::over(network.connector(NEAR), watch::channel(login).1)
+    sasl::over(network.connector(NEAR), watch::channel(login).1)
 }
 
 async fn who(connection: &mut NodeConnection) -> Result<Bytes, ClientError> {
@@ -78,7 +78,7 @@ async fn who(connection: &mut NodeConnection) -> Result<Bytes, ClientError> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_has_logged_in_is_served_under_that_name() {
+async fn an_authenticated_client_is_served_as_its_principal() {
     let (network, _listener) = listen(None);
     let scram = |password| {
         ClientLogin::Scram(ScramLogin {
@@ -129,7 +129,7 @@ async fn is_closed(stream: &mut Stream) -> bool {
 
 /// Nothing else is served before, and nobody stays who does nothing.
 #[tokio::test(start_paused = true)]
-async fn nobody_is_served_who_has_not_logged_in() {
+async fn an_unauthenticated_client_is_not_served() {
     let (network, _listener) = listen(None);
     let mut silent = open(&network).await;
     let started = Instant::now();
@@ -145,7 +145,7 @@ async fn nobody_is_served_who_has_not_logged_in() {
     assert!(call_on(&mut distracted, 0, &ApiVersionsRequest::default()).await.is_err());
 }
 
-/// CVE-2022-34917: who had not logged in got as much memory as it claimed.
+/// CVE-2022-34917: an unauthenticated client could make the broker allocate any amount of memory.
 #[tokio::test(start_paused = true)]
 async fn a_length_that_a_stranger_claims_is_not_waited_for() {
     let (network, _listener) = listen(None);

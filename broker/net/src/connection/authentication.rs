@@ -1,4 +1,4 @@
-//! A client logs in by SASL before anything else is served, and again while it is served (KIP-368).
+//! A client authenticates with SASL before anything else is served, and again while it is served (KIP-368).
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -26,13 +26,13 @@ use crate::{
     reply::Reply,
 };
 
-/// A client may log in again once in this time.
+/// A client may authenticate again once in this time.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Memory for those who are nobody yet.
 static BUDGET: LazyLock<FrameBudget> = LazyLock::new(|| FrameBudget::new(LOGIN_BUDGET_KIB));
 
-/// How clients of a listener log in.
+/// How clients of a listener authenticate.
 #[derive(Debug)]
 pub struct SaslListener {
     /// `sasl.enabled.mechanisms`, each with `connections.max.reauth.ms`, if sessions by it have to end.
@@ -43,7 +43,7 @@ pub struct SaslListener {
     pub failure_delay: Duration,
 }
 
-/// What a client has by its log-in.
+/// The SASL session of an authenticated client.
 pub(crate) struct Session {
     mechanism: Mechanism,
     since: Instant,
@@ -51,7 +51,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Whether the client may log in again now. Who has no end to fear need not.
+    /// Whether the client may authenticate again now. A session that does not expire needs no reauthentication.
     pub(super) fn may_be_renewed(&self) -> bool {
         self.until.is_some() && self.since.elapsed() >= AGAIN_AFTER
     }
@@ -70,8 +70,8 @@ enum Framing {
 }
 
 impl Connection {
-    /// Lets the client log in, for the first time or, by a `handshake` that has come already, again.
-    pub(super) async fn log_in(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {
+    /// Lets the client authenticate, for the first time or, by a `handshake` that has come already, again.
+    pub(super) async fn authenticate(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {
         let done = timeout(LOGIN_TIMEOUT, self.exchange(sasl, handshake)).await;
         done.unwrap_or_else(|_| {
             Err(Ended::Refused(format!("the client did not authenticate within {LOGIN_TIMEOUT:?}")))

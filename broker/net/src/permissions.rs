@@ -1,20 +1,20 @@
-//! Which API asks for which rights: the one table.
+//! The table of the permissions that each API checks.
 //!
-//! A handler asks with [`RequestContext::authorize`](crate::context::RequestContext::authorize), which in a build for tests stops at a
-//! right that its row here does not have; that each right of a row is asked for, and in this order, the tests of the server see to.
-//! What is refused is answered by [the code of the resource's type](authorization_error); only a reader that claims to be a replica gets
-//! the topics'.
+//! A handler checks one with [`RequestContext::authorize`](crate::context::RequestContext::authorize). In a build for tests, that panics for
+//! a permission that is not in the API's row. The tests of the handlers check the converse: that a handler asks for every permission of its
+//! row, in this order. A denial is answered with [the error code of the resource's type](authorization_error). The exception is a fetch
+//! that claims to come from a replica, which gets the code for topics.
 
 use kedge_protocol::{ApiKey, ErrorCode};
 
 use crate::context::{Operation::*, ResourceType, ResourceType::*};
 
-/// A right: an operation on a type of resource.
-pub type Right = (crate::context::Operation, ResourceType);
+/// An operation on a type of resource.
+pub type Permission = (crate::context::Operation, ResourceType);
 
-/// Every API of Kafka 3.9 and of Kedge's own. Rights are asked for in this order; which of them are needed, and which are one as good as
-/// another, the handler says.
-const RIGHTS: &[(ApiKey, &[Right])] = &[
+/// Every API of Kafka 3.9 and of Kedge's own. Permissions are asked for in this order; which of them are needed, and which are
+/// alternatives, the handler says.
+const PERMISSIONS: &[(ApiKey, &[Permission])] = &[
     // Records.
     (ApiKey::PRODUCE, &[(Write, TransactionalId), (Write, Topic)]),
     (ApiKey::FETCH, &[(ClusterAction, Cluster), (Read, Topic)]),
@@ -108,7 +108,7 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::KEDGE_METADATA_BACKUP, &[(ClusterAction, Cluster)]),
     (ApiKey::KEDGE_SCRUB, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
     (ApiKey::KEDGE_NODE, &[(ClusterAction, Cluster), (Describe, Cluster), (Alter, Cluster)]),
-    // Before anybody can have a right, and what a client says of itself.
+    // The requests before authentication, and a client's own telemetry.
     (ApiKey::API_VERSIONS, &[]),
     (ApiKey::SASL_HANDSHAKE, &[]),
     (ApiKey::SASL_AUTHENTICATE, &[]),
@@ -116,9 +116,9 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::PUSH_TELEMETRY, &[]),
 ];
 
-/// The rights that an API asks for; nothing for one that has no row.
-pub fn rights_of(key: ApiKey) -> Option<&'static [Right]> {
-    RIGHTS.iter().find(|(its, _)| *its == key).map(|(_, rights)| *rights)
+/// The permissions that an API asks for; nothing for one that has no row.
+pub fn permissions_of(key: ApiKey) -> Option<&'static [Permission]> {
+    PERMISSIONS.iter().find(|(its, _)| *its == key).map(|(_, permissions)| *permissions)
 }
 
 /// The code that refuses a resource of a type (Kafka's `AclEntry.authorizationError`).
@@ -142,8 +142,8 @@ mod tests {
     #[test]
     fn every_api_has_one_row() {
         for api in API_INFO.iter().map(|info| info.key).chain(PRIVATE_APIS.iter().map(|(key, _)| *key)) {
-            let rows = RIGHTS.iter().filter(|(key, _)| *key == api).count();
-            assert_eq!(rows, 1, "{api} needs one row in RIGHTS");
+            let rows = PERMISSIONS.iter().filter(|(key, _)| *key == api).count();
+            assert_eq!(rows, 1, "{api} needs one row in PERMISSIONS");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! How a broker without `process.roles` receives the migration settings ("arming"): it learns the quorum's voters, and connects to them.
+//! How a broker without `process.roles` receives the migration settings: it learns the quorum's voters, and connects to them.
 //!
 //! The voters come from the properties file, from `kedge migrate start` or `prepare`, or from another broker. The broker first calls
-//! [`Arming::store_voters`], unless its file has them, and then [`Arming::connect`].
+//! [`MigrationSettings::store_voters`], unless its file has them, and then [`MigrationSettings::connect`].
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use super::{finalized_log::FinalizedLog, source_file::SourceFiles, write_meta_properties};
 use crate::{security::Security, startup_error::StartupError};
 
-pub(super) struct Arming {
+pub(super) struct MigrationSettings {
     pub(super) config: Arc<KafkaConfig>,
     pub(super) security: Security,
     pub(super) cluster_id: String,
@@ -40,7 +40,7 @@ pub(super) struct Arming {
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
 }
 
-impl Arming {
+impl MigrationSettings {
     /// Stores the voters in the log directories. The directories get their IDs first: a broker that finds the voters after a crash
     /// registers at once, and the quorum identifies its disks by those IDs.
     pub(super) fn store_voters(
@@ -67,7 +67,7 @@ impl Arming {
         }
     }
 
-    pub(super) fn is_armed(&self) -> bool {
+    pub(super) fn are_present(&self) -> bool {
         self.quorum.borrow().is_some()
     }
 

@@ -19,9 +19,9 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
-use super::{TREE_BACKOFF, address::ZooKeeperAddress, session::Sessions, source_file::SourceFiles};
+use super::{ZOOKEEPER_BACKOFF, address::ZooKeeperAddress, session::Sessions, source_file::SourceFiles};
 
-pub(super) struct Tree {
+pub(super) struct ZooKeeperConnection {
     pub(super) link: Arc<ZooKeeperLink>,
     pub(super) member: Arc<dyn Member>,
     pub(super) cell: Arc<LinkCell>,
@@ -34,7 +34,7 @@ pub(super) struct Tree {
     pub(super) cluster_id: String,
 }
 
-impl Tree {
+impl ZooKeeperConnection {
     async fn disconnect(&self) {
         let following = self.following.lock().take();
         if let Some(following) = following {
@@ -47,7 +47,7 @@ impl Tree {
 }
 
 #[async_trait]
-impl TreeSide for Tree {
+impl TreeSide for ZooKeeperConnection {
     fn tree(&self) -> watch::Receiver<TreeView> {
         self.link.tree()
     }
@@ -65,7 +65,7 @@ impl TreeSide for Tree {
                     Ok(notices) => return link.follow(notices, cell, inlet).await,
                     Err(error) => warn!(%error, "cannot watch ZooKeeper for changes yet, trying again"),
                 }
-                tokio::time::sleep(TREE_BACKOFF).await;
+                tokio::time::sleep(ZOOKEEPER_BACKOFF).await;
             }
         };
         let task = tokio::spawn(self.sessions.clone().until_closed(following));

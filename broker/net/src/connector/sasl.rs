@@ -1,4 +1,4 @@
-//! Logs in by SASL on what another connector opens.
+//! Authenticates with SASL on what another connector opens.
 
 use std::{io, time::Duration};
 
@@ -25,12 +25,12 @@ use crate::{
     random::random_bytes,
 };
 
-/// Opens connections as `inner` does, and logs in on each with what `login` holds then.
+/// Opens connections as `inner` does, and authenticates on each with what `login` holds then.
 pub fn over(inner: SharedConnector, login: watch::Receiver<ClientLogin>) -> SharedConnector {
     std::sync::Arc::new(SaslConnector { inner, login })
 }
 
-/// Why there is no log-in. A refusal is `PermissionDenied`; a connection that broke may do at the next try.
+/// Why authentication has failed. A refusal is `PermissionDenied`. After a broken connection, a retry may succeed.
 struct Failed(io::ErrorKind, String);
 
 impl From<String> for Failed {
@@ -59,7 +59,7 @@ impl Connector for SaslConnector {
         let mechanism = login.mechanism();
         let failed =
             |Failed(kind, what)| io::Error::new(kind, format!("authentication with {mechanism} failed: {what}"));
-        let done = timeout(LOGIN_TIMEOUT, log_in(&mut stream, login, host_of(address).to_owned())).await;
+        let done = timeout(LOGIN_TIMEOUT, authenticate(&mut stream, login, host_of(address).to_owned())).await;
         let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("timed out after {LOGIN_TIMEOUT:?}")));
         let lifetime = done.unwrap_or_else(late).map_err(failed)?;
         // Before the peer thinks so, as the Java client does.
@@ -69,7 +69,7 @@ impl Connector for SaslConnector {
 }
 
 /// How long the session lasts, if it has an end.
-async fn log_in(stream: &mut Stream, login: ClientLogin, host: String) -> Result<Option<Duration>, Failed> {
+async fn authenticate(stream: &mut Stream, login: ClientLogin, host: String) -> Result<Option<Duration>, Failed> {
     let mechanism = login.mechanism().name();
     // A peer closes the connection for a version that it does not know.
     let served = call(stream, 0, &ApiVersionsRequest::default()).await?.api_keys;

@@ -665,7 +665,7 @@ mod tests {
 
     /// Apache Kafka before 3.7 refuses a version 1 file, and a directory ID that it did not write (KAFKA-15904).
     #[test]
-    fn meta_properties_has_no_directory_id_before_the_migration_settings_and_stays_version_0_for_good() {
+    fn meta_properties_has_no_directory_id_before_arming_and_stays_version_0_for_good() {
         let root = tempfile::tempdir().unwrap();
         let dirs = ["a", "b"].map(|name| root.path().join(name));
         let clock = Arc::new(kedge_log::SystemClock);

@@ -10,8 +10,12 @@
 //! operator could raise the value again. Nothing would show the interval, and a former member could be elected cleanly
 //! without those records.
 //!
-//! [`end_outdated`] sees only the present value. The runtime calls it in the commit after the one that changed the
-//! config, and when a controller becomes active. A value that is raised again before that call goes unnoticed.
+//! [`end_outdated`] sees only the present value, so nothing may raise the value before it has run. The runtime makes it
+//! the first decision after the commit that changed the config, and the first of a new active controller. It handles
+//! all partitions at once, because a request could come between two passes.
+//!
+//! In ZooKeeper mode, brokers and tools write configs past the controller. If a value is lowered and raised again
+//! before a controller has read it, that goes unnoticed.
 
 use kedge_metadata_state::{
     Image, Touched,
@@ -41,15 +45,12 @@ pub fn calls_for_a_look(before: &Image, image: &Image, touched: &Touched) -> boo
     })
 }
 
-/// Gives each such partition a new leader epoch under the same leader. Returns whether another pass is needed.
-pub fn end_outdated(context: &mut Context<'_>) -> Decision<bool> {
+/// Gives each such partition a new leader epoch under the same leader.
+pub fn end_outdated(context: &mut Context<'_>) -> Decision<()> {
     let image = context.image;
     let outdated = image.topics.partitions().filter(|(_, topic, partition)| is_outdated(image, topic, partition));
-    let mut units = outdated.filter_map(|(at, _, partition)| {
+    let units = outdated.filter_map(|(at, _, partition)| {
         Some(partition_unit(at, partition.leader_epoch_bump(at.topic_id, at.partition_id)?))
     });
-    Decision {
-        units: units.by_ref().take(crate::limits::ELECTIONS_PER_PASS_MAX).collect(),
-        response: units.next().is_some(),
-    }
+    Decision { units: units.collect(), response: () }
 }

@@ -50,7 +50,8 @@ async fn compare_logs(
     comparisons: Vec<Comparison>,
 ) -> Result<Vec<Verdict>, LinkError> {
     let request = |version| compare_logs::request(broker_id, &comparisons, version);
-    channel.call(compare_logs::VERSIONS, timeout, request, |response| response.error_code)
+    channel
+        .call(compare_logs::VERSIONS, timeout, request, |response| response.error_code)
         .await
         .map(compare_logs::verdicts_of)
 }

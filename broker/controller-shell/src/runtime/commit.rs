@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 
 use super::{
-    ActiveTerm, Runtime, advance_reassignments, end_outdated_eligibility,
+    ActiveTerm, Runtime, advance_reassignments,
     gate::{Gate, Kind},
     item::{self, Item, Settled},
     metrics::{active_brokers, unclean_elections},
@@ -221,9 +221,7 @@ impl Runtime {
         if election::calls_for_unclean_elections(&before, &active_term.image, &touched) {
             active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
         }
-        if eligibility::calls_for_a_look(&before, &active_term.image, &touched) {
-            active_term.scans.push(end_outdated_eligibility());
-        }
+        active_term.must_check_eligibility |= eligibility::calls_for_a_look(&before, &active_term.image, &touched);
         if reassignment::calls_for_a_look(&active_term.image, &touched) {
             active_term.scans.push(advance_reassignments());
         }

@@ -74,6 +74,7 @@ impl Runtime {
                 Liveness::activate(&active_term.image, session_timeout_ms, now, active_term.position.0);
             // What was committed meanwhile was not looked at.
             active_term.scans.extend(catch_up_scans());
+            active_term.must_check_eligibility = true;
         }
     }
 

@@ -215,6 +215,8 @@ struct ActiveTerm {
     again: Vec<Box<dyn Item>>,
     /// Scans that have more to do. What waits in the queue comes first: it may be the heartbeat of a broker that looks silent.
     scans: Vec<Box<dyn Item>>,
+    /// [`eligibility::end_outdated`] has to be the next decision, before a request can raise `min.insync.replicas` again.
+    must_check_eligibility: bool,
     /// A driver's commit that ended the term. It is answered only after the listener has been notified of that end.
     failed_commit: Option<driver::FailedCommit>,
 }
@@ -296,6 +298,7 @@ impl Runtime {
             soft,
             again,
             scans,
+            must_check_eligibility: true,
             failed_commit: None,
         };
         active_term.soft.deletions.follow(&active_term.image);
@@ -361,7 +364,7 @@ impl Runtime {
                         None => return End::NodeStops,
                         Some(item) => items.push(item),
                     },
-                    () = std::future::ready(()), if !active_term.scans.is_empty() => {}
+                    () = std::future::ready(()), if active_term.must_check_eligibility || !active_term.scans.is_empty() => {}
                     () = timers.wait(active_term.image.dialect.authority, active_term.position) => {
                         let now = self.config.clock.monotonic_now();
                         items.extend(timers.due(&active_term.image, &active_term.soft, now));
@@ -373,6 +376,9 @@ impl Runtime {
                     Ok(item) => items.push(item),
                     Err(_) => break,
                 }
+            }
+            if std::mem::take(&mut active_term.must_check_eligibility) {
+                items.insert(0, item::internal(Kind::Content, |context, _| eligibility::end_outdated(context)));
             }
             items.append(&mut active_term.scans);
             if let Err(reason) = self.decide_and_commit(active_term, items).await {
@@ -449,12 +455,7 @@ fn catch_up_scans() -> Vec<Box<dyn Item>> {
     vec![
         item::scan(Kind::Content, |context, _| activation::remove_fenced_broker_from_copy(context)),
         advance_reassignments(),
-        end_outdated_eligibility(),
     ]
-}
-
-fn end_outdated_eligibility() -> Box<dyn Item> {
-    item::scan(Kind::Content, |context, _| eligibility::end_outdated(context))
 }
 
 fn advance_reassignments() -> Box<dyn Item> {

@@ -464,18 +464,40 @@ async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
     for dialect in [quorum, Dialect::ZOOKEEPER] {
         let world = world_with(dialect, &[1], old_topic(1, &[2, 1], &[2], -1)).await;
         let leader = || world.image().topics.get("old").unwrap().partitions[&0].leader;
-        let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
-        let change = ConfigChange {
-            name: "unclean.leader.election.enable".to_owned(),
-            operation: ConfigOperation::Set,
-            value: Some("true".to_owned()),
-        };
-        let changes = [ResourceChanges { resource, changes: vec![change] }];
-        let altered = world.handle.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
-        assert!(altered.expect("decided")[0].result.is_ok());
+        configure(&world, "unclean.leader.election.enable", "true").await;
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(leader(), 1, "{dialect:?}");
     }
+}
+
+/// Sets a config of the topic `old`.
+async fn configure(world: &World, name: &str, value: &str) {
+    let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
+    let change = ConfigChange { name: name.to_owned(), operation: ConfigOperation::Set, value: Some(value.to_owned()) };
+    let changes = [ResourceChanges { resource, changes: vec![change] }];
+    let altered = world.handle.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
+    assert!(altered.expect("decided")[0].result.is_ok());
+}
+
+/// The leader may commit records alone as soon as it sees the lower value, which the former member of the ISR then lacks.
+#[tokio::test(start_paused = true)]
+async fn a_lowered_min_insync_replicas_ends_eligibility_although_the_next_request_raises_it() {
+    let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 1)).await;
+    let eligible_count = || {
+        let image = world.image();
+        image.topics.partitions().filter(|(_, _, partition)| !partition.eligible_replicas().is_empty()).count()
+    };
+    configure(&world, "min.insync.replicas", "2").await;
+    world.handle.decide_membership(|context, _| brokers::broker_down(context, 2, i64::MAX)).await.expect("decided");
+    assert_eq!(eligible_count(), 2_500);
+
+    world.log.state.lock().stall = Some(Duration::from_millis(200));
+    tokio::join!(configure(&world, "min.insync.replicas", "1"), async {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        configure(&world, "min.insync.replicas", "2").await;
+    });
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(eligible_count(), 0);
 }
 
 fn batch(records: impl IntoIterator<Item = MetadataRecord>) -> Vec<Record> {

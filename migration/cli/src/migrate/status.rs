@@ -46,7 +46,7 @@ const FORWARD_STATES: [MigrationState; 6] = [
 pub struct StatusArgs {
     #[command(flatten)]
     places: ConnectionArgs,
-    /// The directory of a plan, which has the controllers' addresses and the files with the credentials.
+    /// The directory of a plan, which has the controllers' addresses and the files to log in.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["bootstrap_controller", "bootstrap_server"])]
     plan: Option<PathBuf>,
     /// Brokers to ask for the controllers' addresses, separated by commas.
